@@ -39,6 +39,7 @@ test('the tree was read', () => {
 check('imports go down the house, and components do not know each other', () => house.floors(sources))
 check('only src/pins knows its groups', () => house.internals(sources))
 check('a machine asks the table of rights what it may do', () => house.ownRole(sources))
+check('roots are released only through the gate', () => house.releases(sources))
 check('packages are imported where they belong', () => house.fences(sources))
 check('package.json lists what is imported, and only that', () => house.dependencies(sources, JSON.parse(manifest)))
 check('every package of libp2p is pinned', () => house.pinnedLibp2p(JSON.parse(manifest), lock))

@@ -11,8 +11,8 @@ import type { PeerId } from '../core/peer.ts'
 import type { Calls, Membership } from '../core/ports.ts'
 import { newIdentity, peerIdOf } from '../net/identity.ts'
 import { ClusterTime } from '../pins/cluster-time.ts'
-import type { DrivenPin } from '../pins/driven-pin.ts'
-import { DriverWorker } from '../pins/driver.ts'
+import { Coordinator } from '../pins/coordinator/coordinator.ts'
+import type { TrackedPin } from '../pins/coordinator/tracked-pin.ts'
 import { type Answer, answers, type Request, requests } from '../pins/messages.ts'
 import { Peers } from '../pins/peers.ts'
 import { encodePin, pinKey, withWish } from '../pins/pin.ts'
@@ -53,15 +53,15 @@ answerParent(measure)
 async function measure({ pins, members: count }: PlanningCommand): Promise<PlanningAnswer> {
   const world = new World(count)
   const before = usedBytes()
-  const driver = world.driver()
-  for (let pin = 0; pin < pins; pin++) driver.follow(world.wished(pin))
-  await settle(driver)
+  const coordinator = world.coordinator()
+  for (let pin = 0; pin < pins; pin++) coordinator.follow(world.wished(pin))
+  await settle(coordinator)
   world.loseOne()
   const startedMs = clock.monotonicMs()
   let moves = 0
-  for (const driven of driver.driven()) moves += driver.plan(driven).toAdd.length
+  for (const driven of coordinator.coordinated()) moves += coordinator.plan(driven).toAdd.length
   const plannedMs = clock.monotonicMs()
-  await settle(driver)
+  await settle(coordinator)
   const settledMs = clock.monotonicMs()
   // Once more, to see what is in use while a round is under way.
   let heapBytes = usedBytes() - before
@@ -70,7 +70,7 @@ async function measure({ pins, members: count }: PlanningCommand): Promise<Plann
     world.onCall = () => {}
     heapBytes = Math.max(heapBytes, usedBytes() - before)
   }
-  await settle(driver)
+  await settle(coordinator)
   return {
     planSeconds: (plannedMs - startedMs) / 1_000,
     moves,
@@ -80,16 +80,16 @@ async function measure({ pins, members: count }: PlanningCommand): Promise<Plann
 }
 
 /** Drives whatever it knows of: in a cluster so many pins have more than one driver. */
-class DriverOfAll extends DriverWorker {
-  override drives(driven: DrivenPin): boolean {
-    super.drives(driven)
+class CoordinatorOfAll extends Coordinator {
+  override coordinates(driven: TrackedPin): boolean {
+    super.coordinates(driven)
     return true
   }
 }
 
-async function settle(driver: DriverWorker): Promise<void> {
+async function settle(coordinator: Coordinator): Promise<void> {
   const { signal } = new AbortController()
-  while ((await driver.step(signal)).next !== 'later');
+  while ((await coordinator.step(signal)).next !== 'later');
 }
 
 function usedBytes(): number {
@@ -105,7 +105,7 @@ class World {
   #members: readonly Member[]
   #byPeer!: ReadonlyMap<PeerId, Member>
   #view!: View
-  #driver: DriverWorker | undefined
+  #coordinator: Coordinator | undefined
 
   constructor(count: number) {
     this.#members = Array.from({ length: count }, (_, index) => ({
@@ -120,7 +120,7 @@ class World {
     this.#become(this.#members)
   }
 
-  driver(): DriverWorker {
+  coordinator(): Coordinator {
     const membership = this.#membership()
     const time = new ClusterTime(clock)
     const peers = new Peers({
@@ -133,8 +133,8 @@ class World {
     const upgrades = { isOutdated: () => false, outdatedCount: 0, pending: () => [] }
     const passed = { expiredBeforeMs: (periodMs: number) => clock.nowMs() - periodMs }
     const deps = { passed, membership, records: this.#records(), peers, presence, upgrades, time, clock, log }
-    this.#driver = new DriverOfAll(deps, { copies })
-    return this.#driver
+    this.#coordinator = new CoordinatorOfAll(deps, { copies })
+    return this.#coordinator
   }
 
   /** The record of a pin that one of the members has just wished for. */
@@ -184,7 +184,7 @@ class World {
     return {
       get: async (key) => ({ ...recordOf(key), acks: 1, wanted: 1 }),
       put: async (key, value) => {
-        this.#driver?.follow(recordOf(key, value))
+        this.#coordinator?.follow(recordOf(key, value))
         return { acks: 1, wanted: 1 }
       },
       remove: async () => {},

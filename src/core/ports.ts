@@ -197,6 +197,14 @@ export interface Table {
   write(operations: TableOperation[]): Promise<void>
 }
 
+/** Changes rows when it is called within a transaction of their catalog. */
+export type PreparedRows = () => void
+
+/** A table of the store, whose rows can change together with roots. */
+export interface TransactionalTable extends Table {
+  prepare(operations: TableOperation[]): PreparedRows
+}
+
 /** A bidirectional byte stream to one peer, with back-pressure both ways. */
 export interface Channel {
   readonly peer: PeerId

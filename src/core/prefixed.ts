@@ -1,10 +1,14 @@
 // A part of a table under a prefix, so that a second instance of a component can keep its rows beside those of the first.
 // The prefix ends with a slash.
-import type { Table } from './ports.ts'
+import type { Table, TableOperation, TransactionalTable } from './ports.ts'
 
-export function prefixed(table: Table, prefix: string): Table {
+export function prefixed(table: TransactionalTable, prefix: string): TransactionalTable
+export function prefixed(table: Table, prefix: string): Table
+export function prefixed(table: Table, prefix: string): TransactionalTable {
   // '0' follows '/'.
   const end = `${prefix.slice(0, -1)}0`
+  const moved = (operations: TableOperation[]): TableOperation[] =>
+    operations.map((one) => ('put' in one ? { ...one, put: prefix + one.put } : { delete: prefix + one.delete }))
   return {
     get: (key) => table.get(prefix + key),
     *range({ from = '', to, ...rest }) {
@@ -15,9 +19,7 @@ export function prefixed(table: Table, prefix: string): Table {
       }))
         yield [key.slice(prefix.length), value]
     },
-    write: (operations) =>
-      table.write(
-        operations.map((one) => ('put' in one ? { ...one, put: prefix + one.put } : { delete: prefix + one.delete })),
-      ),
+    write: (operations) => table.write(moved(operations)),
+    prepare: (operations) => (table as TransactionalTable).prepare(moved(operations)),
   }
 }

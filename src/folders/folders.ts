@@ -343,7 +343,7 @@ export class Folders implements AsyncDisposable {
     this.#requireFree(given)
     this.#requireRunning()
     const one = { ...given, name, writer: newWriter(machine(), random), author: undefined }
-    if (await isStateLost(this.#deps, one.id)) await dropState(this.#deps.store.pins, one.id)
+    if (await isStateLost(this.#deps, one.id)) await dropState(this.#deps.store.pins, one.id, { kind: 'damaged' })
     // First of all: what it takes in from its first moment on must be found again after a crash.
     await table.write([putOpenRow(one), notLeft(one.id)])
     try {

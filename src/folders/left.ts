@@ -13,6 +13,7 @@ import type { StepResult, Worker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import type { Fetcher, Membership, Table, TableOperation } from '../core/ports.ts'
 import { equalRights, may, type Rights } from '../core/rights.ts'
+import type { Reason } from '../core/roots.ts'
 import { count, flag, message, row, type TypeOf, text } from '../core/shapes.ts'
 import { times } from '../core/times.ts'
 import { isSubject } from '../pins/safety/verdict.ts'
@@ -70,12 +71,12 @@ export function leftFolders(table: Table): Left[] {
 export async function forgetFolder(
   { table, store, pins }: Pick<LeftDeps, 'table' | 'store' | 'pins'>,
   id: string,
-  { hasEnded }: { hasEnded: boolean },
+  reason: Reason,
 ): Promise<void> {
-  await pins.pool.forget(id)
-  await dropState(store.pins, id)
-  await new LocalRoots(store, id).drop()
-  if (hasEnded) await closedIndex(table, id).clear()
+  await pins.pool.forget(id, reason)
+  await dropState(store.pins, id, reason)
+  await new LocalRoots(store, id).drop(reason)
+  if (reason.kind === 'ended') await closedIndex(table, id).clear()
   const keys = [compactionKey(id), snapshotsKey(id), retentionKey(id), ...releaseIntentKeys(id), ...expiryKeys(id)]
   await table.write([notLeft(id), ...keys.map((key) => ({ delete: key }))])
 }
@@ -141,23 +142,24 @@ export class LeftFolders implements Worker {
     if (ended && ended.atMs > pins.passed.expiredBeforeMs(restorableMs(ended))) return
     const { rights = equalRights, membership } = this.#deps
     if (ended && may(rights, membership.self, 'removeFolder')) await records.forgetEnded(ended, options)
-    if (!hasEnded && !(await this.#isElsewhere(id, name, options))) return
+    const reason: Reason | undefined = hasEnded ? { kind: 'ended' } : await this.#proofElsewhere(id, name, options)
+    if (!reason) return
     await this.#turns.run(async () => {
       // Opened again meanwhile.
       if (table.get(prefix + id) === undefined) return
-      await forgetFolder(this.#deps, id, { hasEnded })
+      await forgetFolder(this.#deps, id, reason)
     })
   }
 
-  /** True if all that this machine knows of the folder is in groups with their copies, or at another that has it open and proves it. */
-  async #isElsewhere(id: string, name: string, options: Abortable): Promise<boolean> {
+  /** Undefined unless all that this machine knows of the folder is in groups with their copies, or at another that has it open and proves it. */
+  async #proofElsewhere(id: string, name: string, options: Abortable): Promise<Reason | undefined> {
     const { store, records, fetcher, membership, pins } = this.#deps
     const kept = keptState(store.pins, id)
-    if (!kept) return true
+    if (!kept) return { kind: 'leftover' }
     using set = pins.pool.open(id)
     await set.refresh(options)
     const isGrouped = await set.makesRedundant(options)
-    if (isGrouped && set.covered?.equals(kept)) return true
+    if (isGrouped && set.covered?.equals(kept)) return { kind: 'grouped' }
     const [own, states] = [await readState(store, kept, options), await set.states(options)]
     const { ids = [id] } = (await records.get(name, options)) ?? {}
     const heads = (await Promise.all(ids.map((id) => records.heads(id, options)))).flat()
@@ -168,8 +170,10 @@ export class LeftFolders implements Worker {
       await using session = fetcher.session(root, undefined, { ...options, hints: [member] })
       const its = await readState(session, root, options).catch(() => undefined)
       // A head says what its machine had when it was written.
-      if (its && includes(its, own) && (isInGroups || (await pins.pool.groups.proves(peer, root, options)))) return true
+      if (!its || !includes(its, own)) continue
+      if (isInGroups) return { kind: 'grouped' }
+      if (await pins.pool.groups.proves(peer, root, options)) return { kind: 'proven', root, provers: [peer] }
     }
-    return false
+    return undefined
   }
 }

@@ -39,7 +39,7 @@ export async function withoutState(
   await new StateRoots(store.pins, before).leaveDisk()
   // The row changes before the state: with its old index and an earlier state, the disk would take its newer files for deleted ones.
   await table.write([putOpenRow(after)])
-  await dropState(store.pins, before.id)
+  await dropState(store.pins, before.id, { kind: 'damaged' })
   await (disk?.forget() ?? forgetUnopened(table, before, after.writer))
   return after
 }

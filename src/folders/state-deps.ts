@@ -1,18 +1,18 @@
 // What the shared state of a folder needs from the rest of the peer. Types only; the state itself is in state.ts, and the parts
 // that work on its store use the same type for it.
+
 import type { Abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { PeerInfo } from '../core/peer.ts'
 import type { BlockStore, Fetcher } from '../core/ports.ts'
-import type { GcRoots } from '../store/gc-roots.ts'
+import type { NamedRoots } from '../core/roots.ts'
 import type { CostStore } from './cost.ts'
 import type { Put } from './map/put.ts'
 import type { State } from './map/types.ts'
 
 export interface StateDeps {
-  store: BlockStore &
-    CostStore & { readonly pins: Pick<GcRoots, 'keep' | 'kept' | 'names'>; readonly readable?: BlockStore }
+  store: BlockStore & CostStore & { readonly pins: NamedRoots; readonly readable?: BlockStore }
   fetcher: Fetcher
   /** Machines that may have what is not here. */
   sources: () => PeerInfo[]

@@ -1,13 +1,12 @@
 // The roots with which a folder's state is protected from garbage collection. A machine with the whole folder keeps
 // everything below them. A lean, partial or directory-less one keeps only metadata, and its own writes until they are in groups.
+
 import type { CID } from 'multiformats/cid'
 import { Block, codecs } from '../core/block.ts'
 import { encodeCbor } from '../core/cbor.ts'
+import { type NamedRoots, type Reason, superseded } from '../core/roots.ts'
 import type { Keeps } from '../pins/folder-set.ts'
-import type { GcRoots } from '../store/gc-roots.ts'
 import { dropOfflineRoots } from './offline/roots.ts'
-
-type Roots = Pick<GcRoots, 'keep' | 'kept' | 'names'>
 
 export interface RootsOptions {
   /** Of the folder. */
@@ -20,12 +19,12 @@ export interface RootsOptions {
 
 export class StateRoots {
   readonly keeps: Keeps
-  readonly #pins: Roots
+  readonly #pins: NamedRoots
   readonly #names: Record<'state' | 'whole' | 'next' | 'done' | 'written', string>
   readonly #scope: { metadataOnly: boolean }
   #isAdapted = false
 
-  constructor(pins: Roots, { id, writer, keeps = 'all' }: RootsOptions) {
+  constructor(pins: NamedRoots, { id, writer, keeps = 'all' }: RootsOptions) {
     this.#pins = pins
     this.keeps = keeps
     this.#scope = { metadataOnly: this.keeps !== 'all' }
@@ -90,7 +89,8 @@ export class StateRoots {
   }
 
   async keepWhole(state: CID | undefined): Promise<void> {
-    if (state || this.whole) await this.#pins.keep(this.#names.whole, state)
+    if (state) await this.#pins.keep(this.#names.whole, state)
+    else if (this.whole) await this.#pins.release([this.#names.whole], superseded)
   }
 
   /** An older state that stayed would keep what has been purged since. */
@@ -113,27 +113,27 @@ export class StateRoots {
     this.#isAdapted = true
   }
 
-  async release(names: readonly string[]): Promise<void> {
-    await Promise.all(names.map((name) => this.#pins.keep(name, undefined)))
+  /** Groups keep these writes now. */
+  async releaseWritten(names: readonly string[]): Promise<void> {
+    await this.#pins.release(names, { kind: 'grouped' })
   }
 
   async leaveDisk(): Promise<void> {
-    await this.release([this.#names.done, this.#names.next])
+    await this.#pins.release([this.#names.done, this.#names.next], superseded)
   }
 
-  async drop(): Promise<void> {
-    await this.release([...this.written().keys(), this.#names.whole])
-    await this.release([this.#names.state])
+  async drop(reason: Reason): Promise<void> {
+    await this.#pins.release([...this.written().keys(), this.#names.whole, this.#names.state], reason)
   }
 }
 
 /** The last state of a folder that is or was open here. */
-export function keptState(pins: Roots, id: string): CID | undefined {
+export function keptState(pins: NamedRoots, id: string): CID | undefined {
   return new StateRoots(pins, { id, writer: '' }).state
 }
 
 /** All of it may be collected: it must not be open. */
-export async function dropState(pins: Roots, id: string): Promise<void> {
+export async function dropState(pins: NamedRoots, id: string, reason: Reason): Promise<void> {
   await dropOfflineRoots(pins, id)
-  await new StateRoots(pins, { id, writer: '' }).drop()
+  await new StateRoots(pins, { id, writer: '' }).drop(reason)
 }

@@ -93,7 +93,7 @@ export class FolderViews implements AsyncDisposable {
   }
 
   async #dropState(id: string): Promise<void> {
-    await dropState(this.#deps.store.pins, viewStateId(id))
+    await dropState(this.#deps.store.pins, viewStateId(id), { kind: 'cache' })
     await this.#deps.table.write([{ delete: prefix + id }])
   }
 }

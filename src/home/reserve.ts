@@ -24,7 +24,7 @@ export async function withReserve<T>(home: Home, work: () => Promise<T>): Promis
 
 /** Roots that can be let go of however full the disk is: what they keep is often what fills it. */
 export function removable(roots: Roots, environment: { withReserve<T>(work: () => Promise<T>): Promise<T> }): Roots {
-  return { ...roots, remove: (cid) => environment.withReserve(() => roots.remove(cid)) }
+  return { ...roots, remove: (cid, more) => environment.withReserve(() => roots.remove(cid, more)) }
 }
 
 /** Makes the reserve if it is not there and the disk has room for it twice. */

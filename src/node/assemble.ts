@@ -8,7 +8,7 @@ import type { WorkerLoop } from '../base/worker.ts'
 import { runWorkers } from '../base/worker.ts'
 import { membersOnly } from '../core/members-only.ts'
 import type { PeerId } from '../core/peer.ts'
-import type { BlockStore, Dht, FindProviders, LinksOf, Table } from '../core/ports.ts'
+import type { BlockStore, Dht, FindProviders, LinksOf, Table, TransactionalTable } from '../core/ports.ts'
 import type { Envelopes } from '../core/rights.ts'
 import { type Exchange, openExchange } from '../exchange/exchange.ts'
 import { SealedBlocks } from '../folders/private/sealed-blocks.ts'
@@ -41,15 +41,16 @@ export interface Ports extends ClusterPorts {
   /** What the store keeps. */
   roots: Roots
   tables: ClusterPorts['tables'] & {
+    members: TransactionalTable
     /** What has been announced and when. */
     announcements: Table
     /** What this peer publishes under its own name. */
     ipns: Table
     /** What this peer holds for the cluster, and promises to hold. */
-    pins: Table
+    pins: TransactionalTable
   }
   /** What it keeps because of locks, also after it has left the cluster. */
-  lockTable?: Table
+  lockTable?: TransactionalTable
   /** The ledgers and keys that locked folders of its former clusters need. */
   formerTable?: Table
   linksOf: LinksOf

@@ -1,10 +1,12 @@
 // Keeps locked private folders readable after this machine has changed its cluster or its identity. It stores the ledgers that
 // name those folders, for recovery keys and kits, and this machine's own folder keys. They give no rights in the present cluster.
+
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import type { Table } from '../core/ports.ts'
 import { prefixed } from '../core/prefixed.ts'
+import type { NamedRoots } from '../core/roots.ts'
 import type { Change } from '../home/change.ts'
 import { type Home, secretText } from '../home/home.ts'
 import { clusterTables, vaultPrefix } from '../home/tables.ts'
@@ -13,7 +15,6 @@ import { newIdentity, peerIdOf } from '../net/identity.ts'
 import { Ed25519Signer } from '../net/signer.ts'
 import { setOfKey } from '../pins/group-keys.ts'
 import { lockRootPrefix } from '../pins/locks/locks.ts'
-import type { NamedRoots } from '../pins/ports.ts'
 import { KeyRing } from '../rights/keys.ts'
 import { Ledger, type LedgerDeps, ledgerRows } from '../rights/ledger.ts'
 import { folderIdOf } from '../rights/statement.ts'

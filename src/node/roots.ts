@@ -5,19 +5,25 @@ import { eachOf } from '../base/parallel.ts'
 import type { Worker } from '../base/worker.ts'
 import { codecs } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
+import { superseded } from '../core/roots.ts'
 import type { Roots } from '../pins/ports.ts'
 import type { Announcer } from '../routing/announcer.ts'
 import type { GcRoots } from '../store/gc-roots.ts'
 
 /** The pins of a store, all of them with everything below. */
-export function rootsOf(pins: Pick<GcRoots, 'get' | 'list' | 'add' | 'remove'>): Roots {
+export function rootsOf(pins: Pick<GcRoots, 'get' | 'list' | 'change'>): Roots {
   return {
     has: (cid) => pins.get(cid) !== undefined,
     *list() {
       for (const { cid } of pins.list()) yield cid
     },
-    add: (cid) => pins.add(cid, { recursive: true }),
-    remove: (cid) => pins.remove(cid),
+    add: (cid, { edits, ...more } = { edits: [], reason: superseded }) =>
+      pins.change({ ...more, edits: [{ name: cid, root: cid }, ...edits] }),
+    async remove(cid, { edits, ...more }) {
+      const wasKept = pins.get(cid) !== undefined
+      await pins.change({ ...more, edits: [{ name: cid, root: undefined }, ...edits] })
+      return wasKept
+    },
   }
 }
 
@@ -26,12 +32,12 @@ export function announced(roots: Roots, announcer: Pick<Announcer, 'announce' | 
   return {
     has: (cid) => roots.has(cid),
     list: () => roots.list(),
-    async add(cid) {
-      await roots.add(cid)
+    async add(cid, more) {
+      await roots.add(cid, more)
       await announcer.announce(cid)
     },
-    async remove(cid) {
-      if (!(await roots.remove(cid))) return false
+    async remove(cid, more) {
+      if (!(await roots.remove(cid, more))) return false
       // What is announced is the multihash, which a pin under another codec may still need.
       const needed = Object.values(codecs).some((code) => roots.has(CID.createV1(code, cid.multihash)))
       if (!needed) await announcer.withdraw(cid)

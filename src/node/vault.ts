@@ -4,13 +4,14 @@
 import { sentenceOf } from '../base/errors.ts'
 import { Scope } from '../base/scope.ts'
 import { runWorkers, type WorkerLoop } from '../base/worker.ts'
-import type { AnswerCall, Broadcast, Fetcher } from '../core/ports.ts'
+import type { AnswerCall, Broadcast, Fetcher, TransactionalTable } from '../core/ports.ts'
 import { prefixed } from '../core/prefixed.ts'
+import { type NamedRoots, RootsView } from '../core/roots.ts'
 import type { SealedBlocks } from '../folders/private/sealed-blocks.ts'
 import { vaultPrefix } from '../home/tables.ts'
 import { lockRootPrefix } from '../pins/locks/locks.ts'
 import { openPins } from '../pins/pins.ts'
-import type { NamedRoots, PinsDeps, PinsSettings, Roots } from '../pins/ports.ts'
+import type { PinsDeps, PinsSettings, Roots } from '../pins/ports.ts'
 import type { Pins } from '../pins/types.ts'
 import { openRecords } from '../records/records.ts'
 import type { Records } from '../records/types.ts'
@@ -27,7 +28,7 @@ export interface Vault {
   readonly loops: readonly WorkerLoop[]
 }
 
-type VaultDeps = Omit<ClusterPorts, 'rules'> & { tables: { pins: ClusterPorts['tables']['records'] } } & Pick<
+type VaultDeps = Omit<ClusterPorts, 'rules'> & { tables: Record<'members' | 'pins', TransactionalTable> } & Pick<
     PinsDeps,
     'store' | 'readable' | 'linksOf' | 'measure' | 'onLetGo' | 'diskFreeBytes' | 'lockTable'
   > & {
@@ -65,7 +66,7 @@ export class VaultOpener implements AsyncDisposable {
     // Locks outlast the membership, and only an open vault ends them.
     if (!deps.ledger.isEmpty || deps.store.pins.names(prefix + lockRootPrefix).length > 0) await opener.need()
     // Left over from a cluster that this machine has left.
-    else for (const name of deps.store.pins.names(prefix)) await deps.store.pins.keep(name, undefined)
+    else await deps.store.pins.release(deps.store.pins.names(prefix), { kind: 'leftover' })
     return opener
   }
 
@@ -142,17 +143,11 @@ function newsOf({ broadcast, circle }: VaultDeps): Broadcast {
 }
 
 function storeOf({ store, sealed }: VaultDeps): Pick<PinsDeps, 'store' | 'readable'> {
-  const pins: NamedRoots = {
-    keep: (name, cid, { drops, ...options } = {}) =>
-      store.pins.keep(prefix + name, cid, { ...options, ...(drops !== undefined && { drops: prefix + drops }) }),
-    kept: (name) => store.pins.kept(prefix + name),
-    names: (start) => store.pins.names(prefix + start).map((name) => name.slice(prefix.length)),
-  }
   const blocks = sealed.store
   return {
     readable: sealed.readable,
     store: {
-      pins,
+      pins: new RootsView(store.pins, { prefix }),
       has: (cid) => blocks.has(cid),
       sizeOf: (cid) => blocks.sizeOf(cid),
       isReference: (cid) => blocks.isReference(cid),

@@ -201,7 +201,8 @@ export async function unpinContent(
   const pins = clusterPins(pinning)
   const wished = (await pins?.unpin(cid, { isFinal: now, isAutomatic, signal })) ?? false
   // What the cluster has kept, src/pins lets go of, on this peer too.
-  if (!wished && ((await pins?.isRemoved(cid, { signal })) || !(await rootsIn(pinning).remove(cid))))
+  const change = { edits: [], reason: { kind: 'withdrawn', isVoluntary: true } } as const
+  if (!wished && ((await pins?.isRemoved(cid, { signal })) || !(await rootsIn(pinning).remove(cid, change))))
     throw notPinned(cid)
   return keptByNobody(cid.toString())
 }

@@ -17,7 +17,7 @@ const wishIdBytes = 12
 /** See `Pins.pin`. Returns the record that was written. */
 export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promise<Pin> {
   const { holdings, membership, random, records, time, log } = parts
-  const { copies = parts.driver.copies, sizeBytes, expiresMs, offload = false, series, streamed, signal } = options
+  const { copies = parts.coordinator.copies, sizeBytes, expiresMs, offload = false, series, streamed, signal } = options
   if (!Number.isInteger(copies) || copies < 1 || copies > limits.copiesMax)
     throw new PinsError('COPIES_INVALID', `a pin may have 1 to ${limits.copiesMax} copies, not ${copies}`)
   const key = pinKey(cid)
@@ -29,12 +29,10 @@ export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promi
   const label = { name: options.label, by, atMs: Math.max(0, Math.round(time.nowMs())) }
   const wished = (pin: Pin | undefined) => withLabel(withWish(pin, cid, sizeBytes, wish, series), label)
   const pending = streamed ? undefined : { key, id, before: holdings.ownPin(key), hadRoot: holdings.hasRoot(key, cid) }
-  // First here: should the process end before it is known that the record was written, that is found out later. The row comes
-  // before its root, or the root would be taken for an import, which wishes for something else.
-  if (pending) await holdings.addOwn(key, wished(pending.before), pending)
+  // First here: should the process end before it is known that the record was written, that is found out later.
+  if (pending) await holdings.addOwn(cid, wished(pending.before), pending)
   let built: SetBuilder | undefined
   try {
-    if (pending) await holdings.keepRoot(key, cid)
     let record = await recordFor(parts, key, signal)
     built = await groupsFor(parts, cid, pinOf(record), { ...options, copies, offload })
     // Building them may have taken minutes.
@@ -56,7 +54,7 @@ export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promi
     built?.requireUnexpired()
     await records.put(key, encodePin(pin), { context: record.context, signal })
     const noted = (error: unknown) => log.debug(sentenceOf(error))
-    if (pending) await holdings.wishWritten(pending).catch(noted)
+    if (pending) await holdings.requestWritten(pending).catch(noted)
     // If this fails, the pin's driver does it.
     if (pin.set) await parts.pinSets.align(pin, pin.set, { signal }).catch(noted)
     await holdings.notePlacement(key, pin).catch(noted)

@@ -14,10 +14,10 @@ import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { BlockReader, Fetcher, LinksOf, Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
-import type { DrivenPin } from './driven-pin.ts'
-import type { DriverWorker } from './driver.ts'
+import type { Coordinator } from './coordinator/coordinator.ts'
+import { noteAuditBegun, noteAuditFailed, noteAuditPassed, type TrackedPin } from './coordinator/tracked-pin.ts'
 import { groupTimes } from './groups/limits.ts'
-import type { Holdings } from './holdings.ts'
+import type { Holdings } from './holder/holdings.ts'
 import type { Peers } from './peers.ts'
 import type { Presence } from './presence.ts'
 import { anySample, askForProof, pickOf, proofOf, type Verdict } from './proof.ts'
@@ -27,7 +27,7 @@ export interface AuditDeps {
   fetcher: Fetcher
   linksOf: LinksOf
   holdings: Holdings
-  driver: DriverWorker
+  coordinator: Coordinator
   peers: Peers
   presence: Presence
   clock: Clock
@@ -36,7 +36,7 @@ export interface AuditDeps {
 }
 
 interface Audited {
-  driven: DrivenPin
+  driven: TrackedPin
   peer: PeerId
   verdict: Verdict
   block: CID
@@ -65,7 +65,7 @@ export class AuditWorker implements Worker {
   }
 
   onWork(wake: () => void): void {
-    this.#deps.driver.onUnproven = wake
+    this.#deps.coordinator.onUnproven = wake
   }
 
   status(): string {
@@ -75,7 +75,7 @@ export class AuditWorker implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock, random } = this.#deps
     const nowMs = clock.monotonicMs()
-    const unproven = this.#deps.driver.takeUnproven()
+    const unproven = this.#deps.coordinator.takeUnproven()
     await this.#auditAll(unproven, { isFirst: true, signal })
     const batched = this.#nextOfBatch()
     const unanswered = await this.#auditAll(batched, { isFirst: false, signal })
@@ -84,7 +84,7 @@ export class AuditWorker implements Worker {
     const done = [...unproven, ...batched]
     if (done.length > 0 && nowMs < this.#nextLookMs && !done.some(isInDoubt))
       return this.#later(this.#nextLookMs - nowMs)
-    const driven = [...this.#deps.driver.driven()]
+    const driven = [...this.#deps.coordinator.coordinated()]
     const inDoubt = driven.filter(isInDoubt)
     const claimed = inDoubt.filter((one) => this.#claimants(one).length > 0)
     const chosen = new Set(oldest(claimed, limits.pinsAudited / 2))
@@ -97,7 +97,7 @@ export class AuditWorker implements Worker {
     const delayMs = inDoubt.length > 0 ? Math.min(times.auditRetryMs, untilRoundMs) : untilRoundMs
     this.#nextLookMs = clock.monotonicMs() + delayMs
     // A machine that is never on at the time of a batch must get through its pins too.
-    const isUnaudited = (one: DrivenPin): boolean =>
+    const isUnaudited = (one: TrackedPin): boolean =>
       !Number.isFinite(one.auditedAtMs) && this.#claimants(one).length > 0
     this.#isUnfinished = driven.some((one) => (isInDoubt(one) && this.#claimants(one).length > 0) || isUnaudited(one))
     return this.#later(delayMs)
@@ -113,18 +113,18 @@ export class AuditWorker implements Worker {
   }
 
   /** Rounds pause while the cluster is idle, so each batch audits everything. */
-  #nextOfBatch(): DrivenPin[] {
-    const { clock, driver } = this.#deps
+  #nextOfBatch(): TrackedPin[] {
+    const { clock, coordinator } = this.#deps
     const number = batchAt(clock.nowMs())
     if (number !== this.#batch.number) {
-      const latestFirst = [...driver.driven()].sort((a, b) => b.auditedAtMs - a.auditedAtMs)
+      const latestFirst = [...coordinator.coordinated()].sort((a, b) => b.auditedAtMs - a.auditedAtMs)
       this.#batch = { number, keys: latestFirst.map(({ key }) => key) }
     }
-    return this.#batch.keys.splice(-limits.pinsAudited).flatMap((key) => driver.get(key) ?? [])
+    return this.#batch.keys.splice(-limits.pinsAudited).flatMap((key) => coordinator.get(key) ?? [])
   }
 
   /** Returns the audits that have decided nothing. */
-  async #auditAll(open: readonly DrivenPin[], how: { isFirst: boolean; signal: AbortSignal }): Promise<Audited[]> {
+  async #auditAll(open: readonly TrackedPin[], how: { isFirst: boolean; signal: AbortSignal }): Promise<Audited[]> {
     if (open.length === 0) return []
     const audited: Audited[] = []
     for (const some of chunksOf(open, limits.pinsAudited))
@@ -139,14 +139,14 @@ export class AuditWorker implements Worker {
   }
 
   /** Those whose turn it is. What is not here must be fetched to ask for it, and so comes no more often than it has to. */
-  #round(driven: readonly DrivenPin[]): DrivenPin[] {
+  #round(driven: readonly TrackedPin[]): TrackedPin[] {
     const { holdings, clock } = this.#deps
-    const isRested = ({ pin, auditedAtMs }: DrivenPin) =>
+    const isRested = ({ pin, auditedAtMs }: TrackedPin) =>
       !pin.group || clock.monotonicMs() - auditedAtMs >= groupTimes.auditMs
     const held = driven.filter((one) => isRested(one) && this.#claimants(one).length > 0)
-    const isHere = ({ key }: DrivenPin) => holdings.get(key)?.isHeld || holdings.ownPin(key) !== undefined
+    const isHere = ({ key }: TrackedPin) => holdings.get(key)?.isHeld || holdings.ownPin(key) !== undefined
     const [here, elsewhere] = [held.filter(isHere), held.filter((one) => !isHere(one))]
-    const share = ({ length }: readonly DrivenPin[]) => Math.ceil((length * times.auditEveryMs) / times.proofEveryMs)
+    const share = ({ length }: readonly TrackedPin[]) => Math.ceil((length * times.auditEveryMs) / times.proofEveryMs)
     return [
       ...oldest(here, Math.max(share(here), limits.pinsAudited)),
       ...oldest(elsewhere, Math.max(share(elsewhere), 1)),
@@ -154,18 +154,18 @@ export class AuditWorker implements Worker {
   }
 
   /** Members that are here and say that they hold it. */
-  #claimants({ answers }: DrivenPin): PeerId[] {
+  #claimants({ answers }: TrackedPin): PeerId[] {
     const { presence } = this.#deps
     return [...answers].flatMap(([peer, { state }]) => (state === 'held' && presence.seesPeer(peer) ? [peer] : []))
   }
 
   /** `isFirst`: only those that have not proven this revision of a group yet. After an append they prove its newest block. */
-  async #audit(driven: DrivenPin, { isFirst, signal }: { isFirst: boolean; signal: AbortSignal }): Promise<Audited[]> {
+  async #audit(driven: TrackedPin, { isFirst, signal }: { isFirst: boolean; signal: AbortSignal }): Promise<Audited[]> {
     const { pin, answers } = driven
     const asked = this.#claimants(driven).filter((peer) => !isFirst || answers.get(peer)?.awaitsProof)
     if (asked.length === 0) return []
     const isAppend = isFirst && asked.every((peer) => answers.get(peer)?.hadEarlier)
-    if (!isAppend) driven.auditedAtMs = this.#deps.clock.monotonicMs()
+    if (!isAppend) noteAuditBegun(driven, this.#deps.clock.monotonicMs())
     const pick = pickOf(pin, isAppend ? undefined : this.#deps.random)
     const sample = await anySample(this.#deps, CID.parse(pin.cid), this.#sources(pin), signal, pick)
     const ask = async (peer: PeerId) => ({
@@ -179,7 +179,7 @@ export class AuditWorker implements Worker {
   }
 
   /** Others that may have it, and are here. */
-  #sources({ holders, wishes }: DrivenPin['pin']): PeerId[] {
+  #sources({ holders, wishes }: TrackedPin['pin']): PeerId[] {
     const { membership, presence } = this.#deps
     const peers = new Set([...holders, ...wishes.map(({ by }) => by)])
     return [...peers].filter((peer) => peer !== membership.self && presence.seesPeer(peer))
@@ -196,36 +196,37 @@ export class AuditWorker implements Worker {
   }
 
   #judge({ driven, peer, verdict, block, root }: Audited): void {
-    const { driver, clock, log } = this.#deps
+    const { coordinator, clock, log } = this.#deps
     const answer = driven.answers.get(peer)
     const isMute = verdict === 'silent' && this.#isMute(peer)
     // It may have said meanwhile that it does not hold it any more.
     if (answer?.state !== 'held' || (driven.pin.group && driven.pin.cid !== root)) return
     if (verdict === 'proven') {
       this.#passed++
-      const didCount = driver.confirms(driven, peer)
-      Object.assign(answer, { provenAtMs: clock.monotonicMs(), failedAudits: 0, awaitsProof: false })
-      if (!didCount) driver.recheck(driven.key)
+      const didCount = coordinator.confirms(driven, peer)
+      noteAuditPassed(answer, clock.monotonicMs())
+      if (!didCount) coordinator.recheck(driven.key)
     } else if (verdict === 'failed' || isMute) {
       this.#failed++
-      if (answer.failedAudits++ < limits.auditsFailedMax)
+      noteAuditFailed(answer)
+      if (answer.failedAudits <= limits.auditsFailedMax)
         log.warn(
           `${peer} ${isMute ? 'does not answer whether' : 'could not prove that'} it has block ${block} of ${driven.pin.cid}`,
         )
-      driver.recheck(driven.key)
+      coordinator.recheck(driven.key)
     }
   }
 }
 
 /** True if a holder could not prove it lately. One that never can waits for its turn like everybody. */
-function isInDoubt({ answers }: DrivenPin): boolean {
+function isInDoubt({ answers }: TrackedPin): boolean {
   for (const { failedAudits } of answers.values())
     if (failedAudits > 0 && failedAudits < limits.auditsFailedMax) return true
   return false
 }
 
 /** So many of a list, those that were audited longest ago. */
-function oldest(list: readonly DrivenPin[], most: number): readonly DrivenPin[] {
+function oldest(list: readonly TrackedPin[], most: number): readonly TrackedPin[] {
   if (list.length <= most) return list
   return list.toSorted((a, b) => a.auditedAtMs - b.auditedAtMs).slice(0, most)
 }

@@ -16,7 +16,6 @@ import { type Deadline, hasEnded } from './trash.ts'
 interface Deps {
   membership: Pick<Membership, 'members'>
   presence: Pick<Presence, 'isCaughtUp'>
-  time: Pick<ClusterTime, 'nowMs'>
 }
 
 /** An add may have finished while its machine was cut off, and that machine may have deleted its own copy by then. */
@@ -25,8 +24,8 @@ export function hasExpiredWish({ presence }: Deps, { wishes }: Pin, deadline: De
 }
 
 /** The list of ended wishes is all that keeps a late value from bringing the pin back. */
-export function mayBeRemoved({ membership, presence, time }: Deps, { ended }: Pin): boolean {
-  const isOld = ended.every(({ atMs }) => time.nowMs() - atMs > times.removalsKeptMs)
+export function mayBeRemoved({ membership, presence }: Deps, { ended }: Pin, nowMs: number): boolean {
+  const isOld = ended.every(({ atMs }) => nowMs - atMs > times.removalsKeptMs)
   return isOld && membership.members().every(({ peer }) => presence.isCaughtUp(peer))
 }
 

@@ -157,7 +157,7 @@ export interface ReplicatedFolder {
       keeps: Keeps
       whole: CID | undefined
       written(): ReadonlyMap<string, CID>
-      release(names: string[]): Promise<void>
+      releaseWritten(names: string[]): Promise<void>
     }
     onChange(listener: () => void): void
     adapt(options: Abortable): Promise<void>

@@ -13,7 +13,7 @@ import { counted } from '../core/units.ts'
 import type { Custody } from './custody/custody.ts'
 import { isGroupKey, setOfKey } from './group-keys.ts'
 import { readManifest } from './groups/manifest.ts'
-import type { Holdings } from './holdings.ts'
+import type { Holdings } from './holder/holdings.ts'
 import type { Locks } from './locks/locks.ts'
 import { cidOfKey } from './pin.ts'
 

@@ -5,8 +5,7 @@ import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import { hasAllBlocks, type WalkDeps } from '../core/walk.ts'
 import { readManifest } from './groups/manifest.ts'
-import type { HeldPin } from './held-pin.ts'
-import type { Holdings } from './holdings.ts'
+import type { Holdings, Replica } from './holder/holdings.ts'
 
 export interface LossCheckDeps extends Omit<WalkDeps, 'readable'> {
   store: WalkDeps['readable']
@@ -16,12 +15,12 @@ export interface LossCheckDeps extends Omit<WalkDeps, 'readable'> {
 
 export class LossCheck implements AsyncDisposable {
   readonly #deps: LossCheckDeps
-  readonly #withdraw: (broken: HeldPin[]) => Promise<void>
+  readonly #withdraw: (broken: Replica[]) => Promise<void>
   readonly #stop = new AbortController()
   #hasNewLoss = false
   #running: Promise<void> | undefined
 
-  constructor(deps: LossCheckDeps, withdraw: (broken: HeldPin[]) => Promise<void>) {
+  constructor(deps: LossCheckDeps, withdraw: (broken: Replica[]) => Promise<void>) {
     this.#deps = deps
     this.#withdraw = withdraw
   }
@@ -55,7 +54,7 @@ export class LossCheck implements AsyncDisposable {
     try {
       while (this.#hasNewLoss) {
         this.#hasNewLoss = false
-        const broken: HeldPin[] = []
+        const broken: Replica[] = []
         for (const held of holdings.all()) {
           await breaks.due({ signal })
           if (!(await this.#isIntact(held, signal))) broken.push(held)
@@ -70,7 +69,7 @@ export class LossCheck implements AsyncDisposable {
   }
 
   /** A group that is fetching a new revision relies on the blocks of its last one. */
-  async #isIntact({ pin, cid, isHeld, verified }: HeldPin, signal: AbortSignal): Promise<boolean> {
+  async #isIntact({ pin, cid, isHeld, verified }: Replica, signal: AbortSignal): Promise<boolean> {
     const { store } = this.#deps
     if (!pin.group) return !isHeld || (await hasAllBlocks({ ...this.#deps, readable: store }, cid, { signal }))
     if (!verified) return true

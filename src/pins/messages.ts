@@ -122,7 +122,7 @@ const driverReport = row('status', {
   absent: maybe(list('list of members', peerId, limits.membersMax)),
 })
 /** What a driver knows of a pin. */
-export type DriverReport = TypeOf<typeof driverReport>
+export type CoordinatorReport = TypeOf<typeof driverReport>
 
 const orphan = row('orphan', {
   id: key,

@@ -3,18 +3,18 @@
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
-import type { DrivenPin } from './driven-pin.ts'
-import type { ReportDeps } from './driver-report.ts'
+import type { ReportDeps } from './coordinator/reports.ts'
+import type { TrackedPin } from './coordinator/tracked-pin.ts'
 import { isOfPin, setOfKey } from './group-keys.ts'
 import type { OnOneSite } from './messages.ts'
 import { copiesOf, isWanted, offloadersOf } from './pin.ts'
 import { type SiteEvidence, siteCauses, whyOnOneSite } from './safety/sites.ts'
 
-type OneSiteDeps = Pick<ReportDeps, 'driver' | 'presence'> & { membership: Membership }
+type OneSiteDeps = Pick<ReportDeps, 'coordinator' | 'presence'> & { membership: Membership }
 
 export function onOneSiteHere(deps: OneSiteDeps): OnOneSite[] {
   const found: OnOneSite[] = []
-  for (const driven of deps.driver.driven()) {
+  for (const driven of deps.coordinator.coordinated()) {
     const { key, pin } = driven
     if (!isWanted(pin) || pin.set || pin.group?.blocks === 0) continue
     const cause = whyOnOneSite(evidenceOf(deps, driven))
@@ -45,17 +45,17 @@ export function joinOnOneSite(all: readonly OnOneSite[]): OnOneSite[] {
   return [...listed, ...counted]
 }
 
-function evidenceOf({ driver, presence, membership }: OneSiteDeps, driven: DrivenPin): SiteEvidence {
+function evidenceOf({ coordinator, presence, membership }: OneSiteDeps, driven: TrackedPin): SiteEvidence {
   const { pin, answers } = driven
   const { members } = membership.view()
   const offloaders = offloadersOf(pin)
   const hasIt = (peer: PeerId): boolean => {
     if (!pin.holders.includes(peer)) return false
-    if (presence.seesPeer(peer)) return driver.confirms(driven, peer)
-    return !presence.isGone(peer) && (pin.proven?.includes(peer) === true || driver.confirms(driven, peer))
+    if (presence.seesPeer(peer)) return coordinator.confirms(driven, peer)
+    return !presence.isGone(peer) && (pin.proven?.includes(peer) === true || coordinator.confirms(driven, peer))
   }
   const obstacles: SiteEvidence['obstacles'] = () => {
-    const { target } = driver.plan(driven)
+    const { target } = coordinator.plan(driven)
     return (peer) => {
       const answer = answers.get(peer)
       if (!presence.seesPeer(peer)) return 'away'

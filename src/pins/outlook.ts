@@ -9,10 +9,10 @@ import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { chooseHolders } from './choose.ts'
-import type { DrivenPin } from './driven-pin.ts'
-import type { ReportDeps } from './driver-report.ts'
+import type { ReportDeps } from './coordinator/reports.ts'
+import { walkOfPin } from './coordinator/situation.ts'
+import type { TrackedPin } from './coordinator/tracked-pin.ts'
 import { copiesOf, offloadersOf, type Pin } from './pin.ts'
-import { walkOfPin } from './situation.ts'
 
 export interface OutlookDeps extends ReportDeps {
   membership: Membership
@@ -25,7 +25,7 @@ const plenty = 10
 /** True if those that are asked first to hold a pin are there, and have room for all of it. */
 export async function isPlenty(
   { membership, presence, peers, clock, log }: OutlookDeps,
-  { pin, key }: Pick<DrivenPin, 'pin' | 'key'>,
+  { pin, key }: Pick<TrackedPin, 'pin' | 'key'>,
   { signal }: Abortable,
 ): Promise<boolean> {
   const view = membership.view()

@@ -9,17 +9,17 @@ import { prefixed } from '../core/prefixed.ts'
 import { equalRights, type Rights } from '../core/rights.ts'
 import { AuditWorker } from './audit.ts'
 import { ClusterTime } from './cluster-time.ts'
+import { Coordinator } from './coordinator/coordinator.ts'
+import { tellCoordinators } from './coordinator/reports.ts'
 import { Custody } from './custody/custody.ts'
 import { History } from './custody/history.ts'
 import { CustodySweeper } from './custody/sweeper.ts'
-import { DriverWorker } from './driver.ts'
-import { tellDrivers } from './driver-report.ts'
 import { groupPrefix } from './group-keys.ts'
 import { Groups } from './groups/groups.ts'
 import { LocalGroups } from './groups/local-groups.ts'
 import { PinSets } from './groups/pin-sets.ts'
-import { HolderWorker } from './holder.ts'
-import { Holdings } from './holdings.ts'
+import { Holder } from './holder/holder.ts'
+import { Holdings } from './holder/holdings.ts'
 import { KeptCopies } from './kept-copies.ts'
 import { lockTimes } from './locks/limits.ts'
 import { Locks } from './locks/locks.ts'
@@ -28,6 +28,7 @@ import { pinPrefix } from './pin.ts'
 import { Pool } from './pool.ts'
 import type { PinsDeps, PinsSettings } from './ports.ts'
 import { Presence } from './presence.ts'
+import { protectCopies } from './protection.ts'
 import { Reconciler } from './reconcile/reconciler.ts'
 import { Room } from './room.ts'
 import { act, answerCalls, type ServeDeps } from './serve.ts'
@@ -49,8 +50,8 @@ export interface Parts extends PinsDeps {
   room: Room
   peers: Peers
   upgrades: Upgrades
-  driver: DriverWorker
-  holder: HolderWorker
+  coordinator: Coordinator
+  holder: Holder
   kept: KeptCopies
   reconciler: Reconciler
   groups: Groups
@@ -94,37 +95,43 @@ export async function openParts(
   scope.defer(() => custody.journal.storePresence().catch(() => {}))
   const shared = { self, readable, onLetGo, time, passed, presence, holdings, room, peers, upgrades, rights, custody }
   const common = { ...deps, ...shared, locks }
-  const driver: DriverWorker = new DriverWorker(common, options)
-  const holder = new HolderWorker({ ...common, tell: (told) => tellDrivers(common, driver, told) }, options)
-  const groups = new Groups({ ...common, driver, release: (keys) => reconciler.release(keys) }, options)
+  const coordinator: Coordinator = new Coordinator(common, options)
+  const holder = new Holder({ ...common, tell: (told) => tellCoordinators(common, coordinator, told) }, options)
+  const groups = new Groups({ ...common, coordinator, release: (keys) => reconciler.release(keys) }, options)
   const local = await LocalGroups.open({ ...common, groups, named })
-  const pinSets = new PinSets({ ...common, driver, groups, local })
-  const reconciler: Reconciler = new Reconciler({ ...common, driver, holder, register, pinSets })
-  const serving: ServeDeps = { ...common, driver, holder, reconciler, pinSets }
+  scope.defer(named.guard(protectCopies([holdings, local], custody, locks)))
+  const pinSets = new PinSets({ ...common, coordinator, groups, local })
+  const reconciler: Reconciler = new Reconciler({ ...common, coordinator, holder, register, pinSets })
+  const serving: ServeDeps = { ...common, coordinator, holder, reconciler, pinSets }
   calls = scope.use(await deps.openCalls({ protocol, answer: answerCalls(serving) }))
   const history = new History({ ...common, groups, trashMs })
   const kept = new KeptCopies(common)
   const pool = new Pool({ ...common, groups, local, named, holder, kept, pinSets, history, trashMs })
-  const workers = [
-    driver,
+  const audits = new AuditWorker({ ...common, coordinator })
+  const sweeper = scope.use(new CustodySweeper({ ...common, groups, trashMs }))
+  const replicating = [coordinator, holder, holder.diskWatch, reconciler, audits]
+  const workers = [...replicating, upgrades, passed, local, pinSets, kept, sweeper]
+  const parts = {
+    ...common,
+    coordinator,
     holder,
-    holder.diskWatch,
+    kept,
     reconciler,
-    new AuditWorker({ ...common, driver }),
-    upgrades,
-    passed,
+    groups,
     local,
     pinSets,
-    kept,
-    scope.use(new CustodySweeper({ ...common, groups, trashMs })),
-  ]
-  const parts = { ...common, driver, holder, kept, reconciler, groups, local, pinSets, pool, history, options, workers }
+    pool,
+    history,
+    options,
+    workers,
+  }
   connect(parts, scope)
   return parts
 }
 
 function connect(parts: Parts, scope: Scope): void {
-  const { membership, records, store, holdings, driver, holder, kept, reconciler, upgrades, local, pinSets } = parts
+  const { membership, records, store, holdings, coordinator, holder, kept, reconciler, upgrades, local, pinSets } =
+    parts
   scope.defer(() => holder.close())
   if (holdings.isRechecking) holder.recheckAll()
   const onLoss = (): void => {
@@ -139,7 +146,7 @@ function connect(parts: Parts, scope: Scope): void {
   for (const prefix of [pinPrefix, groupPrefix])
     scope.defer(
       records.follow(prefix, (record) => {
-        driver.follow(record)
+        coordinator.follow(record)
         pinSets.changed(record.key)
       }),
     )
@@ -151,7 +158,7 @@ function connect(parts: Parts, scope: Scope): void {
       if (now !== members && members.some(({ peer }) => !now.some((other) => other.peer === peer)))
         reconciler.onMembersLost()
       members = now
-      driver.wake()
+      coordinator.wake()
       upgrades.onMembersChanged()
       parts.passed.onMembersChanged()
       local.wake()

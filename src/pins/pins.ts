@@ -10,24 +10,25 @@ import { Scope } from '../base/scope.ts'
 import type { Worker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
+import { superseded } from '../core/roots.ts'
 import { times } from '../core/times.ts'
 import { addPin } from './adding.ts'
+import { askCoordinators, tooLarge } from './coordinator/reports.ts'
 import type { History } from './custody/history.ts'
 import { restoreAsAdmin } from './custody/rescue.ts'
-import { askDrivers, tooLarge } from './driver-report.ts'
 import { PinsError } from './errors.ts'
 import { pinsCalled, previewAll } from './every-pin.ts'
 import type { Losses } from './folder-set.ts'
 import { groupPrefix, isGroupKey, isOfPin, pinSetPrefix, setOfKey } from './group-keys.ts'
 import { lossesOf, probedLosses } from './groups/availability.ts'
 import { infoOfSet } from './groups/set-info.ts'
-import type { DriverReport, Orphan, Ruled } from './messages.ts'
+import type { CoordinatorReport, Orphan, Ruled } from './messages.ts'
 import { isPlenty, isWaitingWorthIt, lookAhead } from './outlook.ts'
 import { openParts, type Parts } from './parts.ts'
 import { decodePinOf, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf, pinPrefix } from './pin.ts'
 import type { Pool } from './pool.ts'
 import type { Change, PinsDeps, PinsSettings, PinsSummary, Preview, Shortage } from './ports.ts'
-import { isSafeToDrop } from './reconcile/release-proof.ts'
+import { reasonToDrop } from './reconcile/release-proof.ts'
 import { restore, unpin } from './removing.ts'
 import type { GroupState } from './safety/verdict.ts'
 import { waitingAnywhere } from './shortage.ts'
@@ -116,10 +117,12 @@ class OpenPins implements Pins {
     // Groups that were written here keep their blocks too.
     await local.releaseProven(local.keys(groupPrefix + pinSetPrefix), { signal })
     if (!kept) return true
-    if (!holdings.get(key) && !(await isSafeToDrop(this.#parts, key, { signal }))) return false
+    // The root stays with a replica.
+    const reason = holdings.get(key) ? superseded : await reasonToDrop(this.#parts, key, { signal })
+    if (!reason) return false
     // Pinned anew meanwhile, it stays for that.
     if (holdings.ownPin(key) !== kept) return false
-    await holdings.removeOwn(key, { isVoluntary: true })
+    await holdings.removeOwn(key, { ...reason, isVoluntary: true })
     return true
   }
 
@@ -130,7 +133,7 @@ class OpenPins implements Pins {
   async #look(cid: CID, { signal }: Abortable): Promise<Looked | undefined> {
     const { records, pinSets } = this.#parts
     const key = pinKey(cid)
-    const report = (await askDrivers(this.#parts, [key], { signal })).get(key)
+    const report = (await askCoordinators(this.#parts, [key], { signal })).get(key)
     const record = report ? undefined : await records.get(key, { signal })
     // All owners of the record may be among the machines that were lost.
     const pin = report
@@ -141,11 +144,12 @@ class OpenPins implements Pins {
     return pin && isWanted(pin) ? await this.#describe(pin, report, signal) : undefined
   }
 
-  async #describe(pin: Pin, report: DriverReport | undefined, signal: AbortSignal | undefined): Promise<Looked> {
-    const { driver, upgrades } = this.#parts
+  async #describe(pin: Pin, report: CoordinatorReport | undefined, signal: AbortSignal | undefined): Promise<Looked> {
+    const { coordinator, upgrades } = this.#parts
     // A driver of an earlier release does not know that an upgrade would help.
-    const isTooLarge = report?.why !== undefined && pin.sizeBytes > driver.largestRoom && upgrades.pending().length > 0
-    const told = isTooLarge ? { ...report, ...tooLarge(pin, driver) } : report
+    const isTooLarge =
+      report?.why !== undefined && pin.sizeBytes > coordinator.largestRoom && upgrades.pending().length > 0
+    const told = isTooLarge ? { ...report, ...tooLarge(pin, coordinator) } : report
     if (!pin.set || !isWanted(pin)) return { pin, info: infoOf(this.#parts, pin, told) }
     const states = await this.#parts.pinSets.states(pin.set, { signal })
     return { pin, states, info: infoOfSet(this.#parts, pin, states) }
@@ -186,7 +190,7 @@ class OpenPins implements Pins {
     for (let after = pinPrefix; ; ) {
       const { entries, next, unreached } = await records.list(pinPrefix, { after, signal })
       for (const peer of unreached) silent.add(peer)
-      const told = await askDrivers(
+      const told = await askCoordinators(
         this.#parts,
         entries.map(({ key }) => key),
         { signal },
@@ -204,9 +208,9 @@ class OpenPins implements Pins {
 
   // Each record is at several members: fewer that are silent hide none.
   #requireAll(silent: ReadonlySet<PeerId>): void {
-    const { membership, driver } = this.#parts
+    const { membership, coordinator } = this.#parts
     const owners = membership.view().members.filter(({ capacity }) => capacity > 0).length
-    if (silent.size === 0 || silent.size < Math.min(driver.copies, owners)) return
+    if (silent.size === 0 || silent.size < Math.min(coordinator.copies, owners)) return
     throw new PinsError(
       'PINS_UNREACHED',
       `there may be more pins: ${silent.size} members did not answer (${[...silent].join(', ')}); ask again when they are back`,
@@ -245,9 +249,9 @@ class OpenPins implements Pins {
 
   /** Members that could hold it, as far as is known: large enough, wished for, and in none of the `unable` states. */
   #possible({ pin, info, states }: Looked, unable: readonly string[]): number {
-    const { driver } = this.#parts
+    const { coordinator } = this.#parts
     const possibleFor = (pin: Pin, places: readonly { peer: PeerId; state: string }[]): number =>
-      driver.possibleFor(pin, new Set(places.flatMap(({ peer, state }) => (unable.includes(state) ? [peer] : []))))
+      coordinator.possibleFor(pin, new Set(places.flatMap(({ peer, state }) => (unable.includes(state) ? [peer] : []))))
     if (!states)
       return possibleFor(
         pin,
@@ -263,9 +267,9 @@ class OpenPins implements Pins {
   }
 
   async *holders(cid: CID, { signal }: Abortable = {}): AsyncGenerator<PeerInfo> {
-    const { driver, records, groups, pinSets } = this.#parts
+    const { coordinator, records, groups, pinSets } = this.#parts
     const key = pinKey(cid)
-    const pin = driver.get(key)?.pin ?? pinOf(await records.get(key, { signal }))
+    const pin = coordinator.get(key)?.pin ?? pinOf(await records.get(key, { signal }))
     if (!pin) return
     yield* groups.reachable([...pin.holders, ...pin.wishes.map(({ by }) => by)])
     if (pin.set) yield* groups.reachable(await pinSets.holders(pin.set, { signal }))
@@ -288,9 +292,9 @@ class OpenPins implements Pins {
   }
 
   change({ copies, capacity, graceMs, sleepMs, concurrency, lockMaxMs }: Parameters<Pins['change']>[0]): void {
-    const { driver, room, presence, holder, locks } = this.#parts
+    const { coordinator, room, presence, holder, locks } = this.#parts
     locks.maxMs = lockMaxMs ?? locks.maxMs
-    driver.copies = copies
+    coordinator.copies = copies
     if (room.capacity !== capacity) room.capacity = capacity
     presence.change({ graceMs, sleepMs })
     holder.queue.places = concurrency
@@ -321,14 +325,14 @@ class OpenPins implements Pins {
   }
 
   summary(): PinsSummary {
-    const { holdings, room, driver } = this.#parts
+    const { holdings, room, coordinator } = this.#parts
     // The groups of one pin or folder count as one. Folders report their own copies.
     const nameOf = (key: string) => (isGroupKey(key) ? setOfKey(key) : key)
     const [driven, short] = [new Set<string>(), new Set<string>()]
-    for (const one of driver.driven()) {
+    for (const one of coordinator.coordinated()) {
       if (!isWanted(one.pin) || one.pin.set || (one.pin.group && !isOfPin(one.key))) continue
       driven.add(nameOf(one.key))
-      if (driver.isShort(one)) short.add(nameOf(one.key))
+      if (coordinator.isShort(one)) short.add(nameOf(one.key))
     }
     const { usedBytes: heldBytes, comingBytes: reservedBytes, capacity } = room
     const pins = new Set(Array.from(holdings.all(), ({ key }) => nameOf(key))).size
@@ -354,7 +358,7 @@ class OpenPins implements Pins {
     if (pin.holders.length === 0) return { ...infoOf(this.#parts, pin, undefined), why: undefined }
     const key = pinKey(CID.parse(pin.cid))
     try {
-      const told = (await askDrivers(this.#parts, [key], { signal })).get(key)
+      const told = (await askCoordinators(this.#parts, [key], { signal })).get(key)
       return infoOf(this.#parts, told ? mergePins(decodePinOf(key, told.pin), pin) : pin, told)
     } catch {
       return infoOf(this.#parts, pin, undefined)

@@ -7,6 +7,7 @@ import { chunksOf } from '../base/parallel.ts'
 import { type Block, keyOfBlock } from '../core/block.ts'
 import { BlockIndex } from '../core/block-index.ts'
 import type { Fetcher, Table } from '../core/ports.ts'
+import type { NamedRoots, Reason } from '../core/roots.ts'
 import { keyIdIn } from '../core/sealed.ts'
 import type { FolderHooks, FolderSet, ReplicatedFolder, StoredSet } from './folder-set.ts'
 import { prefixOfSet } from './group-keys.ts'
@@ -21,13 +22,12 @@ import { roleChange, withPlacement } from './groups/placement.ts'
 import { SealedIndex, type SealedIndexDeps } from './groups/sealed-index.ts'
 import type { SetBuilder, SetOptions } from './groups/set-builder.ts'
 import type { UpkeepDeps } from './groups/upkeep.ts'
-import type { HolderWorker } from './holder.ts'
+import type { Holder } from './holder/holder.ts'
 import type { KeptCopies } from './kept-copies.ts'
 import { announcedRow } from './locks/formats.ts'
 import type { Locks } from './locks/locks.ts'
 import { inForce } from './locks/notices.ts'
 import { type GroupPin, isTrash, isWanted, type Pin } from './pin.ts'
-import type { NamedRoots } from './ports.ts'
 import type { Sealing } from './sealing.ts'
 import { removed, restored } from './trash.ts'
 import type { Upgrades } from './upgrades.ts'
@@ -36,7 +36,7 @@ export interface PoolDeps extends Omit<UpkeepDeps, 'hooks'> {
   named: NamedRoots
   locks: Locks
   fetcher: Fetcher
-  holder: HolderWorker
+  holder: Holder
   kept: Pick<KeptCopies, 'doubtedLocks'>
   pinSets: PinSets
   trashMs: number
@@ -128,10 +128,10 @@ export class Pool {
   }
 
   /** Drops the manifests of a folder, and what was kept with them. */
-  async forget(set: string): Promise<void> {
+  async forget(set: string, reason: Reason): Promise<void> {
     const { local, table } = this.#deps
     await table.write([{ delete: coveredRow(set) }, { delete: announcedRow(set) }])
-    for (const key of local.keys(prefixOfSet(set))) await local.drop(key)
+    for (const key of local.keys(prefixOfSet(set))) await local.drop(key, reason)
   }
 
   /** The groups of an encrypted set, whether each is completely here, and the keys that those here need. It fetches no block. */

@@ -18,8 +18,10 @@ import type {
   Losses,
   Membership,
   Table,
+  TransactionalTable,
 } from '../core/ports.ts'
 import type { Rights } from '../core/rights.ts'
+import type { NamedRoots, RootsChange } from '../core/roots.ts'
 import type { Cause, Doubt, OnOneSite } from './messages.ts'
 
 /** A record as pins see it: the values that were written at the same time, and the version that they make. */
@@ -62,17 +64,10 @@ export interface Roots {
   has(cid: CID): boolean
   /** All that are kept, in no order. */
   list(): Iterable<CID>
-  /** Durable when it resolves; the blocks must be held by a lease until then. */
-  add(cid: CID): Promise<void>
+  /** Durable when it resolves; the blocks must be held by a lease until then. `more` is part of the same transaction. */
+  add(cid: CID, more?: RootsChange): Promise<void>
   /** False if it was not there. Durable when it resolves. */
-  remove(cid: CID): Promise<boolean>
-}
-
-/** Roots that are replaced as a whole and may be incomplete. */
-export interface NamedRoots {
-  keep(name: string, cid: CID | undefined, options?: { drops?: string; metadataOnly?: boolean }): Promise<void>
-  kept(name: string): CID | undefined
-  names(prefix: string): string[]
+  remove(cid: CID, more: RootsChange): Promise<boolean>
 }
 
 export type Measured = BlockReader & Pick<BlockStore, 'sizeOf'>
@@ -101,11 +96,11 @@ export interface PinsDeps extends ActivityDeps {
   measure(cid: CID, options?: Abortable & { reader?: Measured }): Promise<number>
   openCalls(options: { protocol: string; answer: AnswerCall }): Promise<Calls>
   /** What this peer holds, and promises to hold. */
-  table: Table
+  table: TransactionalTable
   /** For the vault: the table of the readable pins, which knows the releases of members that the vault has never met. */
   readableTable?: Table | undefined
   /** Its locks, which stay when it leaves the cluster. Default: a part of `table`. */
-  lockTable?: Table | undefined
+  lockTable?: TransactionalTable | undefined
   /** Something here is not needed any more, and may be collected. */
   onLetGo(): void
   clock: Clock

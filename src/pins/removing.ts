@@ -9,7 +9,7 @@ import type { ClusterTime } from './cluster-time.ts'
 import type { History } from './custody/history.ts'
 import { PinsError } from './errors.ts'
 import type { PinSets } from './groups/pin-sets.ts'
-import type { Holdings } from './holdings.ts'
+import type { Holdings } from './holder/holdings.ts'
 import { encodePin, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf } from './pin.ts'
 import type { PinRecord, PinRecords, PinsSettings } from './ports.ts'
 import type { Reconciler } from './reconcile/reconciler.ts'
@@ -56,7 +56,8 @@ export async function unpin(
     await alignGroups(deps, after, signal)
   }
   // Who pinned it anew meanwhile here keeps it: that wish has not been ended.
-  if (trashMs === 0 && after.wishes.length === 0 && holdings.ownPin(key) === kept) await holdings.removeOwn(key)
+  if (trashMs === 0 && after.wishes.length === 0 && holdings.ownPin(key) === kept)
+    await holdings.removeOwn(key, { kind: 'ended' })
   reconciler.release([key])
   return true
 }

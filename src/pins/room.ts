@@ -7,7 +7,7 @@ import type { CID } from 'multiformats/cid'
 import { textOf } from '../base/bytes.ts'
 import type { HeldBytes, HeldCount, Lease } from '../core/ports.ts'
 import type { Custody } from './custody/custody.ts'
-import type { Holdings } from './holdings.ts'
+import type { Holdings } from './holder/holdings.ts'
 
 export interface RoomDeps {
   store: HeldBytes

@@ -7,13 +7,13 @@ import type { PeerId } from '../core/peer.ts'
 import type { AnswerCall, BlockReader, BlockStore, Membership } from '../core/ports.ts'
 import { type Rights, requireRight } from '../core/rights.ts'
 import { answerAudit } from './audit.ts'
+import type { Coordinator } from './coordinator/coordinator.ts'
+import { reportOn } from './coordinator/reports.ts'
 import { custodyOf, snapshotsAt } from './custody/answers.ts'
 import type { Custody } from './custody/custody.ts'
-import type { DriverWorker } from './driver.ts'
-import { reportOn } from './driver-report.ts'
 import { PinsError } from './errors.ts'
 import type { PinSets } from './groups/pin-sets.ts'
-import type { HolderWorker } from './holder.ts'
+import type { Holder } from './holder/holder.ts'
 import { type Answer, answers, type Doubt, type Request, requests } from './messages.ts'
 import { onOneSiteHere } from './one-site.ts'
 import { pinKey } from './pin.ts'
@@ -38,8 +38,8 @@ export interface ServeDeps {
   room: Room
   rights: Rights
   custody: Custody
-  driver: DriverWorker
-  holder: HolderWorker
+  coordinator: Coordinator
+  holder: Holder
   reconciler: Reconciler
   pinSets: Pick<PinSets, 'untracked'>
 }
@@ -54,7 +54,7 @@ export function answerCalls(deps: ServeDeps): AnswerCall {
 
 /** Does what a request asks, of this peer itself too. */
 export async function act(deps: ServeDeps, request: Request, from: PeerId): Promise<Answer> {
-  const { clock, room, driver, holder, reconciler, store } = deps
+  const { clock, room, coordinator, holder, reconciler, store } = deps
   const head = () => ({ nowMs: clock.nowMs(), usedBytes: room.usedBytes + room.comingBytes })
   const noted = () =>
     ({ ...head(), kind: 'noted', level: undefined, freeBytes: undefined, isDamaged: holder.losses.isRunning }) as const
@@ -68,7 +68,7 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
       reconciler.release(request.keys)
       return noted()
     case 'report':
-      driver.reported(from, request.progress)
+      coordinator.reported(from, request.progress)
       return noted()
     case 'tell': {
       // What does not fit counts as not known, and is asked for again, alone or elsewhere.

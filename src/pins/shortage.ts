@@ -9,7 +9,7 @@ import { votersOf } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
-import { askDrivers, type ReportDeps, reportOn } from './driver-report.ts'
+import { askCoordinators, type ReportDeps, reportOn } from './coordinator/reports.ts'
 
 import { isOfPin, setOfKey } from './group-keys.ts'
 import type { OnOneSite, Reason } from './messages.ts'
@@ -28,23 +28,23 @@ export interface ShortageDeps extends ReportDeps {
 
 /** Of the pins and groups that this peer drives; the commonest reasons first. */
 export function waitingHere(
-  deps: Pick<ReportDeps, 'driver' | 'presence'> & { pinSets: { untracked: ReadonlySet<string> } },
+  deps: Pick<ReportDeps, 'coordinator' | 'presence'> & { pinSets: { untracked: ReadonlySet<string> } },
   except: readonly string[] = [],
 ): { pins: number; reasons: Reason[]; isCopying: boolean } {
   const found: Reason[] = []
   for (const key of deps.pinSets.untracked) {
-    const set = deps.driver.get(key)?.pin.set
+    const set = deps.coordinator.get(key)?.pin.set
     if (set) found.push({ why: untrackedText, cause: 'failing', copies: 0, down: [key], pins: 0, sets: [set.id] })
   }
   // In a cluster with fewer members than `copies` every pin is short. Those must not use up the sample and hide the endangered ones.
   const looked = { onAll: 0, others: 0 }
   let isCopying = false
-  for (const driven of deps.driver.driven()) {
+  for (const driven of deps.coordinator.coordinated()) {
     const { key, pin } = driven
-    if (!isWanted(pin) || pin.group?.blocks === 0 || !deps.driver.isShort(driven)) continue
+    if (!isWanted(pin) || pin.group?.blocks === 0 || !deps.coordinator.isShort(driven)) continue
     if (pin.group && except.includes(setOfKey(key))) continue
-    const held = pin.holders.filter((peer) => deps.driver.confirms(driven, peer) && deps.presence.seesPeer(peer))
-    const isOnAll = hasPossibleCopies(held.length, copiesOf(pin), deps.driver.possibleFor(pin))
+    const held = pin.holders.filter((peer) => deps.coordinator.confirms(driven, peer) && deps.presence.seesPeer(peer))
+    const isOnAll = hasPossibleCopies(held.length, copiesOf(pin), deps.coordinator.possibleFor(pin))
     if (looked[isOnAll ? 'onAll' : 'others']++ >= limits.pinsSampledForReasons) continue
     const { why, cause, copiesWithAway: copies, holders = [] } = reportOn(deps, key) ?? {}
     isCopying ||= why === undefined && !isOnAll
@@ -107,7 +107,7 @@ export async function waitingAnywhere(
   const away = owners.filter(({ peer }) => !presence.seesPeer(peer)).length
   // Every record has an owner among the voters.
   const isVoterAway = votersOf(owners).some(({ peer }) => !presence.seesPeer(peer))
-  const isPartial = isVoterAway && away >= Math.min(deps.driver.copies, owners.length)
+  const isPartial = isVoterAway && away >= Math.min(deps.coordinator.copies, owners.length)
   return {
     pins: pins + counted.size,
     reasons: distinct,
@@ -145,7 +145,7 @@ function combine(reasons: readonly Reason[]): Reason[] {
 
 /** Members of earlier releases send only a sentence. The state of a pin that has that reason supplies the rest. */
 async function withCauses(
-  { list, driver }: ShortageDeps,
+  { list, coordinator }: ShortageDeps,
   reasons: Reason[],
   signal: AbortSignal | undefined,
 ): Promise<Reason[]> {
@@ -156,7 +156,7 @@ async function withCauses(
         const at = open.get(pin.why ?? '')
         if (at === undefined) continue
         open.delete(pin.why!)
-        reasons[at] = { ...reasons[at]!, ...causeOf(pin, driver.largestRoom) }
+        reasons[at] = { ...reasons[at]!, ...causeOf(pin, coordinator.largestRoom) }
         if (open.size === 0) break
       }
   } catch {
@@ -179,7 +179,7 @@ export function causeOf(
 async function namesOf(deps: ReportDeps, keys: string[], signal: AbortSignal | undefined): Promise<Shortage['down']> {
   if (keys.length === 0) return undefined
   const [pins, folders] = [new Set<string>(), new Set<string>()]
-  for (const [key, report] of await askDrivers(deps, keys, { signal })) {
+  for (const [key, report] of await askCoordinators(deps, keys, { signal })) {
     const { cid, group, series, label } = decodePinOf(key, report.pin)
     if (series || (group && !isOfPin(key))) folders.add(label?.name ?? cid)
     else if (!group || group.subject) pins.add(group?.subject ?? cid)

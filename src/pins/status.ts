@@ -4,7 +4,7 @@ import type { PinInfo } from '../api/pins.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { lastDateMs } from '../core/units.ts'
-import type { DriverReport, ReportedHolder } from './messages.ts'
+import type { CoordinatorReport, ReportedHolder } from './messages.ts'
 import { copiesOf, endOf, type Pin } from './pin.ts'
 import { zonesIn } from './safety/tolerance.ts'
 import { holdersOf, isMoving, toleratedBy } from './safety/verdict.ts'
@@ -13,7 +13,7 @@ import { holdersOf, isMoving, toleratedBy } from './safety/verdict.ts'
 export function infoOf(
   { membership }: { membership: Pick<Membership, 'member'> },
   pin: Pin,
-  report: DriverReport | undefined,
+  report: CoordinatorReport | undefined,
 ): PinInfo {
   const [copies, zoneOf] = [copiesOf(pin), zonesIn(membership)]
   const asked = (peer: PeerId): ReportedHolder => ({ peer, state: 'asked', doneBytes: 0, why: undefined })

@@ -2,8 +2,7 @@
 // under an id that tells how often it has been removed and restored. So members that know of no trash keep it just as long, and
 // merging needs nothing new.
 import type { Abortable } from '../base/abort.ts'
-import type { HeldPin } from './held-pin.ts'
-import type { Holdings } from './holdings.ts'
+import type { Holdings, Replica } from './holder/holdings.ts'
 import {
   endOf,
   isRemoved,
@@ -66,10 +65,10 @@ interface TrashDeps {
 }
 
 /** What of the trash here goes for so many bytes of something else: what was removed first. */
-export async function oldestTrash(deps: TrashDeps, needBytes: number, { signal }: Abortable): Promise<HeldPin[]> {
+export async function oldestTrash(deps: TrashDeps, needBytes: number, { signal }: Abortable): Promise<Replica[]> {
   const trash = [...deps.holdings.all()].filter(({ pin, wasHeld }) => wasHeld && isTrash(pin))
   trash.sort((a, b) => (endOf(a.pin) ?? 0) - (endOf(b.pin) ?? 0))
-  const going: HeldPin[] = []
+  const going: Replica[] = []
   let leftBytes = needBytes
   for (const held of trash) {
     if (leftBytes <= 0) break
@@ -81,7 +80,7 @@ export async function oldestTrash(deps: TrashDeps, needBytes: number, { signal }
 }
 
 /** Somebody may have restored it, and nobody have told yet. False while that cannot be found out. */
-async function isStillTrash({ records, holdings }: TrashDeps, held: HeldPin, { signal }: Abortable): Promise<boolean> {
+async function isStillTrash({ records, holdings }: TrashDeps, held: Replica, { signal }: Abortable): Promise<boolean> {
   const record = await records.get(held.key, { ownersOnly: true, signal }).catch(() => undefined)
   signal?.throwIfAborted()
   if (!record || record.stale) return false

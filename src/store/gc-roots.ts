@@ -2,11 +2,14 @@
 // the codec counts, because what hangs below a node does not hang below the same bytes as a leaf. It remembers the CID as
 // it was given.
 //
-// Besides, other components keep one root each under a name of their own, and replace it with one write. Those are no pins.
+// Besides, other components keep one root each under a name of their own. Those are no pins. `change` is the gate that every
+// release or replacement passes; src/core/roots.ts has its rules.
 import { CID } from 'multiformats/cid'
 import type { Clock } from '../base/clock.ts'
 import { readVarint, varintBytes } from '../base/frames.ts'
+import { type Guard, isPermitted, NamedRoots, type Reason, type RootEdit, type RootsChange } from '../core/roots.ts'
 import type { Catalog } from './catalog.ts'
+import { StoreError } from './errors.ts'
 
 export interface Pin {
   cid: CID
@@ -24,13 +27,7 @@ export interface Root extends Omit<Pin, 'addedMs'> {
   isNamed: boolean
 }
 
-export interface KeepOptions {
-  drops?: string
-  /** Keeps only the blocks that can have links, and none of the raw blocks that hold file data. */
-  metadataOnly?: boolean
-}
-
-export class GcRoots {
+export class GcRoots extends NamedRoots {
   readonly #catalog: Catalog
   readonly #clock: Clock
   /** Pins removed since the store was opened. */
@@ -39,8 +36,10 @@ export class GcRoots {
   replaced = 0
   /** By name, what is kept there since `takeLate` was last called. */
   readonly #late = new Map<string, Root>()
+  readonly #guards = new Set<Guard>()
 
   constructor(deps: { catalog: Catalog; clock: Clock }) {
+    super()
     this.#catalog = deps.catalog
     this.#clock = deps.clock
   }
@@ -52,11 +51,9 @@ export class GcRoots {
   }
 
   /** False if it was not pinned. Durable when it resolves. */
-  async remove(cid: CID): Promise<boolean> {
-    const key = keyOf(cid)
-    if (!this.#catalog.pins.doesExist(key)) return false
-    await this.#catalog.change(() => void this.#catalog.pins.remove(key))
-    this.removed++
+  async remove(cid: CID, reason: Reason): Promise<boolean> {
+    if (!this.get(cid)) return false
+    await this.change({ edits: [{ name: cid, root: undefined }], reason })
     return true
   }
 
@@ -80,21 +77,45 @@ export class GcRoots {
       yield { ...parsePin(value), isNamed: key[0] === 0 }
   }
 
-  /**
-   * Keeps a root with all below under a name, in place of the one before; undefined: none. As durable and leased as with `add`.
-   * `drops`: what is kept under this name is let go at the same time.
-   */
-  async keep(name: string, cid: CID | undefined, { drops, metadataOnly = false }: KeepOptions = {}): Promise<void> {
+  /** Throws STORE_FAILED for a reason that a root does not permit, and what a guard throws. Nothing has changed then. */
+  async change({ edits, reason, rows }: RootsChange): Promise<void> {
     const { pins } = this.#catalog
-    const key = keyOfName(name)
-    const gone = [key, ...(drops === undefined ? [] : [keyOfName(drops)])].filter((key) => pins.doesExist(key))
-    if (cid) this.#late.set(name, { cid, recursive: true, isNamed: true, ...(metadataOnly && { metadataOnly }) })
-    else this.#late.delete(name)
+    const leaving = edits.flatMap((edit) => this.#leaving(edit) ?? [])
+    for (const { name } of leaving)
+      if (typeof name === 'string' && !isPermitted(name, reason))
+        throw new StoreError('STORE_FAILED', `the root ${name} may not be released as '${reason.kind}'`)
+    const guarding = leaving.flatMap(({ name, root }) =>
+      [...this.#guards].flatMap((one) => one(name, root, reason) ?? []),
+    )
+    // Changes that no guard delays stay in the order of their calls.
+    if (guarding.length > 0) await Promise.all(guarding)
+    for (const { name, root, metadataOnly } of edits) {
+      if (typeof name !== 'string') continue
+      if (root)
+        this.#late.set(name, { cid: root, recursive: true, isNamed: true, ...(metadataOnly && { metadataOnly }) })
+      else this.#late.delete(name)
+    }
     await this.#catalog.change(() => {
-      for (const old of gone) void pins.remove(old)
-      if (cid) void pins.put(key, bytesOf(cid, true, this.#clock.nowMs(), metadataOnly))
+      for (const { name, root, metadataOnly } of edits) {
+        if (root) void pins.put(keyOf(name), bytesOf(root, true, this.#clock.nowMs(), metadataOnly))
+        else void pins.remove(keyOf(name))
+      }
+      rows?.()
     })
-    if (gone.length > 0) this.replaced++
+    for (const { name } of leaving) this[typeof name === 'string' ? 'replaced' : 'removed']++
+  }
+
+  guard(guard: Guard): () => void {
+    this.#guards.add(guard)
+    return () => this.#guards.delete(guard)
+  }
+
+  /** The present root, if the edit keeps less of it. */
+  #leaving({ name, root, metadataOnly }: RootEdit): { name: string | CID; root: CID } | undefined {
+    const value = this.#catalog.pins.get(keyOf(name))
+    const before = value && parsePin(value)
+    const stays = typeof name === 'string' ? root?.equals(before?.cid) && (!metadataOnly || before?.metadataOnly) : root
+    return before && !stays ? { name, root: before.cid } : undefined
   }
 
   /** What was kept under a name since the last call. One root may go from name to name, past whoever goes through `all` meanwhile. */
@@ -106,12 +127,12 @@ export class GcRoots {
 
   /** The names that begin with a prefix. */
   names(prefix: string): string[] {
-    const range = { start: keyOfName(prefix), end: Buffer.concat([keyOfName(prefix), Uint8Array.of(0xff)]) }
+    const range = { start: keyOf(prefix), end: Buffer.concat([keyOf(prefix), Uint8Array.of(0xff)]) }
     return Array.from(this.#catalog.pins.getRange(range), ({ key }) => Buffer.from(key).toString('utf8', 1))
   }
 
   kept(name: string): CID | undefined {
-    const value = this.#catalog.pins.get(keyOfName(name))
+    const value = this.#catalog.pins.get(keyOf(name))
     return value && parsePin(value).cid
   }
 }
@@ -119,16 +140,13 @@ export class GcRoots {
 /** CIDs begin with their version: names come before all of them. */
 const firstPin = Uint8Array.of(1)
 
-function keyOfName(name: string): Uint8Array {
-  return Buffer.concat([Uint8Array.of(0), Buffer.from(name)])
-}
-
 function bytesOf(cid: CID, recursive: boolean, addedMs: number, metadataOnly = false): Uint8Array {
   return Buffer.concat([varintBytes(metadataOnly ? 2 : recursive ? 1 : 0), varintBytes(addedMs), cid.bytes])
 }
 
-function keyOf(cid: CID): Uint8Array {
-  return CID.createV1(cid.code, cid.multihash).bytes
+function keyOf(name: string | CID): Uint8Array {
+  if (typeof name === 'string') return Buffer.concat([Uint8Array.of(0), Buffer.from(name)])
+  return CID.createV1(name.code, name.multihash).bytes
 }
 
 function parsePin(value: Uint8Array): Pin {

@@ -21,7 +21,7 @@ import type {
   LinksOf,
   Losses,
   Passing,
-  Table,
+  TransactionalTable,
 } from '../core/ports.ts'
 import type { Reporting } from '../core/progress.ts'
 import { adoptFiles, type StorePlace } from './adopt.ts'
@@ -311,7 +311,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   }
 
   /** A durable table for another component. */
-  table(name: string): Table {
+  table(name: string): TransactionalTable {
     return new CatalogTable(this.#catalog, name)
   }
 

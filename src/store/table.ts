@@ -2,11 +2,11 @@
 // by a prefix, so that opening one costs nothing.
 import { copyOf } from '../base/bytes.ts'
 import { limits } from '../core/limits.ts'
-import type { Table, TableOperation } from '../core/ports.ts'
+import type { PreparedRows, TableOperation, TransactionalTable } from '../core/ports.ts'
 import type { Catalog } from './catalog.ts'
 import { StoreError } from './errors.ts'
 
-export class CatalogTable implements Table {
+export class CatalogTable implements TransactionalTable {
   readonly #catalog: Catalog
   readonly #prefix: string
 
@@ -31,15 +31,19 @@ export class CatalogTable implements Table {
   }
 
   async write(operations: TableOperation[]): Promise<void> {
+    await this.#catalog.changeTables(this.prepare(operations))
+  }
+
+  prepare(operations: TableOperation[]): PreparedRows {
     const { tables } = this.#catalog
     // Before the transaction: one that fails half-way keeps what came before.
     for (const operation of operations) this.#requireShort('put' in operation ? operation.put : operation.delete)
-    await this.#catalog.changeTables(() => {
+    return () => {
       for (const operation of operations) {
         if ('put' in operation) void tables.put(this.#prefix + operation.put, operation.value)
         else void tables.remove(this.#prefix + operation.delete)
       }
-    })
+    }
   }
 
   #requireShort(key: string): void {

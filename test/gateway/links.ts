@@ -58,7 +58,11 @@ export async function openLinks() {
   const kept = new Map<string, CID>()
   const pins = {
     kept: (name: string) => kept.get(name),
-    keep: async (name: string, cid: CID | undefined) => void (cid ? kept.set(name, cid) : kept.delete(name)),
+    keep: async (name: string, cid: CID) => void kept.set(name, cid),
+    async release(names, _reason, rows) {
+      for (const name of names) kept.delete(name)
+      rows?.()
+    },
   } as LinksDeps['store']['pins']
   const table = new MemoryTable()
   const clock = new VirtualClock()

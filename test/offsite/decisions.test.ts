@@ -7,8 +7,8 @@ import { safetyOf } from '../../src/operations/findings/verdict.ts'
 import { offSiteOf } from '../../src/operations/off-site.ts'
 import { lacksAfter, lacksWith } from '../../src/operations/problems/content.ts'
 import { forOutside } from '../../src/operations/problems/problem.ts'
+import { planPin } from '../../src/pins/coordinator/plan.ts'
 import { joinOnOneSite } from '../../src/pins/one-site.ts'
-import { planPin } from '../../src/pins/plan.ts'
 import { siteCauses, whyOnOneSite } from '../../src/pins/safety/sites.ts'
 
 const machines = fc.uniqueArray(

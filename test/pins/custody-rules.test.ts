@@ -24,8 +24,11 @@ function tableOf() {
         .filter(([row]) => row >= from && row < to)
         .sort(([a], [b]) => (a < b ? -1 : 1))
         .slice(0, limit),
-    async write(writes) {
+    prepare: (writes) => () => {
       for (const one of writes) 'put' in one ? rows.set(one.put, one.value) : rows.delete(one.delete)
+    },
+    async write(writes) {
+      this.prepare(writes)()
     },
   }
 }
@@ -58,7 +61,12 @@ test('removing the same blocks again and again adds few entries, and keeps every
   const custody = await Custody.open({
     rights: { ...equalRights, hasRoles: true, isRestricted: true },
     table: tableOf(),
-    named: { keep: async (name, cid) => void roots.set(name, cid), kept: (name) => roots.get(name), names: () => [] },
+    named: {
+      keep: async (name, cid, { rows }) => void [rows(), roots.set(name, cid)],
+      kept: (name) => roots.get(name),
+      names: () => [],
+      release() {},
+    },
     store: { get: async (cid) => blocks.get(String(cid)) },
     clock: { nowMs: () => 0 },
   } as never)

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { PeerId } from '../../src/core/peer.ts'
-import { newDriven, noteAnswer } from '../../src/pins/driven-pin.ts'
-import { type ReportDeps, reportOn } from '../../src/pins/driver-report.ts'
+import { type ReportDeps, reportOn } from '../../src/pins/coordinator/reports.ts'
+import { noteAnswer, track } from '../../src/pins/coordinator/tracked-pin.ts'
 import type { HolderProgress } from '../../src/pins/messages.ts'
 import type { Pin } from '../../src/pins/pin.ts'
 import { dagOf } from '../exchange/dags.ts'
@@ -45,13 +45,13 @@ function reported(scene: Scene) {
     proven: scene.proven ?? named.filter((peer) => !answers.some(([other]) => other === peer)),
     ...(open && { series: { name: 'f', others: open } }),
   }
-  const driven = newDriven('pin/one', { pin, context: 'one', isSplit: false })
+  const driven = track('pin/one', { pin, context: 'one', isSplit: false })
   for (const [peer, state, doneBytes = 100] of answers)
     noteAnswer(driven, peer, { state, doneBytes, why: undefined } as HolderProgress, 0)
   const isHeld = target.every((peer) => driven.answers.get(peer)?.state === 'held')
-  const driver = {
+  const coordinator = {
     get: () => driven,
-    drives: () => isDriver,
+    coordinates: () => isDriver,
     plan: () => ({ target, toAdd: target.filter((peer) => !named.includes(peer)), toRemove: [], isHeld }),
     confirms: (_driven: unknown, peer: PeerId) =>
       driven.answers.get(peer)?.state === 'held' && !unproven.includes(peer),
@@ -69,7 +69,7 @@ function reported(scene: Scene) {
     sleeps: () => false,
     seesMost,
   }
-  return reportOn({ driver, presence } as unknown as Pick<ReportDeps, 'driver' | 'presence'>, 'pin/one')
+  return reportOn({ coordinator, presence } as unknown as Pick<ReportDeps, 'coordinator' | 'presence'>, 'pin/one')
 }
 
 const why = (scene: Scene) => reported(scene)?.why

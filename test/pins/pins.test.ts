@@ -61,7 +61,7 @@ test('more copies than members are made as far as possible, and that is said; an
   assert.equal(failure.code, 'COPIES_UNAVAILABLE')
   const short = (...names: string[]) =>
     names.reduce((sum, name) => sum + world.peer(name).pins.summary().underReplicated, 0)
-  assert.equal(short('A', 'B'), 1, 'its driver counts it')
+  assert.equal(short('A', 'B'), 1, 'its coordinator counts it')
   await world.join('C')
   await world.rest()
   assert.equal((await world.status(dag))?.held, 3)
@@ -433,13 +433,13 @@ test('a pin ends when the others say so, if the clock of whoever pinned it is wr
 test('a pin ends in time though the clock of its driver was wrong while nobody answered it', async () => {
   await using world = await World.of(names)
   const dag = world.dag()
-  const driver = world.walk(dag)[0]!
-  const others = names.filter((name) => name !== driver)
+  const coordinator = world.walk(dag)[0]!
+  const others = names.filter((name) => name !== coordinator)
   const endsMs = world.clock.nowMs() + hourMs
   await world.pin(others[0]!, dag, { expiresMs: endsMs })
   await world.rest(hourMs / 2)
   for (const name of others) world.peer(name).network.machine.refuses = true
-  await world.restart(driver, { skewMs: 24 * hourMs })
+  await world.restart(coordinator, { skewMs: 24 * hourMs })
   await world.rest(60_000)
   for (const name of others) world.peer(name).network.machine.refuses = false
   await world.rest(endsMs - world.clock.nowMs() - 1)
@@ -907,22 +907,22 @@ test('who is asked to hold it again while it makes sure that it may drop it keep
 test('a member that is alive and answers nothing about pins is passed over; one that has a copy is waited for like one away', async () => {
   await using world = await World.of(names)
   const { dag, holders } = await held(world)
-  const driver = names.find((name) => world.peer(name).pins.summary().driven > 0)!
-  const deaf = holders.find((name) => name !== driver && name !== 'A')!
+  const coordinator = names.find((name) => world.peer(name).pins.summary().driven > 0)!
+  const deaf = holders.find((name) => name !== coordinator && name !== 'A')!
   world.peer(deaf).network.machine.refuses = true
   world.set(deaf, { incarnation: 2 })
   await world.rest(11 * hourMs)
   assert.deepEqual(world.named(dag), holders)
-  assert.match((await world.status(dag, driver))?.why ?? '', /online, but does not answer requests about pins/)
+  assert.match((await world.status(dag, coordinator))?.why ?? '', /online, but does not answer requests about pins/)
   await world.rest(2 * hourMs)
   assert.ok(!world.named(dag).includes(deaf))
-  assert.equal((await world.status(dag, driver))?.held, 3)
+  assert.equal((await world.status(dag, coordinator))?.held, 3)
   // New ones, all driven by those that answer.
   for (let index = 0; index < 8; index++) {
     const fresh = world.dag()
     await world.pin('A', fresh)
     await world.rest(5 * 60_000)
-    const status = await world.status(fresh, driver)
+    const status = await world.status(fresh, coordinator)
     if (status?.places.length) assert.equal(status.held, 3)
   }
   world.peer(deaf).network.machine.refuses = false

@@ -3,17 +3,16 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { CID } from 'multiformats/cid'
 import { silentLog } from '../../src/base/log.ts'
 import { Block, codecs } from '../../src/core/block.ts'
 import { limits } from '../../src/core/limits.ts'
 import type { PeerId } from '../../src/core/peer.ts'
 import { chooseHolders, isEven } from '../../src/pins/choose.ts'
 import { ClusterTime } from '../../src/pins/cluster-time.ts'
-import { newDriven, noteAnswer } from '../../src/pins/driven-pin.ts'
-import { type DriverDeps, DriverWorker } from '../../src/pins/driver.ts'
-import { askDrivers, reportOn } from '../../src/pins/driver-report.ts'
-import { Holdings } from '../../src/pins/holdings.ts'
+import { Coordinator, type CoordinatorDeps } from '../../src/pins/coordinator/coordinator.ts'
+import { planPin, type Situation } from '../../src/pins/coordinator/plan.ts'
+import { askCoordinators, reportOn } from '../../src/pins/coordinator/reports.ts'
+import { noteAnswer, track } from '../../src/pins/coordinator/tracked-pin.ts'
 import { answers, type Request, requests } from '../../src/pins/messages.ts'
 import type { Peers } from '../../src/pins/peers.ts'
 import {
@@ -27,12 +26,10 @@ import {
   withoutWishes,
   withWish,
 } from '../../src/pins/pin.ts'
-import { planPin, type Situation } from '../../src/pins/plan.ts'
 import type { Presence } from '../../src/pins/presence.ts'
 import { mayDrop } from '../../src/pins/safety/deletion.ts'
 import { infoOf } from '../../src/pins/status.ts'
 import { VirtualClock } from '../twins/clock.ts'
-import { MemoryTable } from '../twins/table.ts'
 
 const peers = [...'ABCDEFGH'] as PeerId[]
 const walkArb = fc.uniqueArray(fc.record({ peer: fc.constantFrom(...peers), zone: fc.constantFrom('x', 'y', 'z') }), {
@@ -310,7 +307,7 @@ test('whatever a member says of itself, what is told of it can be read', () => {
   const peer = 'B' as PeerId
   const wish = { id: 'w', by: peer, copies: 2, expiresMs: undefined, offload: false }
   const pin: Pin = { cid, sizeBytes: 1_000, wishes: [wish], ended: [], holders: [peer] }
-  const driven = newDriven('pin/one', { pin, context: '', isSplit: false })
+  const driven = track('pin/one', { pin, context: '', isSplit: false })
   const why = 'x'.repeat(512)
   noteAnswer(driven, peer, { state: 'fetching', doneBytes: 0, why: undefined }, 1)
   noteAnswer(driven, peer, { state: 'fetching', doneBytes: Number.MAX_SAFE_INTEGER, why }, 1.001)
@@ -341,53 +338,6 @@ test('nobody drops what the record still names it for, nor what has too few othe
   assert.equal(mayDrop(self, pin(['A'], false), false), true, 'nobody wishes for it')
 })
 
-test('what was about to be kept when the process ended is not kept, and no pin of anything else', async () => {
-  const table = new MemoryTable()
-  const roots = new Set<string>()
-  const port = {
-    has: (cid: CID) => roots.has(String(cid)),
-    list: () => [...roots].map((text) => CID.parse(text)),
-    add: async (cid: CID) => void roots.add(String(cid)),
-    remove: async (cid: CID) => roots.delete(String(cid)),
-  }
-  const open = () => Holdings.open({ table, roots: port, named: { names: () => [], kept() {} } })
-  const pin: Pin = { cid, sizeBytes: 5, wishes: [], ended: [], holders: [] }
-  await (await open()).addOwn(pinKey(block), pin)
-  assert.deepEqual((await open()).ownKeys(), [])
-  assert.equal(table.size, 0)
-  await port.add(block)
-  await (await open()).addOwn(pinKey(block), pin)
-  assert.deepEqual((await open()).ownKeys(), [pinKey(block)])
-  assert.deepEqual([...(await open()).unregistered(pinKey)], [])
-})
-
-test('what is held is as large as it was when it came, whatever is said of its size later', async () => {
-  const [table, roots] = [
-    new MemoryTable(),
-    { has: () => true, list: () => [], add: async () => {}, remove: async () => true },
-  ]
-  const open = () => Holdings.open({ table, roots, named: { names: () => [], kept() {} } })
-  const pin: Pin = { cid, sizeBytes: 5, wishes: [], ended: [], holders: [] }
-  const holdings = await open()
-  const held = await holdings.take(pinKey(block), pin)
-  await holdings.complete(held)
-  await holdings.heard(held, { ...pin, sizeBytes: Number.MAX_SAFE_INTEGER })
-  for (const each of [holdings, await open()]) assert.equal(each.heldBytes, 5)
-})
-
-test('a doubt about what is held outlives the process', async () => {
-  const [table, roots] = [
-    new MemoryTable(),
-    { has: () => true, list: () => [], add: async () => {}, remove: async () => true },
-  ]
-  const open = () => Holdings.open({ table, roots, named: { names: () => [], kept() {} } })
-  assert.equal((await open()).isRechecking, false)
-  await (await open()).noteRecheck(true)
-  assert.equal((await open()).isRechecking, true)
-  await (await open()).noteRecheck(false)
-  assert.equal((await open()).isRechecking, false)
-})
-
 test('the time of the cluster is that of its middle clock', () => {
   const clock = new VirtualClock()
   const time = new ClusterTime(clock)
@@ -407,14 +357,14 @@ test('the time of the cluster is that of its middle clock', () => {
 
 test('a driver forgets a pin whose record has gone to others', () => {
   const presence = { votes: {}, seesMost: true }
-  const driver = new DriverWorker({ presence } as DriverDeps, { copies: 3 })
+  const coordinator = new Coordinator({ presence } as CoordinatorDeps, { copies: 3 })
   const key = pinKey(block)
   const value = encodePin({ cid, sizeBytes: 5, wishes: [], ended: [], holders: [] })
-  driver.follow({ key, siblings: [{ value }], context: 'one' })
-  assert.equal(driver.get(key)?.pin.sizeBytes, 5)
-  driver.follow({ key, siblings: [], context: 'none' })
-  assert.equal(driver.get(key), undefined)
-  assert.equal(driver.status(), 'every pin that it manages has its copies')
+  coordinator.follow({ key, siblings: [{ value }], context: 'one' })
+  assert.equal(coordinator.get(key)?.pin.sizeBytes, 5)
+  coordinator.follow({ key, siblings: [], context: 'none' })
+  assert.equal(coordinator.get(key), undefined)
+  assert.equal(coordinator.status(), 'every pin that it manages has its copies')
 })
 
 test('an end that no calendar knows is shown all the same', () => {
@@ -436,11 +386,11 @@ test('what did not fit into an answer is asked for again', async () => {
       return { reports: request.keys.map((key) => (key.length === 1 && room-- > 0 ? one : undefined)) }
     },
   })
-  const driver = { ownersOf: () => ['A'] as PeerId[] } as unknown as DriverWorker
+  const coordinator = { ownersOf: () => ['A'] as PeerId[] } as unknown as Coordinator
   const presence = { seesPeer: () => true } as unknown as Presence
   for (const fits of [2, 9]) {
-    const deps = { driver, presence, peers: peersOf(fits) as unknown as Peers, log: silentLog }
-    assert.deepEqual([...(await askDrivers(deps, keys)).keys()], ['a', 'b', 'c', 'd', 'e'])
+    const deps = { coordinator, presence, peers: peersOf(fits) as unknown as Peers, log: silentLog }
+    assert.deepEqual([...(await askCoordinators(deps, keys)).keys()], ['a', 'b', 'c', 'd', 'e'])
   }
   assert.ok(calls < 8)
 })
@@ -449,12 +399,12 @@ test('a pin is not told to be held by enough while one of those that shall hold 
   const { cid } = Block.of(codecs.raw, new Uint8Array(1))
   const wish = { id: 'w', by: 'B' as PeerId, copies: 2, expiresMs: undefined, offload: false }
   const pin: Pin = { cid: cid.toString(), sizeBytes: 1, wishes: [wish], ended: [], holders: ['B' as PeerId] }
-  const driven = newDriven('pin/one', { pin, context: '', isSplit: false })
+  const driven = track('pin/one', { pin, context: '', isSplit: false })
   const plan = { target: ['A', 'B'] as PeerId[], toRemove: [], isHeld: true }
   const presence = { seesPeer: () => true, isUnresponsive: () => false, counted: {}, votes: {} } as unknown as Presence
   const enough = (toAdd: string[]) => {
-    const driver = { get: () => driven, drives: () => true, plan: () => ({ ...plan, toAdd }), largestRoom: 1 }
-    const parts = { driver: { ...driver, possibleFor: () => 2 } as unknown as DriverWorker, presence }
+    const coordinator = { get: () => driven, coordinates: () => true, plan: () => ({ ...plan, toAdd }), largestRoom: 1 }
+    const parts = { coordinator: { ...coordinator, possibleFor: () => 2 } as unknown as Coordinator, presence }
     return reportOn(parts, 'pin/one')?.enough
   }
   assert.equal(enough(['A']), false)

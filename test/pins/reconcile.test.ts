@@ -31,7 +31,8 @@ const requested = pinWith([request('a', self)])
 const copies = fc.record({
   self: fc.constant(self),
   own: fc.constantFrom(undefined, requested),
-  replica: fc.option(fc.record({ pin: fc.constant(requested), wasHeld: fc.boolean(), isFull: fc.boolean() }), {
+  isFull: fc.boolean(),
+  replica: fc.option(fc.record({ pin: fc.constant(requested), wasHeld: fc.boolean() }), {
     nil: undefined,
   }),
 })

@@ -8,10 +8,10 @@ import { partitionOf } from '../../src/core/keyspace.ts'
 import type { Member } from '../../src/core/member.ts'
 import type { PeerId } from '../../src/core/peer.ts'
 import { times } from '../../src/core/times.ts'
-import { newDriven, noteAnswer } from '../../src/pins/driven-pin.ts'
-import { type DriverDeps, DriverWorker } from '../../src/pins/driver.ts'
+import { Coordinator, type CoordinatorDeps } from '../../src/pins/coordinator/coordinator.ts'
+import { execute, type RoundDeps } from '../../src/pins/coordinator/round.ts'
+import { noteAnswer, track } from '../../src/pins/coordinator/tracked-pin.ts'
 import { decodePin, encodePin, type Pin, pinKey } from '../../src/pins/pin.ts'
-import { carryOut, type RoundDeps } from '../../src/pins/round.ts'
 import { ringOf, viewOf } from '../../src/placement/ring.ts'
 import { dagOf } from '../exchange/dags.ts'
 import { VirtualClock } from '../twins/clock.ts'
@@ -19,8 +19,8 @@ import { VirtualClock } from '../twins/clock.ts'
 test('what a driver decided is not written over a record that has changed since', async () => {
   const cid = dagOf({ leaves: 1 }).root.toString()
   const pin: Pin = { cid, sizeBytes: 1, wishes: [], ended: [], holders: [] }
-  const driven = newDriven('pin/one', { pin, context: 'before', isSplit: false })
-  const other = newDriven('pin/other', { pin, context: 'same', isSplit: false })
+  const driven = track('pin/one', { pin, context: 'before', isSplit: false })
+  const other = track('pin/other', { pin, context: 'same', isSplit: false })
   const puts: string[] = []
   const peer = 'p' as PeerId
   const deps = {
@@ -37,29 +37,31 @@ test('what a driver decided is not written over a record that has changed since'
     log: silentLog,
   } as unknown as RoundDeps
   const request = { key: driven.key, pin: new Uint8Array(), others: 0, from: [], again: false }
-  const writes = [driven, other].map((one) => ({ driven: one, pin }))
-  const round = { asks: new Map([[peer, [{ driven, request }]]]), releases: new Map(), writes, removals: [] }
-  await carryOut(deps, round, new AbortController().signal)
+  const round = new Map([
+    [driven, { ask: new Map([[peer, request]]), write: pin }],
+    [other, { write: pin }],
+  ])
+  await execute(deps, round, new AbortController().signal)
   assert.deepEqual(puts, ['pin/other same'])
 })
 
 test('an answer that claims a copy does not undo a withdrawal that has overtaken it', async () => {
   const pin = { cid: dagOf({ leaves: 1 }).root.toString(), sizeBytes: 1, wishes: [], ended: [], holders: [] }
-  const driven = newDriven('pin/one', { pin, context: 'same', isSplit: false })
+  const driven = track('pin/one', { pin, context: 'same', isSplit: false })
   const ask = async () => {
     noteAnswer(driven, 'p', { state: 'fetching', doneBytes: 0 }, 0)
     return { progress: [{ state: 'held', doneBytes: 1 }] }
   }
   const request = { key: driven.key, pin: new Uint8Array(), others: 0, from: [], again: false }
-  const round = { asks: new Map([['p', [{ driven, request }]]]), releases: new Map(), writes: [], removals: [] }
-  await carryOut({ peers: { ask }, clock: systemClock, log: silentLog }, round, new AbortController().signal)
+  const round = new Map([[driven, { ask: new Map([['p', request]]) }]])
+  await execute({ peers: { ask }, clock: systemClock, log: silentLog }, round, new AbortController().signal)
   assert.equal(driven.answers.get('p').state, 'fetching')
 })
 
 test('when a member that was hoped to have room again has none, the pin is looked at once more for the next one', async () => {
   const cid = dagOf({ leaves: 1 }).root.toString()
   const pin: Pin = { cid, sizeBytes: 1, wishes: [], ended: [], holders: [] }
-  const driven = newDriven('pin/one', { pin, context: 'same', isSplit: false })
+  const driven = track('pin/one', { pin, context: 'same', isSplit: false })
   const peer = 'p' as PeerId
   const clock = new VirtualClock()
   const answers = ['full', 'full', 'full']
@@ -72,8 +74,8 @@ test('when a member that was hoped to have room again has none, the pin is looke
   const request = { key: driven.key, pin: new Uint8Array(), others: 0, from: [], again: false }
   for (const afterMs of [0, times.holderRetryMs, 1_000]) {
     await clock.advance(afterMs)
-    const round = { asks: new Map([[peer, [{ driven, request }]]]), releases: new Map(), writes: [], removals: [] }
-    const { changed, refused } = await carryOut(deps, round, new AbortController().signal)
+    const round = new Map([[driven, { ask: new Map([[peer, request]]) }]])
+    const { changed, refused } = await execute(deps, round, new AbortController().signal)
     seen.push([...changed, ...refused])
     if (refused.size > 0) assert.equal(afterMs, times.holderRetryMs)
   }
@@ -87,14 +89,14 @@ test('who was told to let go is named only when it has said anew that it holds',
     asked.push(peer)
     return 'held'
   }
-  const { driver, key, named } = driverOf({ zones: { A: '', B: '' }, clock: systemClock, answer })
+  const { coordinator, key, named } = driverOf({ zones: { A: '', B: '' }, clock: systemClock, answer })
   const { signal } = new AbortController()
   const step = async () => {
-    driver.recheck(key)
-    await driver.step(signal)
+    coordinator.recheck(key)
+    await coordinator.step(signal)
   }
   await step()
-  const driven = driver.get(key)!
+  const driven = coordinator.get(key)!
   driven.released = new Set(peers)
   for (const peer of peers) driven.answers.set(peer, { ...driven.answers.get(peer)!, atMs: Number.NEGATIVE_INFINITY })
   named.length = 0
@@ -107,13 +109,13 @@ test('who was told to let go is named only when it has said anew that it holds',
 
 test('a pin whose record goes to others while nobody answers about it is forgotten', async () => {
   const answer = () => {
-    driver.follow({ key, siblings: [], context: 'none' })
+    coordinator.follow({ key, siblings: [], context: 'none' })
     throw new Error('no answer')
   }
-  const { driver, key } = driverOf({ zones: { A: '', B: '' }, clock: systemClock, answer })
-  await driver.step(new AbortController().signal)
-  assert.equal(driver.get(key), undefined)
-  assert.equal(driver.status(), 'every pin that it manages has its copies')
+  const { coordinator, key } = driverOf({ zones: { A: '', B: '' }, clock: systemClock, answer })
+  await coordinator.step(new AbortController().signal)
+  assert.equal(coordinator.get(key), undefined)
+  assert.equal(coordinator.status(), 'every pin that it manages has its copies')
 })
 
 test('the one member that has room again is found, however many before it have none', async () => {
@@ -122,11 +124,11 @@ test('the one member that has room again is found, however many before it have n
   const clock = new VirtualClock()
   let roomAt: PeerId | undefined
   const answer = (peer: PeerId) => (peer === roomAt || !shed.includes(peer) ? 'held' : 'full')
-  const { driver, walk, named } = driverOf({ zones, clock, answer, isFollowed: true })
+  const { coordinator, walk, named } = driverOf({ zones, clock, answer, isFollowed: true })
   const { signal } = new AbortController()
   const runUntil = async (endMs: number) => {
     while (clock.monotonicMs() < endMs) {
-      const result = await driver.step(signal)
+      const result = await coordinator.step(signal)
       if (result.next === 'later') await clock.advance(result.delayMs)
     }
   }
@@ -192,10 +194,11 @@ function driverOf({ zones, clock, answer, isFollowed = false }: DriverOptions) {
     upgrades: { outdatedCount: 0, isOutdated: () => false },
     log: silentLog,
   }
-  const driver = new DriverWorker(parts as unknown as DriverDeps, { copies: 3 })
+  const coordinator = new Coordinator(parts as unknown as CoordinatorDeps, { copies: 3 })
   const wish = { id: 'w', by: 'A' as PeerId, copies: 2, expiresMs: undefined, offload: false }
   const pin: Pin = { cid: root.toString(), sizeBytes: 1, wishes: [wish], ended: [], holders: [] }
-  const follow = (value: Uint8Array) => driver.follow({ key, siblings: [{ value }], context: String(named.length) })
+  const follow = (value: Uint8Array) =>
+    coordinator.follow({ key, siblings: [{ value }], context: String(named.length) })
   follow(encodePin(pin))
-  return { driver, key, walk, named }
+  return { coordinator, key, walk, named }
 }

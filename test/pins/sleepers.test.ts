@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { planPin } from '../../src/pins/plan.ts'
+import { planPin } from '../../src/pins/coordinator/plan.ts'
 import { Presence } from '../../src/pins/presence.ts'
 import { viewOf } from '../../src/placement/ring.ts'
 import { VirtualClock } from '../twins/clock.ts'

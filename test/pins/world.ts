@@ -17,6 +17,7 @@ import { times } from '../../src/core/times.ts'
 import { type Exchange, openExchange } from '../../src/exchange/exchange.ts'
 import { measureDag } from '../../src/files/read/dag.ts'
 import { linksOf } from '../../src/files/unixfs/links.ts'
+import { rootsOf } from '../../src/node/roots.ts'
 import { answers, type Request, requests } from '../../src/pins/messages.ts'
 import { decodePin, pinKey, pinOf } from '../../src/pins/pin.ts'
 import { openPins } from '../../src/pins/pins.ts'
@@ -165,7 +166,7 @@ export class World implements AsyncDisposable {
   async empty(name: string): Promise<void> {
     const { store } = this.peer(name)
     const roots = [...store.pins.list()]
-    for (const { cid } of roots) await store.pins.remove(cid)
+    for (const { cid } of roots) await store.pins.remove(cid, { kind: 'withdrawn', isVoluntary: true })
     await store.gc()
     for (const { cid } of roots) await store.pins.add(cid, { recursive: true })
   }
@@ -263,14 +264,7 @@ export class World implements AsyncDisposable {
         membership: this.#membershipOf(peer.peer),
         records: this.records.portOf(() => !network.machine.refuses),
         store,
-        roots: {
-          has: (cid) => store.pins.get(cid) !== undefined,
-          list: () => [...store.pins.list()].map(({ cid }) => cid),
-          add: async (cid) => {
-            await store.pins.add(cid, { recursive: true })
-          },
-          remove: (cid) => store.pins.remove(cid),
-        },
+        roots: rootsOf(store.pins),
         fetcher: exchange,
         linksOf,
         measure: async (cid, { reader = store, signal } = {}) => (await measureDag(reader, cid, { signal })).dagBytes,

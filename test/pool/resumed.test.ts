@@ -1,8 +1,8 @@
 // A driver passes over a failing holder for ten minutes, so the holder has to say when its obstacle is gone.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { DriverWorker } from '../../src/pins/driver.ts'
-import { HolderWorker } from '../../src/pins/holder.ts'
+import { Coordinator } from '../../src/pins/coordinator/coordinator.ts'
+import { Holder } from '../../src/pins/holder/holder.ts'
 import { poolFolder } from '../../src/sim/pool/workload.ts'
 import { fileOf, hourMs, worldOf } from './world.ts'
 
@@ -18,7 +18,7 @@ async function assertSafe(world) {
 test('a resumed folder gets its copies at once, whichever message the resume overtakes', async ({ mock }) => {
   using world = await pair()
   const [{ program: writer }, { program: paused }] = world
-  const asked = mock.method(HolderWorker.prototype, 'hold').mock
+  const asked = mock.method(Holder.prototype, 'hold').mock
   for (const afterMs of [...Array.from({ length: 20 }, (_, at) => 2 * at), 5_000, 90_000]) {
     await world.call(paused.peer.folders.pause(name))
     await world.cluster.time.run(5_000)
@@ -34,10 +34,10 @@ test('a resumed folder gets its copies at once, whichever message the resume ove
 test('a late answer from the time of the pause does not undo the resume', async ({ mock }) => {
   using world = await pair()
   const [{ program: writer }, { program: paused }] = world
-  const { hold } = HolderWorker.prototype
+  const { hold } = Holder.prototype
   const [refused, late] = [Promise.withResolvers(), Promise.withResolvers()]
   let isDelayed = false
-  const asked = mock.method(HolderWorker.prototype, 'hold', async function (request) {
+  const asked = mock.method(Holder.prototype, 'hold', async function (request) {
     // The first answer precedes the fetch that the pause refuses.
     await hold.call(this, request)
     await refused.promise
@@ -84,7 +84,7 @@ test('a paused machine keeps the files and versions that no third machine can ta
 })
 
 test('a report that crosses the release of a lean machine does not keep the folder copying', async ({ mock }) => {
-  const steps = mock.method(DriverWorker.prototype, 'step').mock
+  const steps = mock.method(Coordinator.prototype, 'step').mock
   using world = await worldOf([{ role: 'whole' }, { role: 'lean' }], { copies: 2 })
   const [{ program: writer }, lean] = world
   const wait = () => world.call(writer.peer.wait({ folder: name, timeoutMs: 100_000 }))
@@ -92,10 +92,10 @@ test('a report that crosses the release of a lean machine does not keep the fold
   await wait()
   const { peerId: id } = await world.call(lean.program.peer.status())
   let reports = 0
-  for (const driver of new Set(steps.calls.map((call) => call.this)))
-    for (const driven of driver.driven().filter(({ pin }) => pin.group)) {
+  for (const coordinator of new Set(steps.calls.map((call) => call.this)))
+    for (const driven of coordinator.coordinated().filter(({ pin }) => pin.group)) {
       driven.released = new Set([id])
-      driver.reported(id, [{ key: driven.key, state: 'fetching', doneBytes: 0 }])
+      coordinator.reported(id, [{ key: driven.key, state: 'fetching', doneBytes: 0 }])
       reports++
     }
   assert.ok(reports > 0)

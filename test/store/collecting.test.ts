@@ -201,7 +201,7 @@ test('edits in a folder start no collection, even if the store and the disk are 
       await putAll(store, [block])
       await store.pins.keep('folder', block.cid)
       await store.pins.keep('unproven', block.cid)
-      await store.pins.keep('unproven', undefined)
+      await store.pins.release(['unproven'], { kind: 'cache' })
       await clock.advance(10 * 60_000)
     }
     for (let edits = 0; edits < 60; edits++) await edit()

@@ -85,7 +85,7 @@ test('a node that the collection itself finds rotten protects its children', asy
   await store.pins.keep('folder', root.cid)
   rot(disk, root)
   for (let twice = 0; twice < 2; twice++) assert.equal((await store.gc()).blocks, 0)
-  await store.pins.keep('folder', undefined)
+  await store.pins.release(['folder'], { kind: 'cache' })
   assert.equal((await store.gc()).blocks, 1)
 })
 

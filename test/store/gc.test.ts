@@ -83,7 +83,7 @@ both('a root under a name is kept until another takes its place, and is no pin',
     await store.pins.remove(other.cid)
     assert.equal((await store.gc()).blocks, 0)
     assert.equal(text(store.pins.kept('folder')!), text(other.cid))
-    await store.pins.keep('folder', undefined)
+    await store.pins.release(['folder'], { kind: 'cache' })
     assert.equal((await store.gc()).blocks, 2)
     assert.equal(store.pins.kept('folder'), undefined)
   }),

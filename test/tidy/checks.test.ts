@@ -61,6 +61,11 @@ test('own role: a check that bypasses the table of rights is found', () => {
   finds(house.ownRole(files({ 'src/folders/a.ts': text, 'test/a.ts': text })), /src\/folders\/a\.ts:2/)
 })
 
+test('releases: a root that is removed past the gate is found', () => {
+  const text = 'void this.#catalog.pins.remove(key)'
+  finds(house.releases(files({ 'src/store/a.ts': text, 'src/store/gc-roots.ts': text })), /src\/store\/a\.ts:1/)
+})
+
 test('fences: a package is found outside of its folder', () => {
   const wrong = {
     'src/routing/a.ts': "import { Libp2p } from 'libp2p'",

@@ -192,6 +192,29 @@ export function ownRole(sources: Source[]): Finding[] {
   )
 }
 
+/** Which files may do each of these. Every other release goes through them, and so through the gate. */
+const releasing: [pattern: RegExp, paths: string[]][] = [
+  [/catalog\.pins\b|\{ pins \} = (this\.#)?catalog/gi, ['src/store/gc-roots.ts']],
+  [/\b(custody\.(beforeDrop|beforeReplace|keep))\(/g, ['src/pins/protection.ts']],
+  [
+    /kind: 'proven', root\b/g,
+    ['src/pins/reconcile/release-proof.ts', 'src/pins/groups/local-groups.ts', 'src/folders/left.ts'],
+  ],
+  [/holdings\.release\(/g, ['src/pins/holder/holder.ts']],
+  [/holder\.release\(/g, ['src/pins/reconcile/reconciler.ts']],
+]
+
+export function releases(sources: Source[]): Finding[] {
+  return sources.flatMap((source) =>
+    releasing.flatMap(([pattern, paths]) =>
+      Array.from(
+        source.path.startsWith('src/') && !paths.includes(source.path) ? source.text.matchAll(pattern) : [],
+        ({ index }) => `${source.path}:${lineOf(source, index)}: only ${paths.join(' or ')} may do this`,
+      ),
+    ),
+  )
+}
+
 /** The checkers of the simulations may read the stored formats. */
 export function internals(sources: Source[]): Finding[] {
   return sources

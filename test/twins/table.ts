@@ -43,13 +43,19 @@ export class MemoryTable implements Table {
   }
 
   async write(operations: TableOperation[]): Promise<void> {
+    this.prepare(operations)()
+  }
+
+  prepare(operations: TableOperation[]): () => void {
     if (this.failWrites) throw this.failWrites
-    for (const operation of operations) {
-      if ('put' in operation) {
-        if (!this.#entries.has(operation.put)) this.#sorted = undefined
-        this.#entries.set(operation.put, operation.value.slice())
-      } else if (this.#entries.delete(operation.delete)) this.#sorted = undefined
+    return () => {
+      for (const operation of operations) {
+        if ('put' in operation) {
+          if (!this.#entries.has(operation.put)) this.#sorted = undefined
+          this.#entries.set(operation.put, operation.value.slice())
+        } else if (this.#entries.delete(operation.delete)) this.#sorted = undefined
+      }
+      this.writes++
     }
-    this.writes++
   }
 }

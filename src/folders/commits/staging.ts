@@ -13,11 +13,11 @@ import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { BlockStore, Fetcher, HeldBytes, Lease, Membership } from '../../core/ports.ts'
 import { reservedOf, reserves } from '../../core/reserves.ts'
+import type { NamedRoots, Reason } from '../../core/roots.ts'
 import { bytes, cid, count, flag, list, maybe, message, row, sentence, type TypeOf, text } from '../../core/shapes.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { hasAllListed } from '../../pins/pool.ts'
 import type { PassedTime } from '../../pins/time/proven-time.ts'
-import type { GcRoots } from '../../store/gc-roots.ts'
 import { FoldersError } from '../errors.ts'
 import { commitLimits, commitTimes } from './limits.ts'
 import { manifestsIn, type Register, registerPrefix } from './register.ts'
@@ -51,7 +51,7 @@ export const stageAnswers = message(
 )
 
 export interface StagingDeps extends RegisterDeps {
-  store: BlockStore & Pick<HeldBytes, 'heldBytes'> & { readonly pins: Pick<GcRoots, 'keep' | 'kept' | 'names'> }
+  store: BlockStore & Pick<HeldBytes, 'heldBytes'> & { readonly pins: NamedRoots }
   fetcher: Fetcher
   membership: Membership
   /** What this machine can still take of a folder. */
@@ -214,12 +214,18 @@ export class Staging implements Worker, Disposable {
     const isOrphaned = some.some((one) => listed.has(one.manifest.toString()) && ageOf(one) >= commitTimes.orphanMs)
     const isRemoved = isOrphaned && !(await adopt(id, register, signal))
     const slowestMs = Math.max(...some.map(({ contentBytes }) => contentBytes)) / commitLimits.bytesPerMsMin
-    const isOver = (staged: Staged): boolean =>
-      listed.has(staged.manifest.toString())
-        ? isRemoved || (register.name === undefined && this.#hasExpired(staged, commitTimes.abandonedMs))
-        : committed.has(staged) || this.#hasExpired(staged, commitTimes.uncommittedMs + slowestMs)
-    const over = some.filter(isOver)
-    await Promise.all(over.map((staged) => store.pins.keep(nameOf(staged), undefined)))
+    const reasonFor = (staged: Staged): Reason['kind'] | 'stays' => {
+      const isListed = listed.has(staged.manifest.toString())
+      if (isListed ? isRemoved : committed.has(staged)) return isListed ? 'ended' : 'grouped'
+      if (isListed && register.name !== undefined) return 'stays'
+      const periodMs = isListed ? commitTimes.abandonedMs : commitTimes.uncommittedMs + slowestMs
+      return this.#hasExpired(staged, periodMs) ? 'expired' : 'stays'
+    }
+    const { ended = [], grouped = [], expired = [] } = Object.groupBy(some, reasonFor)
+    await store.pins.release(ended.map(nameOf), { kind: 'ended' })
+    await store.pins.release(grouped.map(nameOf), { kind: 'grouped' })
+    await store.pins.release(expired.map(nameOf), { kind: 'expired' })
+    const over = [...ended, ...grouped, ...expired]
     for (const staged of over) this.#staged.delete(staged)
     if (over.some((staged) => !committed.has(staged))) onLetGo()
   }

@@ -34,7 +34,7 @@ export class PlainCopies {
     if (obstacle) return obstacle
     for (const id of ids) {
       await records.untell(id, membership.self, { signal })
-      await forgetFolder(this.#deps, id, { hasEnded: true })
+      await forgetFolder(this.#deps, id, { kind: 'ended' })
     }
     await successor.dropRoots()
     return undefined

@@ -74,6 +74,6 @@ export class Successor {
 
   async dropRoots(): Promise<void> {
     const { pins } = this.target.store
-    for (const name of pins.names(this.#prefix)) await pins.keep(name, undefined)
+    await pins.release(pins.names(this.#prefix), { kind: 'superseded' })
   }
 }

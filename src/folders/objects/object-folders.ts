@@ -6,9 +6,9 @@ import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import type { Table } from '../../core/ports.ts'
 import { prefixed } from '../../core/prefixed.ts'
+import type { NamedRoots } from '../../core/roots.ts'
 import { counted } from '../../core/units.ts'
 import type { PassedTime } from '../../pins/time/proven-time.ts'
-import type { GcRoots } from '../../store/gc-roots.ts'
 import type { AllFolders } from '../all-folders.ts'
 import { bucketLimits } from '../bucket/limits.ts'
 import type { Asker, Span } from '../bucket/lock-rules.ts'
@@ -23,7 +23,7 @@ export interface ObjectFoldersDeps extends Omit<CommitterDeps, 'onStaged' | 'sto
   table: Table
   passed: PassedTime
   lockMaxMs: () => number
-  roots: Pick<GcRoots, 'keep' | 'kept' | 'names'>
+  roots: NamedRoots
 }
 
 /** How soon an index follows a change, so that a listing has little to catch up on; and how often closed folders are looked for. */

@@ -9,8 +9,8 @@ import { sha256Text } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
 import { prefixed } from '../../core/prefixed.ts'
+import type { NamedRoots } from '../../core/roots.ts'
 import { bytes, count, integer, maybe, message, row, text } from '../../core/shapes.ts'
-import type { GcRoots } from '../../store/gc-roots.ts'
 import { changedKeys, infoOf, KeyVersions } from '../bucket/key-versions.ts'
 import { FoldersError } from '../errors.ts'
 import { mapLimits } from '../map/limits.ts'
@@ -52,7 +52,6 @@ export interface Indexed {
 export const indexRootPrefix = 'object-index/'
 /** Absent from the indexes of earlier releases, which lack empty directories. */
 const revisionRow = 'revision/2'
-type Roots = Pick<GcRoots, 'keep' | 'kept' | 'names'>
 
 export class ObjectIndex {
   readonly #folder: OpenFolder
@@ -182,14 +181,14 @@ function markerOf(names: readonly string[], directory: Row | undefined): ObjectI
 }
 
 /** `table`: the part of one folder. The roots go last, so that an interrupted removal is noticed and repeated. */
-export async function clearIndex(table: Table, roots: Roots, id: string): Promise<void> {
-  await roots.keep(`${indexRootPrefix}${id}/done`, undefined)
+export async function clearIndex(table: Table, roots: NamedRoots, id: string): Promise<void> {
+  await roots.release([`${indexRootPrefix}${id}/done`], { kind: 'cache' })
   for (;;) {
     const rows = Array.from(table.range({ limit: limits.tableBatchMax }), ([row]) => ({ delete: row }))
     if (rows.length === 0) break
     await table.write(rows)
   }
-  await roots.keep(`${indexRootPrefix}${id}/next`, undefined)
+  await roots.release([`${indexRootPrefix}${id}/next`], { kind: 'cache' })
 }
 
 /** A row's name has room for this much of a key. Longer keys that share it are sorted in memory. */

@@ -10,7 +10,7 @@ type Store = StateDeps['store']
 const prefixOf = (id: string): string => `folder-offline/${id}/`
 
 export async function dropOfflineRoots(pins: Store['pins'], id: string): Promise<void> {
-  await Promise.all(pins.names(prefixOf(id)).map((name) => pins.keep(name, undefined)))
+  await pins.release(pins.names(prefixOf(id)), { kind: 'cache' })
 }
 
 /** The state for which the roots were last saved. */
@@ -53,9 +53,8 @@ export class OfflineRoots {
     }
     await writer.flush()
     const changed = [...roots].filter(([name, cid]) => `${pins.kept(this.#prefix + name)}` !== `${cid}`)
-    await Promise.all(
-      changed.map(([name, cid]) => pins.keep(this.#prefix + name, cid, { metadataOnly: name === 'state' })),
-    )
+    const edits = changed.map(([name, root]) => ({ name: this.#prefix + name, root, metadataOnly: name === 'state' }))
+    if (edits.length > 0) await pins.change({ edits, reason: { kind: 'cache' } })
     this.#changed.clear()
   }
 }

@@ -1,13 +1,14 @@
 // The store as one private folder sees it. Its blocks are kept under hidden names that contain a secret of this machine, so the
 // exchange, the gateway and pins cannot find them by their CIDs. Everything else works as for a plain folder: clones, references
 // to the user's files, repair and garbage collection. Sealed CIDs pass through unchanged.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
 import { Block, isSealed, type LentMemory } from '../../core/block.ts'
 import type { BlockStore, BlockWriter, Lease, LeaseOptions, Passing, References } from '../../core/ports.ts'
+import { type NamedRoots, RootsView } from '../../core/roots.ts'
 import { hide, reveal, secretIn } from '../../core/sealed.ts'
-import type { GcRoots } from '../../store/gc-roots.ts'
 import type { Store } from '../../store/open.ts'
 
 class HiddenBlocks implements BlockStore {
@@ -86,7 +87,7 @@ class HiddenBlocks implements BlockStore {
 
 export class HiddenStore extends HiddenBlocks {
   readonly readable: BlockStore
-  readonly pins: Pick<GcRoots, 'keep' | 'kept' | 'names'>
+  readonly pins: NamedRoots
   readonly references: References
   readonly #store: Store
   readonly #secret: Uint8Array
@@ -98,14 +99,7 @@ export class HiddenStore extends HiddenBlocks {
     this.#store = store
     this.#secret = secret
     this.readable = new HiddenBlocks(store.readable, sealed.readable, secret)
-    this.pins = {
-      keep: (name, cid, options) => pins.keep(name, cid && this.hide(cid), options),
-      kept(name) {
-        const cid = pins.kept(name)
-        return cid && reveal(cid)
-      },
-      names: (prefix) => pins.names(prefix),
-    }
+    this.pins = new RootsView(pins, { stored: (cid) => this.hide(cid), shown: reveal })
     this.references = {
       add: (files) =>
         references.add(

@@ -1,8 +1,10 @@
 // What only this machine keeps for mass changes, as garbage collection roots: the recent states that a mass change may have begun
 // with, and the snapshots that cannot be shared because a member is outdated or the folder has too many.
+
 import type { CID } from 'multiformats/cid'
 import { Block, codecs } from '../../core/block.ts'
 import type { BlockWriter } from '../../core/ports.ts'
+import { type Reason, superseded } from '../../core/roots.ts'
 import { encodeState } from '../map/encoding.ts'
 import { emptyState } from '../map/join.ts'
 import { snapshotsOf, withEntries } from '../map/snapshots.ts'
@@ -43,7 +45,7 @@ export class LocalRoots {
     writer: BlockWriter,
     scope: { metadataOnly: boolean },
   ): Promise<void> {
-    if (snapshots.length === 0) return await this.#store.pins.keep(this.#snapshotsName, undefined)
+    if (snapshots.length === 0) return await this.#store.pins.release([this.#snapshotsName], superseded)
     const block = Block.of(codecs.dagCbor, encodeState(withEntries({ ...emptyState, form: 3 }, snapshots)))
     await writer.put(block)
     await writer.flush()
@@ -69,12 +71,12 @@ export class LocalRoots {
     const present = new Set(pins.names(this.#checkpointsPrefix))
     await Promise.all([
       ...[...wanted].flatMap(([name, cid]) => (present.has(name) ? [] : pins.keep(name, cid, { metadataOnly: true }))),
-      ...[...present].flatMap((name) => (wanted.has(name) ? [] : pins.keep(name, undefined))),
+      pins.release([...present.difference(wanted)], superseded),
     ])
   }
 
-  async drop(): Promise<void> {
+  async drop(reason: Reason): Promise<void> {
     await this.keepCheckpoints([])
-    if (this.hasSnapshots) await this.#store.pins.keep(this.#snapshotsName, undefined)
+    if (this.hasSnapshots) await this.#store.pins.release([this.#snapshotsName], reason)
   }
 }

@@ -2,7 +2,7 @@
 // would open the other one.
 import { normalizeRef } from '../../core/input/pasted-ref.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Table } from '../../core/ports.ts'
+import type { TransactionalTable } from '../../core/ports.ts'
 import { decoded } from '../../folders/definitions.ts'
 import type { BeforeFolderRename } from '../../node/folders.ts'
 import type { Records } from '../../records/types.ts'
@@ -17,7 +17,7 @@ export function followingRenames(store: Pick<Store, 'table'>): BeforeFolderRenam
 
 /** Can be repeated. */
 async function followRename(
-  { records, self, links }: { records: Records; self: PeerId; links: Table },
+  { records, self, links }: { records: Records; self: PeerId; links: TransactionalTable },
   from: string,
   to: string,
 ): Promise<void> {

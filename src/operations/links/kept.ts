@@ -4,7 +4,7 @@
 import { createHash, scrypt, timingSafeEqual } from 'node:crypto'
 import type { Random } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
-import type { Table } from '../../core/ports.ts'
+import type { PreparedRows, TransactionalTable } from '../../core/ports.ts'
 import { cid, count, exactBytes, flag, map, maybe, message, type TypeOf, text } from '../../core/shapes.ts'
 import { NodeError } from '../../home/errors.ts'
 
@@ -48,9 +48,9 @@ const links = message(link, { refuse: (what) => new NodeError('HOME_INVALID', `t
 
 /** Links by the hash of their secret: looking one up takes no longer for a guess that is nearly right. */
 export class KeptLinks {
-  readonly #table: Table
+  readonly #table: TransactionalTable
 
-  constructor(table: Table) {
+  constructor(table: TransactionalTable) {
     this.#table = table
   }
 
@@ -68,8 +68,8 @@ export class KeptLinks {
     await this.#table.write([{ put: keyOf(link.secret), value: links.encode(link) }])
   }
 
-  async remove({ secret }: Pick<Link, 'secret'>): Promise<void> {
-    await this.#table.write([{ delete: keyOf(secret) }])
+  removal({ secret }: Pick<Link, 'secret'>): PreparedRows {
+    return this.#table.prepare([{ delete: keyOf(secret) }])
   }
 }
 

@@ -241,7 +241,7 @@ export class Links implements PeerLinks, Worker {
     try {
       const { shown, isFolder } = await this.#bring(link, { signal })
       if (this.find(link.secret)) await this.#kept.put({ ...link, shown, isFolder })
-      else await this.#deps.store.pins.keep(keptAs(link), undefined)
+      else await this.#deps.store.pins.release([keptAs(link)], { kind: 'withdrawn' })
     } catch {
       signal.throwIfAborted()
     }
@@ -284,11 +284,10 @@ export class Links implements PeerLinks, Worker {
   async #end(link: Pick<Link, 'secret'>): Promise<void> {
     this.#ending.add(link.secret)
     try {
-      await this.#kept.remove(link)
+      await this.#deps.store.pins.release([keptAs(link)], { kind: 'withdrawn' }, this.#kept.removal(link))
     } finally {
       this.#ending.delete(link.secret)
     }
-    await this.#deps.store.pins.keep(keptAs(link), undefined)
     const ended = new NodeError('LINK_ENDED', 'this link has ended')
     for (const controller of this.#open.get(link.secret) ?? []) controller.abort(ended)
   }

@@ -56,7 +56,7 @@ export async function releaseRequested(deps: RpcDeps, { id, pin }: PinRequest, s
   const [root, { pins: roots }] = [CID.parse(pin.cid), deps.store]
   await clusterPins(deps.pinning())?.unpin(root, { tag: id, isAutomatic: true, signal })
   if (!roots.kept(rootPrefix + id)) return
-  await roots.keep(rootPrefix + id, undefined)
+  await roots.release([rootPrefix + id], { kind: 'withdrawn' })
   const isNeeded =
     roots.get(root) || roots.names(rootPrefix).some((name) => roots.kept(name)?.toV1().equals(root.toV1()))
   if (!isNeeded) await deps.needOnline().components.announcer.withdraw(root)

@@ -7,7 +7,7 @@ import type { Random } from '../../base/random.ts'
 import { TurnsByKey } from '../../base/turns.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import { sha256Text } from '../../core/block.ts'
-import type { Table } from '../../core/ports.ts'
+import type { TransactionalTable } from '../../core/ports.ts'
 import { reservedOf, reserves } from '../../core/reserves.ts'
 import { bytes, cid, count, message, row, type TypeOf, text } from '../../core/shapes.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
@@ -63,7 +63,7 @@ const rootName = (id: string, part: UploadPart): string => `${rootPrefix}${id}/$
 export class Uploads implements Worker {
   readonly name = 'uploads'
   readonly #deps: UploadsDeps
-  readonly #table: Table
+  readonly #table: TransactionalTable
   readonly #turns = new TurnsByKey<string>()
   #creating = 0
 
@@ -134,12 +134,12 @@ export class Uploads implements Worker {
       const key = partKey(id, part.number)
       const before = this.#table.get(key)
       const replaced = before && rootName(id, partRows.decode(before))
-      await folder.store.pins.keep(rootName(id, part), part.cid)
-      await this.#table.write([
+      const rows = this.#table.prepare([
         { put: key, value: partRows.encode(part) },
         { put: `upload/${id}`, value: uploadRows.encode({ ...upload, activeMs: part.writtenMs }) },
       ])
-      if (replaced && replaced !== rootName(id, part)) await this.#deps.store.pins.keep(replaced, undefined)
+      const drops = replaced === rootName(id, part) ? undefined : replaced
+      await folder.store.pins.keep(rootName(id, part), part.cid, { drops, rows })
       return part
     })
   }
@@ -192,8 +192,8 @@ export class Uploads implements Worker {
   async #discard(id: string): Promise<void> {
     const { pins } = this.#deps.store
     const keys = [`upload/${id}`, ...this.#rows(`part/${id}`).map(([key]) => key)]
-    await this.#table.write(keys.map((key) => ({ delete: key })))
-    await Promise.all(pins.names(`${rootPrefix}${id}/`).map((name) => pins.keep(name, undefined)))
+    const rows = this.#table.prepare(keys.map((key) => ({ delete: key })))
+    await pins.release(pins.names(`${rootPrefix}${id}/`), { kind: 'withdrawn' }, rows)
   }
 
   #get(id: string): Upload | undefined {

@@ -9,13 +9,12 @@ import { Lru } from '../../base/lru.ts'
 import { TurnsByKey } from '../../base/turns.ts'
 import { keyOfBlock } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { BlockReader, Table, TableOperation } from '../../core/ports.ts'
+import type { BlockReader, TableOperation, TransactionalTable } from '../../core/ports.ts'
 import type { Rights } from '../../core/rights.ts'
+import type { NamedRoots, Reason } from '../../core/roots.ts'
 import { isOfPin, prefixOfSet } from '../group-keys.ts'
 import { compareManifests } from '../groups/manifest.ts'
-import type { HeldPin } from '../held-pin.ts'
 import type { Pin } from '../pin.ts'
-import type { NamedRoots } from '../ports.ts'
 import { type CustodyEntry, entries, type Observed, observations, rowsBelow, wholeMs } from './formats.ts'
 import { Journal } from './journal.ts'
 import { custodyLimits, custodyTimes } from './limits.ts'
@@ -23,7 +22,7 @@ import { compareRanks, isSafeMove, observe, parseCid, rankOf } from './rules.ts'
 
 interface CustodyDeps {
   rights: Rights
-  table: Table
+  table: TransactionalTable
   named: NamedRoots
   store: BlockReader
   clock: Clock
@@ -35,19 +34,6 @@ export interface Copy {
   pin: Pin
   root: CID
   isHeld: boolean
-}
-
-/** Other machines have just proven their copies of this root. */
-export interface Move {
-  root: string
-  provers: readonly PeerId[]
-}
-
-/** A copy that is about to be dropped. */
-export type Leaving = Pick<Copy, 'pin' | 'isHeld'> & { move?: Move | undefined }
-
-export function leavingOf({ pin, isPreferred }: HeldPin, move?: Move): Leaving {
-  return { pin, isHeld: !isPreferred, move }
 }
 
 /** Of the row, and of the named root. */
@@ -72,13 +58,14 @@ export class Custody {
     this.journal = new Journal(deps.table)
   }
 
-  /** Repairs rows and roots that a crash separated. */
+  /** Releases before 0.4.0 wrote a row before its root, and deleted it before its root. A crash of theirs is repaired here. */
   static async open(deps: CustodyDeps): Promise<Custody> {
     const { table, named } = deps
     const custody = new Custody(deps)
     for (const entry of custody.entries())
       if (!named.kept(nameOf(entry))) await named.keep(nameOf(entry), CID.parse(entry.root))
-    for (const name of named.names(prefix)) if (!table.get(name)) await named.keep(name, undefined)
+    const rowless = named.names(prefix).filter((name) => !table.get(name))
+    await named.release(rowless, { kind: 'leftover' })
     return custody
   }
 
@@ -131,7 +118,7 @@ export class Custody {
     })
   }
 
-  /** Call this before a manifest is replaced by `next`. It is kept if `next` lacks any of its live blocks. */
+  /** Keeps a manifest if `next`, which replaces it, lacks any of its live blocks. */
   async beforeReplace(copy: Copy, next: CID): Promise<void> {
     if (!this.isActive || copy.root.equals(next)) return
     await this.#turns.run(copy.key, async () => {
@@ -146,10 +133,9 @@ export class Custody {
     })
   }
 
-  /** Call this before a root is released. */
-  async beforeDrop(copy: Copy, move?: Move): Promise<void> {
+  /** Keeps a root that is released, unless enough other machines have just proven it. */
+  async beforeDrop(copy: Copy, provers: readonly PeerId[]): Promise<void> {
     const { key } = copy
-    const provers = move?.root === copy.root.toString() ? move.provers : []
     if (!this.tracks(key)) return
     await this.#turns.run(key, async () => {
       const { copies, rank } = observe(this.observed(key), key, copy.pin, this.#nowMs())
@@ -159,20 +145,18 @@ export class Custody {
     })
   }
 
-  /** Takes a root into custody in any case. */
-  keep(copy: Copy): Promise<void> {
-    return this.#turns.run(copy.key, () => this.#keep(copy))
+  async keep(copy: Copy): Promise<void> {
+    if (this.isActive) await this.#turns.run(copy.key, () => this.#keep(copy))
   }
 
   /** Ends the custody of those entries of a record for which `isOver` is true. Returns true if there were any. */
-  end(key: string, isOver: (entry: CustodyEntry, observed: Observed) => boolean): Promise<boolean> {
+  end(key: string, reason: Reason, isOver: (entry: CustodyEntry, observed: Observed) => boolean): Promise<boolean> {
     return this.#turns.run(key, async () => {
-      const observed = this.observed(key)
-      const over = observed ? this.entries({ key }).filter((entry) => isOver(entry, observed)) : []
+      const [{ table, named }, observed] = [this.#deps, this.observed(key)]
+      const over = this.entries({ key }).flatMap((entry) => (observed && isOver(entry, observed) ? nameOf(entry) : []))
       if (over.length === 0) return false
       this.#recent.delete(key)
-      await this.#deps.table.write(over.map((entry) => ({ delete: nameOf(entry) })))
-      await Promise.all(over.map((entry) => this.#deps.named.keep(nameOf(entry), undefined)))
+      await named.release(over, reason, table.prepare(over.map((name) => ({ delete: name }))))
       return true
     })
   }
@@ -192,8 +176,8 @@ export class Custody {
     const rank =
       pin.cid === root.toString() && compareRanks(rankOf(pin), observed.rank) > 0 ? rankOf(pin) : observed.rank
     const entry = { key, root: root.toString(), rank, atMs, isHeld }
-    await table.write([{ put: nameOf(entry), value: entries.encode(entry) }, put(key, observed)])
-    await named.keep(nameOf(entry), root)
+    const rows = table.prepare([{ put: nameOf(entry), value: entries.encode(entry) }, put(key, observed)])
+    await named.keep(nameOf(entry), root, { rows })
     this.onChange(key)
   }
 

@@ -21,13 +21,13 @@ export async function restoreAsAdmin(parts: Parts, cid: CID, options: Abortable)
 
 /** False if no machine that answers has any of it in custody. Throws what fetching and pinning throw. */
 async function rescuePin(parts: Parts, cid: CID, { signal }: Abortable): Promise<boolean> {
-  const { history, groups, store, fetcher, driver } = parts
+  const { history, groups, store, fetcher, coordinator } = parts
   const found = await history.custodians(cid, { signal })
   if (!found) return false
   using lease = store.lease(`restore ${cid}`)
   await using session = fetcher.session(cid, lease, { hints: groups.reachable(found.peers), signal })
   await session.fetchDag(cid, { signal })
-  const copies = Math.min(found.copies || driver.copies, limits.copiesMax)
+  const copies = Math.min(found.copies || coordinator.copies, limits.copiesMax)
   const sizeBytes = await parts.measure(cid, { signal })
   await addPin(parts, cid, { copies, sizeBytes, label: found.label, regroups: true, signal })
   return true

@@ -10,7 +10,7 @@ import type { Table } from '../../core/ports.ts'
 import type { Rights } from '../../core/rights.ts'
 import { counted } from '../../core/units.ts'
 import { isGroupKey, isOfPin, setOfKey } from '../group-keys.ts'
-import type { Holdings } from '../holdings.ts'
+import type { Holdings } from '../holder/holdings.ts'
 import { LockExpiry, type LockExpiryDeps } from '../locks/expiry.ts'
 import type { PinRecords } from '../ports.ts'
 import type { Presence } from '../presence.ts'
@@ -165,11 +165,11 @@ export class CustodySweeper implements Worker, Disposable {
         expiredMs + periodMs + custodyTimes.bucketMs,
         (span) => isExpired(span.untilMs) || found.some((release) => isReleased(release, span, observed, nowMs)),
       )
-      const hasEnded = await custody.end(
-        key,
-        (entry, latest) => isExpired(entry.atMs) || found.some((release) => isReleased(release, entry, latest, nowMs)),
+      const hasExpired = await custody.end(key, { kind: 'expired' }, ({ atMs }) => isExpired(atMs))
+      const wasReleased = await custody.end(key, { kind: 'released' }, (entry, latest) =>
+        found.some((release) => isReleased(release, entry, latest, nowMs)),
       )
-      if (hasEnded) {
+      if (hasExpired || wasReleased) {
         room.letGo()
         room.collect()
       }

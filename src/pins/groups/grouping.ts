@@ -135,7 +135,7 @@ export class Grouping implements Worker {
     this.#hasCovered ||= coverMs === undefined
     if (coverMs === undefined && written.size > 0 && this.#set.isCurrent) {
       await keepUnproven(this.#set, written.values(), { signal })
-      await state.roots.release([...written.keys()])
+      await state.roots.releaseWritten([...written.keys()])
     }
     const upkeepMs = await this.#upkeep.step({ isKeeper: this.#rank() === 0, signal })
     return Math.min(coverMs ?? upkeepMs, upkeepMs, this.#set.isCurrent ? upkeepMs : groupTimes.adoptMs)

@@ -13,7 +13,7 @@ import { limits } from '../../core/limits.ts'
 import type { RingMember } from '../../core/member.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { BlockReader, BlockStore, Fetcher, Lease, Membership } from '../../core/ports.ts'
-import { askDrivers, type ReportDeps } from '../driver-report.ts'
+import { askCoordinators, type ReportDeps } from '../coordinator/reports.ts'
 import { PinsError } from '../errors.ts'
 import type { Probed } from '../folder-set.ts'
 import { prefixOfSet } from '../group-keys.ts'
@@ -132,7 +132,7 @@ export class Groups {
 
   /** Asks their drivers. A report on an earlier revision than the known one is not used. */
   async states(known: ReadonlyMap<string, GroupPin | undefined>, options: Abortable = {}): Promise<GroupState[]> {
-    const reports = await askDrivers(this.#deps, known.keys(), options)
+    const reports = await askCoordinators(this.#deps, known.keys(), options)
     return Array.from(known, ([key, ours]): GroupState => {
       const report = reports.get(key)
       const theirs = report && (decodePinOf(key, report.pin) as GroupPin)

@@ -184,7 +184,7 @@ export class LiveSet implements StoredSet {
       this.#stale.delete(key)
       if (!pin) {
         await this.invalidate()
-        await local.drop(key)
+        await local.drop(key, { kind: 'ended' })
         continue
       }
       const isRead = await this.#read(key, pin, signal).catch((error: unknown) => {
@@ -368,7 +368,7 @@ export class LiveSet implements StoredSet {
     await this.setCovered(undefined)
     // A pending root still keeps blocks that may exist nowhere else.
     if (isPending) return await local.set(key, pin, { isMine: false })
-    await local.drop(key)
+    await local.drop(key, { kind: 'damaged' })
     this.#stale.add(key)
   }
 

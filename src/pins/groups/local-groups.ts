@@ -9,16 +9,16 @@ import type { Clock } from '../../base/clock.ts'
 import { TurnsByKey } from '../../base/turns.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
-import type { BlockStore, Table } from '../../core/ports.ts'
+import type { BlockStore, TransactionalTable } from '../../core/ports.ts'
+import { type NamedRoots, type Reason, superseded } from '../../core/roots.ts'
 import { bytes, flag, message, row } from '../../core/shapes.ts'
 import { counted } from '../../core/units.ts'
-import type { Copy, Custody } from '../custody/custody.ts'
+import type { Custody } from '../custody/custody.ts'
 import { PinsError } from '../errors.ts'
 import { isOfPin } from '../group-keys.ts'
-import type { Locks } from '../locks/locks.ts'
 import type { Notice } from '../locks/notices.ts'
 import { decodePinOf, encodePin, type GroupPin, isWanted } from '../pin.ts'
-import type { NamedRoots } from '../ports.ts'
+import type { GuardedCopy } from '../protection.ts'
 import { byHolders } from '../safety/deletion.ts'
 import type { GroupState } from '../safety/verdict.ts'
 import type { Groups } from './groups.ts'
@@ -35,11 +35,10 @@ export interface LocalGroup {
 
 export interface LocalGroupsDeps {
   groups: Groups
-  table: Table
+  table: TransactionalTable
   named: NamedRoots
   readable: Pick<BlockStore, 'has'>
   custody: Custody
-  locks: Locks
   onLetGo: () => void
   clock: Clock
 }
@@ -70,6 +69,7 @@ export class LocalGroups implements Worker {
     this.#deps = deps
   }
 
+  /** Releases before 0.4.0 wrote a row and its root separately. A crash of theirs is repaired here. */
   static async open(deps: LocalGroupsDeps): Promise<LocalGroups> {
     const local = new LocalGroups(deps)
     for (const [name, value] of [...deps.table.range(localRange)]) {
@@ -79,7 +79,8 @@ export class LocalGroups implements Worker {
       local.#remember(key, group)
       if (deps.named.kept(name)?.toString() !== group.pin.cid) await local.#write(key, group)
     }
-    for (const name of deps.named.names(prefix)) if (!deps.table.get(name)) await deps.named.keep(name, undefined)
+    const rowless = deps.named.names(prefix).filter((name) => !deps.table.get(name))
+    await deps.named.release(rowless, { kind: 'leftover' })
     return local
   }
 
@@ -100,6 +101,13 @@ export class LocalGroups implements Worker {
     return this.#all.get(key)
   }
 
+  /** Only a pending group is a copy. Of the others this machine keeps the manifest alone. */
+  copyUnder(name: string | CID): GuardedCopy | undefined {
+    const key = typeof name === 'string' && name.startsWith(prefix) ? name.slice(prefix.length) : ''
+    const local = this.#all.get(key)
+    return local?.isPending ? { kind: 'written', key, pin: local.pin, isHeld: false } : undefined
+  }
+
   keys(keyPrefix: string): string[] {
     return [...this.#all.keys()].filter((key) => key.startsWith(keyPrefix))
   }
@@ -114,13 +122,10 @@ export class LocalGroups implements Worker {
     await this.#turns.run(key, async () => {
       const before = this.#all.get(key)
       const group = { pin, isMine: flags.isMine, isPending: flags.isPending ?? before?.isPending ?? false }
-      const { custody, locks } = this.#deps
-      if (hasUnprovenLocks(before) && !(flags.isPending && pin.group.rewrites === 0))
-        await locks.keep(copyOf(key, before!))
-      if (this.#needsCustody(key)) await custody.beforeReplace(copyOf(key, before!), CID.parse(pin.cid))
+      const { custody } = this.#deps
+      const isExtension = flags.isPending === true && pin.group.rewrites === 0
       if (flags.isPending && custody.tracks(key)) await custody.observe(key, pin)
-      await this.#write(key, group)
-      this.#remember(key, group)
+      await this.#write(key, group, { kind: 'superseded', by: CID.parse(pin.cid), isExtension })
       if (flags.isPending) this.#writtenBytes += Math.max(0, pin.sizeBytes - (before?.pin.sizeBytes ?? 0))
     })
   }
@@ -130,9 +135,7 @@ export class LocalGroups implements Worker {
     return this.#turns.run(key, async () => {
       const before = this.#all.get(key)
       if (!before?.isPending) return
-      const group = { ...before, pin: withNotices(before.pin, notices) }
-      await this.#write(key, group)
-      this.#remember(key, group)
+      await this.#write(key, { ...before, pin: withNotices(before.pin, notices) })
     })
   }
 
@@ -140,15 +143,12 @@ export class LocalGroups implements Worker {
   markPending(key: string): Promise<void> {
     return this.#turns.run(key, async () => {
       const before = this.#all.get(key)
-      if (!before) return
-      const group = { ...before, isPending: true }
-      await this.#write(key, group)
-      this.#remember(key, group)
+      if (before) await this.#write(key, { ...before, isPending: true })
     })
   }
 
-  drop(key: string): Promise<void> {
-    return this.#turns.run(key, () => this.#drop(key))
+  drop(key: string, reason: Reason): Promise<void> {
+    return this.#turns.run(key, () => this.#drop(key, reason))
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -176,15 +176,16 @@ export class LocalGroups implements Worker {
     const asked = new Map(keys.filter((key) => this.#pending.has(key)).map((key) => [key, this.#all.get(key)!]))
     const states = await groups.states(new Map(Array.from(asked, ([key, { pin }]) => [key, pin])), options)
     const cases = states.map((state) => ({ ...byHolders(state), key: state.key }))
-    const replicated = new Set((await groups.justified(cases, options)).map(({ key }) => key))
+    const proofs = new Map((await groups.justified(cases, options)).map(({ key, provers }) => [key, provers]))
     for (const { key, pin, report } of states) {
       const local = asked.get(key)!
       if (pin && !isWanted(pin)) this.#unwanted.add(key)
       else this.#unwanted.delete(key)
       // The process may have ended, or the network failed, between writing the group and publishing it.
       if (!report) await groups.publish(key, local.pin, options)
-      else if (pin?.wishes.length === 0 || (replicated.has(key) && (await this.#hasNoOnlyCopy(pin!, options))))
-        await this.#release(key, local, pin!)
+      else if (pin?.wishes.length === 0) await this.#release(key, local, { kind: 'ended' })
+      else if (pin && proofs.has(key) && (await this.#hasNoOnlyCopy(pin, options)))
+        await this.#release(key, local, { kind: 'proven', root: CID.parse(pin.cid), provers: proofs.get(key)! })
     }
     if (this.#writtenBytes >= groupLimits.collectBytes && states.some(({ key }) => !this.#pending.has(key))) {
       this.#writtenBytes = 0
@@ -201,45 +202,25 @@ export class LocalGroups implements Worker {
     return contents?.missing.every(({ cid }) => !readable.has(cid)) === true
   }
 
-  #release(key: string, checked: LocalGroup, record: GroupPin): Promise<void> {
+  #release(key: string, checked: LocalGroup, reason: Reason): Promise<void> {
     return this.#turns.run(key, async () => {
       if (this.#all.get(key) !== checked) return
-      if (isOfPin(key)) return await this.#drop(key)
-      if (hasUnprovenLocks(checked) && (record.wishes.length === 0 || record.cid !== checked.pin.cid))
-        await this.#deps.locks.keep(copyOf(key, checked))
-      if (this.#needsCustody(key)) {
-        const [{ custody }, copy] = [this.#deps, copyOf(key, checked)]
-        await (record.wishes.length > 0 ? custody.beforeReplace(copy, CID.parse(record.cid)) : custody.keep(copy))
-      }
-      const group = { ...checked, isPending: false }
-      await this.#write(key, group)
-      this.#remember(key, group)
+      await (isOfPin(key) ? this.#drop(key, reason) : this.#write(key, { ...checked, isPending: false }, reason))
     })
   }
 
-  async #drop(key: string): Promise<void> {
+  async #drop(key: string, reason: Reason): Promise<void> {
+    const { table, named } = this.#deps
     if (!this.#all.has(key)) return
-    if (hasUnprovenLocks(this.#all.get(key))) await this.#deps.locks.keep(copyOf(key, this.#all.get(key)!))
-    if (this.#needsCustody(key)) await this.#deps.custody.keep(copyOf(key, this.#all.get(key)!))
-    await Promise.all([
-      this.#deps.table.write([{ delete: prefix + key }]),
-      this.#deps.named.keep(prefix + key, undefined),
-    ])
+    await named.release([prefix + key], reason, table.prepare([{ delete: prefix + key }]))
     for (const known of [this.#all, this.#pending, this.#unwanted]) known.delete(key)
   }
 
-  /** A forged record may end or empty a folder's group before any holder has fetched what was written here. */
-  #needsCustody(key: string): boolean {
-    return this.#deps.custody.isActive && this.#pending.has(key) && !isOfPin(key)
-  }
-
-  // Started together, so that they share a commit. `open` repairs a root that a crash separated from its row.
-  async #write(key: string, { pin, isMine, isPending }: LocalGroup): Promise<void> {
-    const { table, named } = this.#deps
-    await Promise.all([
-      table.write([{ put: prefix + key, value: localRows.encode({ pin: encodePin(pin), isMine, isPending }) }]),
-      named.keep(prefix + key, CID.parse(pin.cid), { metadataOnly: !isPending }),
-    ])
+  async #write(key: string, group: LocalGroup, reason = superseded): Promise<void> {
+    const [{ table, named }, { pin, isMine, isPending }, name] = [this.#deps, group, prefix + key]
+    const rows = table.prepare([{ put: name, value: localRows.encode({ pin: encodePin(pin), isMine, isPending }) }])
+    await named.change({ edits: [{ name, root: CID.parse(pin.cid), metadataOnly: !isPending }], reason, rows })
+    this.#remember(key, group)
   }
 
   #remember(key: string, group: LocalGroup): void {
@@ -247,12 +228,4 @@ export class LocalGroups implements Worker {
     if (group.isPending) this.#askSoon(key)
     else this.#pending.delete(key)
   }
-}
-
-function hasUnprovenLocks(local: LocalGroup | undefined): boolean {
-  return local?.isPending === true && local.pin.group.locks !== undefined
-}
-
-function copyOf(key: string, { pin }: LocalGroup): Copy {
-  return { key, pin, root: CID.parse(pin.cid), isHeld: false }
 }

@@ -11,10 +11,10 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import { counted } from '../../core/units.ts'
 import { hasAllBlocks, type WalkDeps, walkBlocks } from '../../core/walk.ts'
-import type { DriverWorker } from '../driver.ts'
+import type { Coordinator } from '../coordinator/coordinator.ts'
 import { PinsError } from '../errors.ts'
 import { keysOfSet, setOfKey } from '../group-keys.ts'
-import type { Holdings } from '../holdings.ts'
+import type { Holdings } from '../holder/holdings.ts'
 import {
   copiesOf,
   type GroupPin,
@@ -43,7 +43,7 @@ export interface PinSetsDeps extends Omit<SetBuilderDeps, 'store'>, Omit<ProofDe
   store: SetBuilderDeps['store']
   membership: Membership
   records: PinRecords
-  driver: DriverWorker
+  coordinator: Coordinator
   holdings: Holdings
   presence: Presence
   upgrades: Upgrades
@@ -79,7 +79,7 @@ export class PinSets implements Worker {
 
   /** A pin's record has changed. */
   changed(key: string): void {
-    if (!this.#deps.driver.get(key)?.pin.set) return
+    if (!this.#deps.coordinator.get(key)?.pin.set) return
     this.#due.add(key)
     this.#wake()
   }
@@ -161,7 +161,7 @@ export class PinSets implements Worker {
     const { groups, local, time } = this.#deps
     const keys = keysOfSet(set)
     await groups.updateAll(keys, (group) => withWishesOf(group, { ...pin, set }, time.nowMs()), options)
-    if (pin.wishes.length === 0) for (const key of keys) await local.drop(key)
+    if (pin.wishes.length === 0) for (const key of keys) await local.drop(key, { kind: 'ended' })
   }
 
   /** True if the holders of every group prove their copies now. */
@@ -194,7 +194,7 @@ export class PinSets implements Worker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { clock, driver, log } = this.#deps
+    const { clock, coordinator, log } = this.#deps
     const attempt = (what: string, work: Promise<unknown>): Promise<unknown> =>
       work.catch((error: unknown) => {
         signal.throwIfAborted()
@@ -206,7 +206,7 @@ export class PinSets implements Worker {
       this.#isSweepWanted = false
       this.#sweptAtMs = clock.monotonicMs()
       const sets = new Map<string, GroupPin>()
-      for (const { key, pin } of driver.driven()) {
+      for (const { key, pin } of coordinator.coordinated()) {
         if (pin.set) this.#due.add(key)
         else if (isGroup(pin) && pin.group.set && pin.wishes.length > 0) sets.set(setOfKey(key), pin)
       }
@@ -228,10 +228,10 @@ export class PinSets implements Worker {
   }
 
   async #drive(key: string, signal: AbortSignal): Promise<void> {
-    const { driver, groups } = this.#deps
+    const { coordinator, groups } = this.#deps
     this.#due.delete(key)
-    const driven = driver.get(key)
-    if (!driven?.pin.set || !driver.drives(driven)) return void this.untracked.delete(key)
+    const driven = coordinator.get(key)
+    if (!driven?.pin.set || !coordinator.coordinates(driven)) return void this.untracked.delete(key)
     const { pin } = driven
     const states = await this.states(pin.set!, { signal })
     if (isWanted(pin) && states.some(isUntracked)) this.untracked.add(key)

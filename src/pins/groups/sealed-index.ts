@@ -1,5 +1,6 @@
 // Finds the sealed blocks that stand for a block of a private folder. The labels in the folder's manifests say that, and this
 // index copies them into a table as the manifests change. A block has several names if it was sealed under several keys.
+
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
@@ -11,10 +12,10 @@ import { Turns } from '../../base/turns.ts'
 import { BlockIndex } from '../../core/block-index.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockReader, BlockStore, Table, TableOperation } from '../../core/ports.ts'
+import type { NamedRoots } from '../../core/roots.ts'
 import { plainCid, sealedCid } from '../../core/sealed.ts'
 import { prefixOfSet } from '../group-keys.ts'
 import type { GroupPin } from '../pin.ts'
-import type { NamedRoots } from '../ports.ts'
 import type { Entry } from '../sealing.ts'
 import type { Groups } from './groups.ts'
 import { groupLimits } from './limits.ts'
@@ -122,7 +123,7 @@ export class SealedIndex implements Disposable {
     const { groups, store } = this.#deps
     const name = rootPrefix + key
     const before = store.pins.kept(name)
-    if (pin.wishes.length === 0) return before && (await store.pins.keep(name, undefined))
+    if (pin.wishes.length === 0) return before && (await store.pins.release([name], { kind: 'cache' }))
     if (before?.toString() === pin.cid) return
     using lease = store.lease('manifest')
     const from = before && (await this.#isWhole(before)) ? before : undefined

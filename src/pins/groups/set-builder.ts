@@ -149,7 +149,7 @@ export class SetBuilder {
     const keys = keysOfSet(this.set)
     const isStaged = ({ id }: Wish): boolean => id === stagedWishId
     await groups.updateAll(keys, (pin) => withoutWishes(pin, isStaged, time.nowMs())).catch(() => {})
-    for (const key of keys) await local.drop(key).catch(() => {})
+    for (const key of keys) await local.drop(key, { kind: 'withdrawn' }).catch(() => {})
   }
 
   async #placement(): Promise<Placement> {

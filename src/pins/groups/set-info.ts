@@ -2,7 +2,7 @@
 // Pure: the least-replicated group gives its copies, and each member's place is the sum of its groups.
 import type { PinInfo } from '../../api/pins.ts'
 import type { Membership } from '../../core/ports.ts'
-import type { Holdings } from '../holdings.ts'
+import type { Holdings } from '../holder/holdings.ts'
 import { copiesOf, type Pin } from '../pin.ts'
 import type { Presence } from '../presence.ts'
 import { zonesIn } from '../safety/tolerance.ts'

@@ -7,7 +7,7 @@ import { custodyTimes } from '../custody/limits.ts'
 import { valuesOf } from '../custody/rules.ts'
 import type { Groups } from '../groups/groups.ts'
 import { withNotices } from '../groups/record.ts'
-import type { Holdings } from '../holdings.ts'
+import type { Holdings } from '../holder/holdings.ts'
 import type { PinRecords } from '../ports.ts'
 import type { Room } from '../room.ts'
 import type { PassedTime } from '../time/proven-time.ts'
@@ -65,7 +65,8 @@ export class LockExpiry implements Disposable {
 
   async #end(key: string, releases: readonly LockRelease[]): Promise<void> {
     const { locks, room } = this.#deps
-    if (!(await locks.revise(key, (group) => this.#swept(key, group, releases)))) return
+    const reason = { kind: releases.length > 0 ? 'released' : 'expired' } as const
+    if (!(await locks.revise(key, reason, (group) => this.#swept(key, group, releases)))) return
     room.letGo()
     room.collect()
   }

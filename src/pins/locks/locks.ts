@@ -1,19 +1,20 @@
 // The manifests that this machine keeps because of locks. Each is a garbage collection root of its own from the moment its notice
 // arrives, so nothing that later happens to records, copies or membership frees it. Only expiry.ts does.
+
 import { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
 import { chunksOf } from '../../base/parallel.ts'
 import { TurnsByKey } from '../../base/turns.ts'
 import { isSealed, keyOfBlock } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
-import type { BlockStore, Table, TableOperation } from '../../core/ports.ts'
+import type { BlockStore, TableOperation, TransactionalTable } from '../../core/ports.ts'
+import { type NamedRoots, type Reason, releasesOf, superseded } from '../../core/roots.ts'
 import type { Copy } from '../custody/custody.ts'
 import { rowsBelow, wholeMs } from '../custody/formats.ts'
 import { parseCid } from '../custody/rules.ts'
 import { groupPrefix, prefixOfSet, setOfKey } from '../group-keys.ts'
 import { groupLimits } from '../groups/limits.ts'
 import { buildManifest, bytesOf, compareManifests, noContents, readManifest } from '../groups/manifest.ts'
-import type { NamedRoots } from '../ports.ts'
 import type { Entry } from '../sealing.ts'
 import { type Kept, type LockedGroup, lockedGroups, lockedStates } from './formats.ts'
 import { lockLimits } from './limits.ts'
@@ -22,7 +23,7 @@ import { closestPair, isCapped, joinKept, type Now, remainingMs } from './rules.
 
 interface LocksDeps {
   /** It must outlive this machine's membership. */
-  table: Table
+  table: TransactionalTable
   named: NamedRoots
   store: BlockStore
   clock: Clock
@@ -71,13 +72,14 @@ export class Locks {
       this.#groups.set(key, lockedGroups.decode(value))
   }
 
-  /** Drops roots that a crash left without a row. */
+  /** Releases before 0.4.0 added a root before its row, and released it after its row. A crash of theirs is repaired here. */
   static async open(deps: LocksDeps, maxMs: number): Promise<Locks> {
     const locks = new Locks(deps, maxMs)
     const names = new Set(
       locks.#groups.entries().flatMap(([key, { kept }]) => kept.map(({ root }) => nameOf(key, root))),
     )
-    for (const name of deps.named.names(lockRootPrefix)) if (!names.has(name)) await deps.named.keep(name, undefined)
+    const rowless = deps.named.names(lockRootPrefix).filter((name) => !names.has(name))
+    await deps.named.release(rowless, { kind: 'leftover' })
     return locks
   }
 
@@ -167,20 +169,20 @@ export class Locks {
       for (let count = 0; count < fresh.length && kept.length > lockLimits.keptMax; count++)
         kept = await this.#merged(kept, lease)
       const seen = isCurrent ? all.map((notice) => known.get(idOfNotice(notice)) ?? { notice, sinceMs }) : before.seen
-      await this.#store(key, { ...before, seen, kept }, isCurrent ? this.#stateWrites(key, pin) : [])
+      await this.#store(key, { ...before, seen, kept }, superseded, isCurrent ? this.#stateWrites(key, pin) : [])
       if (kept.length > before.kept.length) this.onChange()
     })
   }
 
   /** Replaces the row of a group; undefined deletes it. Returns true if that freed a manifest. */
-  revise(key: string, change: (group: LockedGroup) => LockedGroup | undefined): Promise<boolean> {
+  revise(key: string, reason: Reason, change: (group: LockedGroup) => LockedGroup | undefined): Promise<boolean> {
     return this.#turns.run(key, async () => {
       const before = this.#groups.get(key)
       const after = before && change(before)
       if (after === before) return false
       const isFreed = rootsOf(after).size < rootsOf(before).size
       if (isFreed) await this.#forgetStates(key, rootsOf(after))
-      await this.#store(key, after, [])
+      await this.#store(key, after, reason, [])
       return isFreed
     })
   }
@@ -256,14 +258,14 @@ export class Locks {
       await this.#deps.table.write(some.map(({ subject }) => ({ delete: `${statePrefix}${key} ${subject}` })))
   }
 
-  /** A root is added before its row and dropped after it. */
-  async #store(key: string, group: LockedGroup | undefined, more: readonly TableOperation[]): Promise<void> {
+  async #store(key: string, group: LockedGroup | undefined, reason: Reason, more: TableOperation[]): Promise<void> {
     const { table, named } = this.#deps
     const [before, after] = [rootsOf(this.#groups.get(key)), rootsOf(group)]
-    await Promise.all(Array.from(after.difference(before), (root) => named.keep(nameOf(key, root), CID.parse(root))))
-    await table.write([group ? { put: key, value: lockedGroups.encode(group) } : { delete: key }, ...more])
+    const added = Array.from(after.difference(before), (root) => ({ name: nameOf(key, root), root: CID.parse(root) }))
+    const released = releasesOf(Array.from(before.difference(after), (root) => nameOf(key, root)))
+    const rows = table.prepare([group ? { put: key, value: lockedGroups.encode(group) } : { delete: key }, ...more])
+    await named.change({ edits: [...added, ...released], reason, rows })
     if (group) this.#groups.set(key, group)
     else this.#groups.delete(key)
-    await Promise.all(Array.from(before.difference(after), (root) => named.keep(nameOf(key, root), undefined)))
   }
 }

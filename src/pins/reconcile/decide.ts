@@ -5,14 +5,16 @@
 // all holders pass an audit at that moment (release-proof.ts). A missing record never releases anything by itself.
 import type { PeerId } from '../../core/peer.ts'
 import { compareRevisions } from '../groups/record.ts'
-import type { HeldPin } from '../held-pin.ts'
+import type { Replica } from '../holder/holdings.ts'
 import { copiesOf, isGroup, isTrash, mergePins, type Pin, pinOf, turnsOf } from '../pin.ts'
 import type { ReadRecord } from '../ports.ts'
 import { mayDrop } from '../safety/deletion.ts'
 
 export interface LocalCopies {
   self: PeerId
-  replica: Pick<HeldPin, 'pin' | 'wasHeld' | 'isFull' | 'verified'> | undefined
+  replica: Pick<Replica, 'pin' | 'wasHeld' | 'verified'> | undefined
+  /** There was no space for the replica's latest revision. */
+  isFull?: boolean
   /** The record as it was when the content was pinned here. */
   own: Pin | undefined
 }
@@ -72,7 +74,7 @@ export function decide(
   const replica = isRequestedAgain ? undefined : copies.replica
   const release = {
     own: own !== undefined && !hasOwnRequest(own, pin, self),
-    replica: replica !== undefined && isSurplus(replica, pin, { self, isReplicated }),
+    replica: replica !== undefined && isSurplus(replica, pin, { ...copies, isReplicated }),
   }
   const retries = replica !== undefined && !release.replica && pin?.holders.includes(self) === false
   if (!release.own && !release.replica) return { action: 'keep', retries }
@@ -105,17 +107,17 @@ function lostUpdate({ self, replica, own }: LocalCopies, pin: Pin): Pin | undefi
   return replica && isNewerRevision(replica.pin, pin) ? replica.pin : undefined
 }
 
-type Replica = NonNullable<LocalCopies['replica']>
+type LocalReplica = NonNullable<LocalCopies['replica']>
 
 /** `pin` is undefined for a tombstone. */
 function isSurplus(
-  replica: Replica,
+  replica: LocalReplica,
   pin: Pin | undefined,
-  { self, isReplicated }: { self: PeerId; isReplicated: boolean },
+  { self, isFull, isReplicated }: LocalCopies & { isReplicated: boolean },
 ): boolean {
   if (!pin || isUnfinishedTrash(replica, pin)) return true
   // An earlier revision still counts as a copy of most of a group that has too few holders and has outgrown this machine.
-  const isOutgrown = replica.isFull && replica.verified !== undefined && pin.holders.length < copiesOf(pin)
+  const isOutgrown = isFull && replica.verified !== undefined && pin.holders.length < copiesOf(pin)
   return mayDrop(self, pin, isReplicated && !isOutgrown)
 }
 
@@ -124,7 +126,7 @@ function isNewerRevision(ours: Pin, theirs: Pin): boolean {
 }
 
 /** True if the pin was removed before this replica was ever complete. */
-function isUnfinishedTrash({ wasHeld }: Replica, pin: Pin | undefined): boolean {
+function isUnfinishedTrash({ wasHeld }: LocalReplica, pin: Pin | undefined): boolean {
   return !wasHeld && pin !== undefined && isTrash(pin)
 }
 

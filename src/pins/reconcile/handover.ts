@@ -4,16 +4,17 @@ import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { chunksOf } from '../../base/parallel.ts'
 import { limits } from '../../core/limits.ts'
-import { askDrivers } from '../driver-report.ts'
-import { type HeldPin, isFailing } from '../held-pin.ts'
-import type { Holdings } from '../holdings.ts'
-import type { DriverReport } from '../messages.ts'
+import { askCoordinators } from '../coordinator/reports.ts'
+import type { Holder } from '../holder/holder.ts'
+import type { Holdings, Replica } from '../holder/holdings.ts'
+import type { CoordinatorReport } from '../messages.ts'
 import { cidOfKey, decodePinOf, isTrash, type Pin } from '../pin.ts'
 import { allProve } from '../proof.ts'
-import { isSafeToDrop, type ReleaseProofDeps } from './release-proof.ts'
+import { type ReleaseProofDeps, reasonToDrop } from './release-proof.ts'
 
 export interface HandoverDeps extends ReleaseProofDeps {
   holdings: Holdings
+  holder: Holder
 }
 
 export class Handover {
@@ -46,7 +47,7 @@ export class Handover {
     this.reset()
     const trash = await this.prove({ signal })
     // The proofs may have taken minutes, in which a pin may have been restored.
-    const reports = await askDrivers(this.#deps, trash, { signal })
+    const reports = await askCoordinators(this.#deps, trash, { signal })
     for (const key of trash) if (!reportsTrash(key, reports.get(key))) this.#proven.delete(key)
     return this.remaining().keys.length === 0
   }
@@ -58,13 +59,13 @@ export class Handover {
       const replica = holdings.get(key)
       return !this.#isProven(key) && (holdings.ownPin(key) || !replica || !isCountedOn(replica))
     })
-    const reports = await askDrivers(this.#deps, keys, { signal })
+    const reports = await askCoordinators(this.#deps, keys, { signal })
     const proveOne = async (key: string): Promise<void> => {
       const [report, own] = [reports.get(key), holdings.ownPin(key)]
       try {
         const isProven =
           report?.enough || reportsTrash(key, report)
-            ? await isSafeToDrop(this.#deps, key, { signal })
+            ? await reasonToDrop(this.#deps, key, { signal })
             : await this.#isSharedRemnant(key, report, { signal })
         if (isProven) this.#proven.set(key, own)
       } catch (error) {
@@ -81,10 +82,10 @@ export class Handover {
   }
 
   /** True if no machine can complete the pin, and all that try have every block that is here. Waiting for them would never end. */
-  async #isSharedRemnant(key: string, report: DriverReport | undefined, { signal }: Abortable): Promise<boolean> {
+  async #isSharedRemnant(key: string, report: CoordinatorReport | undefined, { signal }: Abortable): Promise<boolean> {
     const { membership, presence, holdings } = this.#deps
     const replica = holdings.get(key)
-    if (!report || (replica && !isFailing(replica))) return false
+    if (!report || (replica && !this.#deps.holder.isFailing(replica))) return false
     // An absent member may have the missing blocks, until it is forgotten.
     if (membership.members().some((member) => member.state !== 'left' && !presence.isHere(member))) return false
     const others = report.holders.filter(({ peer }) => peer !== membership.self)
@@ -96,12 +97,12 @@ export class Handover {
 }
 
 /** True for a complete replica of a pin that is not in the trash. */
-function isCountedOn({ isHeld, pin }: HeldPin): boolean {
+function isCountedOn({ isHeld, pin }: Replica): boolean {
   return isHeld && !isTrash(pin)
 }
 
 /** False also for a report that cannot be read. */
-function reportsTrash(key: string, report: DriverReport | undefined): boolean {
+function reportsTrash(key: string, report: CoordinatorReport | undefined): boolean {
   try {
     return report !== undefined && isTrash(decodePinOf(key, report.pin))
   } catch {

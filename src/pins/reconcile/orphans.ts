@@ -6,9 +6,9 @@ import { decode, encode } from '@ipld/dag-cbor'
 import type { Clock } from '../../base/clock.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
+import { rowsBelow } from '../custody/formats.ts'
 import { isGroupKey, isOfPin, setOfKey } from '../group-keys.ts'
-import type { Holdings } from '../holdings.ts'
-import { after } from '../holdings-layout.ts'
+import type { Holdings } from '../holder/holdings.ts'
 import type { Orphan } from '../messages.ts'
 import type { Pin } from '../pin.ts'
 import type { Presence } from '../presence.ts'
@@ -35,7 +35,7 @@ export class Orphans {
 
   constructor(deps: OrphansDeps) {
     const seen = deps.table.get(seenRow)
-    const rows = deps.table.range({ from: unconfirmedPrefix, to: after(unconfirmedPrefix) })
+    const rows = deps.table.range(rowsBelow(unconfirmedPrefix))
     this.#deps = deps
     this.#seenMs = seen && Number(decode(seen))
     this.#stored = new Set(Array.from(rows, ([row]) => row.slice(unconfirmedPrefix.length)))

@@ -1,21 +1,20 @@
 // Compares the copies on this machine with their records, and executes what decide.ts returns. A copy is checked when a coordinator
 // releases it, when no coordinator has asked for it lately, and after a member was lost. A release message alone deletes nothing.
 // It also writes records for roots that have none, as after an import without a running peer.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { chunksOf } from '../../base/parallel.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
-import type { PeerId } from '../../core/peer.ts'
+import type { Reason } from '../../core/roots.ts'
 import { times } from '../../core/times.ts'
 import { counted } from '../../core/units.ts'
-import type { Move } from '../custody/custody.ts'
-import { askDrivers } from '../driver-report.ts'
-import type { HeldPin } from '../held-pin.ts'
-import type { HolderWorker } from '../holder.ts'
-import type { DriverReport } from '../messages.ts'
-import { decodePinOf, encodePin, type Pin, pinKey, pinOf } from '../pin.ts'
+import { askCoordinators } from '../coordinator/reports.ts'
+import type { Replica } from '../holder/holdings.ts'
+import type { CoordinatorReport } from '../messages.ts'
+import { decodePinOf, encodePin, type Pin, pinOf } from '../pin.ts'
 import type { ReadRecord } from '../ports.ts'
 import { restored } from '../trash.ts'
 import {
@@ -29,10 +28,9 @@ import {
 } from './decide.ts'
 import { Handover, type HandoverDeps } from './handover.ts'
 import { Orphans, type OrphansDeps } from './orphans.ts'
-import { isProvenElsewhere } from './release-proof.ts'
+import { reasonToRelease } from './release-proof.ts'
 
 export interface ReconcilerDeps extends HandoverDeps, OrphansDeps {
-  holder: HolderWorker
   /** Writes a record for a root that this peer keeps. */
   register: (root: CID, signal: AbortSignal) => Promise<void>
   /** Called after a copy was released. */
@@ -46,7 +44,9 @@ interface Check {
   ruling?: Ruling
 }
 
-type Copies = LocalCopies & { replica: HeldPin | undefined }
+type Copies = LocalCopies & { replica: Replica | undefined }
+
+const ended: Reason = { kind: 'ended' }
 
 export class Reconciler implements Worker {
   readonly name = 'comparing what is here with the pins'
@@ -129,7 +129,11 @@ export class Reconciler implements Worker {
   }
 
   #checkOf(key: string): Check {
-    return { key, askedAtMs: this.#deps.holdings.get(key)?.askedAtMs }
+    return { key, askedAtMs: this.#askedAtMs(this.#deps.holdings.get(key)) }
+  }
+
+  #askedAtMs(replica: Replica | undefined): number | undefined {
+    return replica && this.#deps.holder.stateOf(replica).askedAtMs
   }
 
   #takeDue(nowMs: number): Check[] {
@@ -149,15 +153,15 @@ export class Reconciler implements Worker {
     const always = [...holdings.ownKeys(), ...this.orphans.unconfirmed]
     // Their replicas are protected if they were asked for lately: this machine may not be recorded as a holder yet.
     const checks = new Map<string, Check>(always.map((key) => [key, { key, askedAtMs: undefined }]))
-    for (const { key, askedAtMs } of holdings.all())
-      if (askedAtMs === undefined || askedAtMs < sinceMs) checks.set(key, { key, askedAtMs })
+    for (const check of Array.from(holdings.all(), ({ key }) => this.#checkOf(key)))
+      if (check.askedAtMs === undefined || check.askedAtMs < sinceMs) checks.set(check.key, check)
     return [...checks.values()]
   }
 
   async #registerAll(signal: AbortSignal): Promise<void> {
     const { holdings, register, log } = this.#deps
     this.#unregistered = 0
-    for (const cid of [...holdings.unregistered(pinKey)]) {
+    for (const cid of holdings.unregistered()) {
       signal.throwIfAborted()
       try {
         await register(cid, signal)
@@ -172,7 +176,7 @@ export class Reconciler implements Worker {
   async #checkAll(checks: readonly Check[], { signal }: Abortable): Promise<void> {
     for (const part of chunksOf(checks, limits.pinsPerMessage)) {
       const keys = part.map(({ key }) => key)
-      const reports = await askDrivers(this.#deps, keys, { signal })
+      const reports = await askCoordinators(this.#deps, keys, { signal })
       const run = (check: Check): Promise<void> =>
         this.#check(check, reports.get(check.key), { signal }).catch((error: unknown) => {
           this.#retry(check)
@@ -196,8 +200,8 @@ export class Reconciler implements Worker {
     return { self: membership.self, replica: holdings.get(key), own: holdings.ownPin(key) }
   }
 
-  async #check(check: Check, report: DriverReport | undefined, { signal }: Abortable): Promise<void> {
-    const { holdings, records } = this.#deps
+  async #check(check: Check, report: CoordinatorReport | undefined, { signal }: Abortable): Promise<void> {
+    const { holdings, holder, records } = this.#deps
     const { key } = check
     // Read before the record: a copy that is newer than the record must not be judged by it.
     const copies = this.#copiesOf(key)
@@ -211,15 +215,18 @@ export class Reconciler implements Worker {
     if (record.siblings.length === 0) return await this.#checkWithoutRecord(check, copies, record, { signal })
 
     this.orphans.settle(key)
-    const isRequestedAgain = copies.replica?.askedAtMs !== check.askedAtMs
-    const decision = decide(copies, record, { isReplicated: report?.enough === true, isRequestedAgain })
+    const isRequestedAgain = this.#askedAtMs(copies.replica) !== check.askedAtMs
+    const isFull = copies.replica !== undefined && holder.stateOf(copies.replica).isFull
+    const decision = decide({ ...copies, isFull }, record, { isReplicated: report?.enough === true, isRequestedAgain })
     if ('retries' in decision && decision.retries) this.#retry(check)
     if (decision.action === 'publish')
       await records.put(key, encodePin(decision.pin), { context: record.context, signal })
     if (decision.action !== 'release') return
-    if (decision.provenFor && !(await isProvenElsewhere(this.#deps, decision.provenFor, report, { signal })))
-      return this.#retry(check)
-    await this.#release(check, copies, decision)
+    const reason = decision.provenFor
+      ? await reasonToRelease(this.#deps, decision.provenFor, report, { signal })
+      : ended
+    if (reason) await this.#release(check, copies, decision, reason)
+    else this.#retry(check)
   }
 
   async #checkWithoutRecord(check: Check, copies: Copies, record: ReadRecord, { signal }: Abortable): Promise<void> {
@@ -229,7 +236,8 @@ export class Reconciler implements Worker {
     // A copy that was released during the read must not be published again.
     const decision = decideWithoutRecord(this.#copiesOf(key), record, { wasAway, ruling })
     if (decision.action === 'orphan') this.orphans.add(key)
-    if (decision.action === 'release') await this.#release(check, copies, decision)
+    if (decision.action === 'release')
+      await this.#release(check, copies, decision, ruling ? { kind: 'released' } : ended)
     if (decision.action !== 'publish') return
     log.warn(`the record of ${decision.pin.cid} was lost; it is written again`)
     const pin = ruling ? withoutExpiry(restored(decision.pin, clock.nowMs())) : decision.pin
@@ -238,14 +246,14 @@ export class Reconciler implements Worker {
   }
 
   /** Each copy is released only if it has not been requested again since it was checked. */
-  async #release({ key, askedAtMs }: Check, { self, replica, own }: Copies, release: Release): Promise<void> {
+  async #release({ key, askedAtMs }: Check, { replica, own }: Copies, release: Release, reason: Reason): Promise<void> {
     const { holdings, holder, onLetGo } = this.#deps
     if (release.own && holdings.ownPin(key) === own) {
-      await holdings.removeOwn(key)
+      await holdings.removeOwn(key, reason)
       onLetGo()
     }
-    if (release.replica && replica && replica.askedAtMs === askedAtMs) {
-      await holder.drop(replica, release.provenFor && provenMove(release.provenFor, self))
+    if (release.replica && replica && this.#askedAtMs(replica) === askedAtMs) {
+      await holder.release(replica, reason)
       onLetGo()
     }
   }
@@ -256,17 +264,12 @@ export class Reconciler implements Worker {
     let hasWithdrawn = false
     for (const pending of holdings.interrupted(key)) {
       const isWritten = [...(pin?.wishes ?? []), ...(pin?.ended ?? [])].some(({ id }) => id === pending.id)
-      if (isWritten) await holdings.wishWritten(pending)
+      if (isWritten) await holdings.requestWritten(pending)
       else await holdings.withdraw(pending)
       hasWithdrawn ||= !isWritten
     }
     return hasWithdrawn
   }
-}
-
-/** What the audit has shown, for custody. An ended pin had no audit, and the groups that a record names may be forged. */
-function provenMove({ cid, wishes, set, holders }: Pin, self: PeerId): Move | undefined {
-  return wishes.length === 0 || set ? undefined : { root: cid, provers: holders.filter((peer) => peer !== self) }
 }
 
 /** A request that expired during the absence would send a restored pin straight to the trash. */

@@ -2,7 +2,7 @@
 // nobody reports on has no copy. tolerance.ts, exposure.ts and deletion.ts answer the other questions from the same evidence.
 import type { PlaceInfo, Replication } from '../../api/pins.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { DriverReport, ReportedHolder } from '../messages.ts'
+import type { CoordinatorReport, ReportedHolder } from '../messages.ts'
 import { copiesOf, type GroupPin } from '../pin.ts'
 import { type Parts, spreadOf, toleranceOf, type ZoneOf } from './tolerance.ts'
 
@@ -11,7 +11,7 @@ export interface GroupState {
   /** The newest record that is known; undefined if none could be read. */
   pin: GroupPin | undefined
   /** Undefined if no driver has reported on that revision. */
-  report: DriverReport | undefined
+  report: CoordinatorReport | undefined
   /** Its driver reported on an earlier revision. */
   isBehind?: boolean
 }

@@ -1,5 +1,6 @@
 // Bugs for the checks to find, one at a time. Each replaces a port of the pins, or alters the components of a peer or its open
 // folders. Nothing in production does either.
+import { type RootEdit, RootsView } from '../../core/roots.ts'
 import { plainCid } from '../../core/sealed.ts'
 import { registerPrefix } from '../../folders/commits/register.ts'
 import { stageAnswers, stagingProtocol } from '../../folders/commits/staging.ts'
@@ -33,12 +34,9 @@ const ofPins = {
   }),
   // The writer of a group keeps only its manifest, before anybody has proven a copy.
   'drops-own-writes': (real) =>
-    withKeep(real, (name, cid, options) =>
-      real.store.pins.keep(name, cid, name.startsWith('manifest/') ? { metadataOnly: true } : options),
-    ),
+    withEdits(real, (edit) => (`${edit.name}`.startsWith('manifest/') ? { ...edit, metadataOnly: true } : edit)),
   // Named roots are never replaced by ones that keep less.
-  'never-releases': (real) =>
-    withKeep(real, (name, cid) => (cid ? real.store.pins.keep(name, cid) : Promise.resolve())),
+  'never-releases': (real) => withEdits(real, (edit) => (edit.root ? { ...edit, metadataOnly: false } : [])),
   // A holder does not count what it holds already.
   'ignores-capacity': (real) => ({ ...real, store: overriding(real.store, { heldBytes: 0 }) }),
 } satisfies Record<string, Spoil>
@@ -166,6 +164,9 @@ function withWriters(state: State): State {
   return { ...state, folders: new Map(folders) }
 }
 
-function withKeep(real: Deps, keep: Deps['store']['pins']['keep']): Deps {
-  return { ...real, store: overriding(real.store, { pins: overriding(real.store.pins, { keep }) }) }
+function withEdits(real: Deps, spoil: (edit: RootEdit) => RootEdit | []): Deps {
+  const pins = new RootsView(real.store.pins, {})
+  pins.change = (change) => real.store.pins.change({ ...change, edits: change.edits.flatMap(spoil) })
+  pins.guard = (guard) => real.store.pins.guard(guard)
+  return { ...real, store: overriding(real.store, { pins }) }
 }

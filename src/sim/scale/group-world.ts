@@ -7,7 +7,8 @@ import type { Member, View } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Calls, Membership } from '../../core/ports.ts'
 import { ClusterTime } from '../../pins/cluster-time.ts'
-import { DriverWorker } from '../../pins/driver.ts'
+import { Coordinator } from '../../pins/coordinator/coordinator.ts'
+import { noteAuditPassed } from '../../pins/coordinator/tracked-pin.ts'
 import { type Answer, answers, type Request, requests } from '../../pins/messages.ts'
 import { Peers } from '../../pins/peers.ts'
 import type { PinRecords } from '../../pins/ports.ts'
@@ -21,7 +22,7 @@ export interface Driving {
   membership: Membership
   peers: Peers
   presence: Presence
-  driver: DriverWorker
+  coordinator: Coordinator
 }
 
 export class GroupWorld {
@@ -48,12 +49,14 @@ export class GroupWorld {
 
   write(key: string, value: Uint8Array): void {
     this.records.set(key, value)
-    this.driving.get(this.ownersOf(key)[0]!)!.driver.follow({ key, siblings: [{ value }], context: 'of one writer' })
+    this.driving
+      .get(this.ownersOf(key)[0]!)!
+      .coordinator.follow({ key, siblings: [{ value }], context: 'of one writer' })
   }
 
   /** Its groups pass to other drivers. */
   forget(peer: PeerId): void {
-    const keys = Array.from(this.driving.get(peer)!.driver.driven(), ({ key }) => key)
+    const keys = Array.from(this.driving.get(peer)!.coordinator.coordinated(), ({ key }) => key)
     this.#members.delete(peer)
     this.driving.delete(peer)
     this.#view = viewOf([...this.#members.values()])
@@ -62,13 +65,13 @@ export class GroupWorld {
 
   /** Runs all drivers until nothing is left to do. Every first proof succeeds. */
   async settle(signal: AbortSignal): Promise<void> {
-    for (const { driver } of this.driving.values())
+    for (const { coordinator } of this.driving.values())
       for (let isBusy = true; isBusy; ) {
         signal.throwIfAborted()
-        isBusy = (await driver.step(signal)).next !== 'later'
-        for (const { key, answers } of driver.takeUnproven()) {
-          for (const answer of answers.values()) answer.awaitsProof = false
-          driver.recheck(key)
+        isBusy = (await coordinator.step(signal)).next !== 'later'
+        for (const { key, answers } of coordinator.takeUnproven()) {
+          for (const answer of answers.values()) noteAuditPassed(answer, answer.provenAtMs)
+          coordinator.recheck(key)
           isBusy = true
         }
       }
@@ -112,6 +115,6 @@ export class GroupWorld {
     const upgrades = { isOutdated: () => false, outdatedCount: 0, pending: () => [] }
     const passed = { expiredBeforeMs: (periodMs: number) => clock.nowMs() - periodMs }
     const deps = { passed, membership, records, peers, presence, upgrades, time, clock, log: silentLog }
-    return { membership, peers, presence, driver: new DriverWorker(deps, { copies }) }
+    return { membership, peers, presence, coordinator: new Coordinator(deps, { copies }) }
   }
 }

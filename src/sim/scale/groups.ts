@@ -187,9 +187,9 @@ async function auditsOfDay(
   world: GroupWorld,
   { manifest, leaf, clock, random, signal }: Content & { random: Random; signal: AbortSignal },
 ): Promise<GroupsCost['audit']> {
-  const sized = Array.from(world.driving.values(), (one) => ({ one, size: [...one.driver.driven()].length }))
+  const sized = Array.from(world.driving.values(), (one) => ({ one, size: [...one.coordinator.coordinated()].length }))
   const { one: driving } = sized.sort((a, b) => a.size - b.size)[sized.length >> 1]!
-  const { driver, membership } = driving
+  const { coordinator, membership } = driving
   const blocks = new Map([leaf, ...manifest.blocks].map((block) => [keyOfBlock(block.cid), block]))
   let [samples, sampledBytes] = [0, 0]
   const session = {
@@ -203,13 +203,13 @@ async function auditsOfDay(
   }
   // An audit only gets single blocks, and asks of the holdings only whether a group is held here.
   const fetcher: Fetcher = { session: () => session as unknown as FetchSession }
-  const get = (key: string) => ({ isHeld: driver.get(key)?.pin.holders.includes(membership.self) })
+  const get = (key: string) => ({ isHeld: coordinator.get(key)?.pin.holders.includes(membership.self) })
   const holdings = { get, ownPin: () => undefined } as unknown as AuditDeps['holdings']
   const auditor = new AuditWorker({ ...driving, fetcher, holdings, linksOf, clock, random, log: silentLog })
   const bytesBefore = world.messageBytes
   for (const endMs = clock.elapsedMs + dayMs; clock.elapsedMs < endMs; ) {
     const result = await auditor.step(signal)
-    await driver.step(signal)
+    await coordinator.step(signal)
     clock.elapsedMs += result.next === 'later' ? Math.max(1, result.delayMs) : 1
   }
   return { sampledBytes, readBytes: samples * copies * blockBytes, messageBytes: world.messageBytes - bytesBefore }

@@ -1,13 +1,12 @@
-// What is to be done about one pin, decided from what its driver knows: pure. The members that shall hold it are the first of
-// the ring's walk that can, over as many zones as there are. Whoever shall and is not named yet is asked, and named when it
-// has room; whoever is named and need not hold any more stays until all that shall have confirmed every block. So copies
-// never become fewer by moving. A driver that sees no more than half of the voters drops nothing, and adds nothing while it
-// waits for them: it may be the one that is cut off.
-import { limits } from '../core/limits.ts'
-import type { PeerId } from '../core/peer.ts'
-import { type Candidate, chooseHolders, isEven } from './choose.ts'
+// Chooses the holders of one pin or group. Pure. The targets are the first members in its placement order that can hold it, spread
+// over the zones. A target that is not a holder yet is added. A holder that is no longer a target is removed only when every target
+// has a confirmed copy, so moving never reduces the copies. A coordinator that sees at most half of the voters may be the one that
+// is cut off: it removes no holder, and adds none until the absent voters are past their grace time.
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { type Candidate, chooseHolders, isEven } from '../choose.ts'
 
-/** What a driver thinks of a member as a holder of this pin. */
+/** A member as a possible holder of this pin. */
 export interface Standing {
   /** Confirmed: every block is there, durably, and it answers. */
   holds: boolean
@@ -15,37 +14,37 @@ export interface Standing {
   gone: boolean
   /** A member no more: what it has does not come back. */
   left: boolean
-  /** Says that it has no room for it, and so has not got it. */
+  /** It has no space for it, and so has no copy. */
   full: boolean
-  /** Cannot take it, or could not prove that it has it: passed over while others can. */
+  /** Cannot take it, or could not prove that it has it: skipped while others can. */
   unfit: boolean
   /** Asleep, and without the latest revision. It keeps its place and catches up when it wakes. */
   lags?: boolean
 }
 
 export interface Situation {
-  /** Members named by the record. */
+  /** The holders in the record. */
   named: readonly PeerId[]
   copies: number
-  /** Members that may hold anything, in the ring's order for this pin. Those that shall not hold this one are left out. */
+  /** The members that may hold this pin, in its placement order. */
   walk: readonly Candidate[]
   /** Members of the walk that keep the content anyway: they hold it even if enough others do, and even in a minority. */
   preferred?: readonly PeerId[]
   standing: (peer: PeerId) => Standing
-  /** True while the driver sees more than half of the voters. */
+  /** True while the coordinator sees more than half of the voters. */
   sees: boolean
   /** Without `sees`: the absent voters are past their grace, so copies are added and none is dropped. */
   mayAdd?: boolean
 }
 
 export interface Plan {
-  /** Who shall hold it, in ring order. */
+  /** The members that should hold it, in placement order. */
   target: readonly PeerId[]
-  /** Members to be asked to hold it, and named when they do. */
+  /** Targets to ask, and to record once they accept. */
   toAdd: readonly PeerId[]
-  /** Named members that need not hold it any more: to be taken off the record. */
+  /** Holders to remove from the record. */
   toRemove: readonly PeerId[]
-  /** True if every member that shall hold it does. */
+  /** True if every target has a confirmed copy. */
   isHeld: boolean
 }
 
@@ -60,7 +59,7 @@ export function planPin(situation: Situation): Plan {
   return {
     target,
     toAdd: unnamed,
-    // Who is away stays named until others have it: it may have the last copy. Nobody to hold it is no reason to remove either.
+    // An absent holder may have the last copy, so it stays until the targets have theirs. Without a target, all stay.
     toRemove: extra.filter((peer) => standing(peer).full || (target.length > 0 && (isHeld || standing(peer).left))),
     isHeld,
   }
@@ -104,7 +103,7 @@ function keptElsewhere(
 }
 
 export interface OnRing extends Omit<Situation, 'walk'> {
-  /** The first of the ring's walk for this pin, so many at most. */
+  /** The first `most` members in the placement order. */
   candidates: (most: number) => readonly Candidate[]
   /** Members that pinned it for others to hold. */
   gaveAway: ReadonlySet<PeerId>
@@ -114,7 +113,7 @@ export interface OnRing extends Omit<Situation, 'walk'> {
 export function planOnRing({ candidates, gaveAway, ...situation }: OnRing): Plan {
   const { copies, named, standing } = situation
   const mayHold = ({ peer }: Candidate) => !gaveAway.has(peer)
-  // The first of the walk are of all zones; nearly always they are enough.
+  // The first candidates cover all zones, and are nearly always enough.
   const first = candidates(limits.pinCandidatesFirst)
   const plan = planPin({ ...situation, walk: first.filter(mayHold) })
   const zonesOf = (some: readonly Candidate[]) => some.map(({ zone }) => zone)
@@ -122,9 +121,9 @@ export function planOnRing({ candidates, gaveAway, ...situation }: OnRing): Plan
   const isEnough =
     first.length < limits.pinCandidatesFirst || (chosen.length >= copies && isEven(zonesOf(chosen), zonesOf(first)))
   const whole = isEnough ? plan : planPin({ ...situation, walk: candidates(Number.POSITIVE_INFINITY).filter(mayHold) })
-  // Where nobody holds it yet it is still with whoever pinned it.
+  // While it has no holder, the machine that pinned it still has its own copy.
   if (whole.target.length > 0 || !named.some((peer) => standing(peer).holds)) return whole
-  // One of those that gave it away takes it back, or whoever has it could never leave. One that has it already keeps it.
+  // A member that offloaded it takes it back, or its last holder could never leave. One that has a copy is preferred.
   const able = candidates(Number.POSITIVE_INFINITY).filter((one) => !mayHold(one) && canHold(standing(one.peer)))
   const taker = able.find(({ peer }) => standing(peer).holds) ?? able[0]
   return taker ? planPin({ ...situation, copies: 1, walk: [taker] }) : whole

@@ -1,32 +1,34 @@
-// Turns what a driver knows about members and one pin into the input of the pure planner (plan.ts).
+// Turns what a coordinator knows about members and one pin into the input of the pure planner (plan.ts).
 // Whole pins follow the ring; groups follow the walk of groups/placement.ts.
-import type { Clock } from '../base/clock.ts'
-import type { RingMember, View } from '../core/member.ts'
-import type { PeerId } from '../core/peer.ts'
-import type { Membership } from '../core/ports.ts'
-import { ringOf } from '../placement/ring.ts'
-import { type DrivenPin, isConfirmed, isUnfit } from './driven-pin.ts'
-import { spreadOrder, walkOfGroup } from './groups/placement.ts'
-import { copiesOf, offloadersOf, type Pin, placeOf } from './pin.ts'
+import type { RingMember, View } from '../../core/member.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Membership } from '../../core/ports.ts'
+import { ringOf } from '../../placement/ring.ts'
+import { spreadOrder, walkOfGroup } from '../groups/placement.ts'
+import { copiesOf, offloadersOf, type Pin, placeOf } from '../pin.ts'
+import type { Presence } from '../presence.ts'
+import type { Upgrades } from '../upgrades.ts'
 import { type Plan, planOnRing, planPin, type Standing } from './plan.ts'
-import type { Presence } from './presence.ts'
-import type { Upgrades } from './upgrades.ts'
+import { isConfirmed, isUnfit, type TrackedPin } from './tracked-pin.ts'
 
-export interface SituationDeps {
+/** Only read. */
+export interface ClusterState {
   membership: Membership
   presence: Presence
   upgrades: Pick<Upgrades, 'isOutdated'>
-  clock: Clock
 }
+
+/** `nowMs` is monotonic. `isOptimistic`: as if the members that failed long ago could hold it now. */
+type When = { nowMs: number; isOptimistic?: boolean }
 
 const membersOfView = new WeakMap<View, ReadonlyMap<PeerId, RingMember>>()
 
-export function planFor(deps: SituationDeps, driven: DrivenPin, isOptimistic: boolean): Plan {
-  const { key, pin } = driven
+export function planFor(deps: ClusterState, tracked: TrackedPin, when: When): Plan {
+  const { key, pin } = tracked
   const { membership, presence, upgrades } = deps
   const view = membership.view()
   const gaveAway = offloadersOf(pin)
-  const standing = (peer: PeerId): Standing => standingOf(deps, driven, peer, isOptimistic)
+  const standing = (peer: PeerId): Standing => standingOf(deps, tracked, peer, when)
   const { seesMost: sees, mayAdd } = presence
   const situation = { named: pin.holders, copies: copiesOf(pin), standing, sees, mayAdd }
   if (!pin.group) {
@@ -64,7 +66,7 @@ export function walkOfPin(
 }
 
 export function possibleHolders(
-  { membership, upgrades }: Pick<SituationDeps, 'membership' | 'upgrades'>,
+  { membership, upgrades }: Pick<ClusterState, 'membership' | 'upgrades'>,
   pin: Pin,
   full: ReadonlySet<PeerId> = new Set(),
 ): number {
@@ -78,47 +80,47 @@ export function possibleHolders(
 
 /** Those of the holders that have confirmed it, now or according to the record, and have not said otherwise since. */
 export function provenHolders(
-  { presence, clock }: Pick<SituationDeps, 'presence' | 'clock'>,
-  driven: DrivenPin,
+  { presence }: ClusterState,
+  tracked: TrackedPin,
   holders: readonly PeerId[],
+  nowMs: number,
 ): PeerId[] {
   return holders.filter((peer) => {
     if (presence.hasLeft(peer)) return false
-    if (isConfirmed(driven, peer, clock.monotonicMs())) return true
-    const answer = driven.answers.get(peer)
+    if (isConfirmed(tracked, peer, nowMs)) return true
+    const answer = tracked.answers.get(peer)
     const isUncontradicted =
       !answer || (!presence.seesPeer(peer) && answer.state === 'held' && answer.failedAudits === 0)
-    return isUncontradicted && driven.pin.proven?.includes(peer) === true
+    return isUncontradicted && tracked.pin.proven?.includes(peer) === true
   })
 }
 
 function standingOf(
-  { presence, clock }: SituationDeps,
-  driven: DrivenPin,
+  { presence }: ClusterState,
+  tracked: TrackedPin,
   peer: PeerId,
-  isOptimistic: boolean,
+  { nowMs, isOptimistic = false }: When,
 ): Standing {
-  const { holders, group, proven } = driven.pin
-  const nowMs = clock.monotonicMs()
-  const answer = driven.answers.get(peer)
-  const others = holders.some((other) => other !== peer && isConfirmed(driven, other, nowMs))
+  const { holders, group, proven } = tracked.pin
+  const answer = tracked.answers.get(peer)
+  const others = holders.some((other) => other !== peer && isConfirmed(tracked, other, nowMs))
   const isNamed = holders.includes(peer)
   // A named holder lacks what was appended to a group after it went away.
-  const mayHaveCopy = isNamed && (!group || proven?.includes(peer) || isConfirmed(driven, peer, nowMs))
+  const mayHaveCopy = isNamed && (!group || proven?.includes(peer) || isConfirmed(tracked, peer, nowMs))
   // Holders of a damaged group take turns at the last free space, and each has some of it.
   const mayHavePart = group !== undefined && !others && !group.placement.excluded.includes(peer)
   const isBehind = !mayHaveCopy && presence.isAwayForLong(peer)
   const lags = isBehind && presence.sleeps(peer) && (isNamed || group?.placement.preferred.includes(peer) === true)
   return {
     lags,
-    holds: isConfirmed(driven, peer, nowMs) && presence.seesPeer(peer),
+    holds: isConfirmed(tracked, peer, nowMs) && presence.seesPeer(peer),
     gone: presence.isGone(peer),
     left: presence.hasLeft(peer),
     full: answer?.state === 'full' && !isOptimistic && !mayHavePart,
     unfit:
       (answer !== undefined && isUnfit(answer, nowMs, { isOptimistic, others })) ||
       presence.isUnresponsive(peer, { hasCopy: isNamed }) ||
-      // Who may have a copy is waited for for long; for a new one others are there.
+      // A member that may have a copy is waited for. A new copy goes to one that is here.
       (isBehind && !lags),
   }
 }

@@ -1,8 +1,8 @@
-// The gates that keep a holder from fetching a folder's groups, and the copies that it could not make. Their drivers may be
+// The gates that keep a holder from fetching a folder's groups, and the copies that it could not make. Their coordinators may be
 // passing over this peer, so they are tried again as soon as an obstacle may be gone.
-import { limits } from '../core/limits.ts'
-import { setOfKey } from './group-keys.ts'
-import type { HeldPin } from './held-pin.ts'
+import { limits } from '../../core/limits.ts'
+import { setOfKey } from '../group-keys.ts'
+import type { Replica } from './holdings.ts'
 
 /** Resolves when the groups of a set may be fetched. What it throws is reported as the reason why they are not. */
 export type Gate = (signal: AbortSignal, sizeBytes: number) => Promise<void>
@@ -30,7 +30,7 @@ export class HoldObstacles {
   }
 
   /** Waits for the gate of a group, and throws what that throws. */
-  async pass({ key, pin }: HeldPin, signal: AbortSignal): Promise<void> {
+  async pass({ key, pin }: Replica, signal: AbortSignal): Promise<void> {
     try {
       await this.#gates.get(setOfKey(key))?.(signal, pin.sizeBytes)
     } catch (error) {

@@ -1,52 +1,44 @@
-// What is known of pins, asked of those that drive them. Many pins are asked for at once, a few messages to each driver; who
-// is asked and does not know, or does not answer, is passed over for the next owner.
-
-import type { Abortable } from '../base/abort.ts'
-import { sentenceOf } from '../base/errors.ts'
-import type { Log } from '../base/log.ts'
-import { chunksOf } from '../base/parallel.ts'
-import { partitionOf } from '../core/keyspace.ts'
-import { limits } from '../core/limits.ts'
-import type { PeerId } from '../core/peer.ts'
-import { times } from '../core/times.ts'
-import { formatSize, formatTime } from '../core/units.ts'
-import type { DrivenPin } from './driven-pin.ts'
-import type { DriverWorker } from './driver.ts'
-import type { Cause, DriverReport, ReportedHolder, Told } from './messages.ts'
-import type { Peers } from './peers.ts'
-import { copiesOf, encodePin, type Pin } from './pin.ts'
+// The reports that coordinators give about their pins, and how other members ask for them. Many keys go into one message. If an owner
+// does not coordinate a key, or does not answer, the next owner is asked.
+import type { Abortable } from '../../base/abort.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import { chunksOf } from '../../base/parallel.ts'
+import { partitionOf } from '../../core/keyspace.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { times } from '../../core/times.ts'
+import { formatSize, formatTime } from '../../core/units.ts'
+import type { Cause, CoordinatorReport, ReportedHolder, Told } from '../messages.ts'
+import type { Peers } from '../peers.ts'
+import { copiesOf, encodePin, type Pin } from '../pin.ts'
+import type { Presence } from '../presence.ts'
+import { keptText } from '../safety/verdict.ts'
+import type { Coordinator } from './coordinator.ts'
 import type { Plan } from './plan.ts'
-import type { Presence } from './presence.ts'
-import { keptText } from './safety/verdict.ts'
+import type { TrackedPin } from './tracked-pin.ts'
 
 export interface ReportDeps {
-  driver: DriverWorker
+  coordinator: Coordinator
   presence: Presence
   peers: Peers
   log: Log
 }
 
-/** Answers for as many of the keys as anybody knows. */
-export async function askDrivers(
-  { driver, presence, peers, log }: ReportDeps,
+/** A key that no owner reports on is left out. */
+export async function askCoordinators(
+  { coordinator, presence, peers, log }: ReportDeps,
   keys: Iterable<string>,
   { signal }: Abortable = {},
-): Promise<Map<string, DriverReport>> {
-  const told = new Map<string, DriverReport>()
+): Promise<Map<string, CoordinatorReport>> {
+  const told = new Map<string, CoordinatorReport>()
   let open = [...keys]
   const asked = new Map<string, Set<PeerId>>(open.map((key) => [key, new Set()]))
   while (open.length > 0) {
-    const byPeer = new Map<PeerId, string[]>()
-    for (const key of open) {
-      const next = driver
-        .ownersOf(partitionOf(key))
-        .find((peer) => presence.seesPeer(peer) && !asked.get(key)!.has(peer))
-      if (next === undefined) continue
-      asked.get(key)!.add(next)
-      const list = byPeer.get(next)
-      if (list) list.push(key)
-      else byPeer.set(next, [key])
-    }
+    const nextOwner = (key: string): PeerId | undefined =>
+      coordinator.ownersOf(partitionOf(key)).find((peer) => presence.seesPeer(peer) && !asked.get(key)!.has(peer))
+    const byPeer = new Map([...Map.groupBy(open, nextOwner)].filter((one): one is [PeerId, string[]] => !!one[0]))
+    for (const [peer, list] of byPeer) for (const key of list) asked.get(key)!.add(peer)
     const ask = async ([peer, list]: [PeerId, string[]]) => {
       for (let at = 0; at < list.length; ) {
         const part = list.slice(at, at + limits.pinsPerMessage)
@@ -72,10 +64,10 @@ export async function askDrivers(
   return told
 }
 
-/** Tells the drivers of pins how far this peer is. One that is not reached hears of it when it asks the next time. */
-export async function tellDrivers(
+/** Sends a holder's progress. A coordinator that is not reached learns it with its next request. */
+export async function tellCoordinators(
   { peers, log }: Pick<ReportDeps, 'peers' | 'log'>,
-  driver: DriverWorker,
+  coordinator: Coordinator,
   all: readonly Told[],
 ): Promise<void> {
   const tell = async ([peer, some]: [PeerId | undefined, Told[]]): Promise<void> => {
@@ -89,41 +81,41 @@ export async function tellDrivers(
   }
   await Promise.all(
     Array.from(
-      Map.groupBy(all, ({ key }) => driver.driverOf(partitionOf(key), key)),
+      Map.groupBy(all, ({ key }) => coordinator.coordinatorOf(partitionOf(key), key)),
       tell,
     ),
   )
 }
 
-/** What this peer knows of a pin as its driver; undefined if it does not drive it. */
+/** Undefined unless this machine coordinates the key. */
 export function reportOn(
-  { driver, presence }: Pick<ReportDeps, 'driver' | 'presence'>,
+  { coordinator, presence }: Pick<ReportDeps, 'coordinator' | 'presence'>,
   key: string,
-): DriverReport | undefined {
-  const driven = driver.get(key)
-  if (!driven || !driver.drives(driven)) return undefined
-  const pin = encodePin(driven.pin)
-  // Its groups are reported one by one, and whoever drops a copy checks them.
-  if (driven.pin.set) return { ...nothingKnown, pin, enough: true }
-  const plan = driver.plan(driven)
-  const peers = new Set([...driven.pin.holders, ...plan.target, ...driven.answers.keys()])
+): CoordinatorReport | undefined {
+  const tracked = coordinator.get(key)
+  if (!tracked || !coordinator.coordinates(tracked)) return undefined
+  const pin = encodePin(tracked.pin)
+  // Its groups are reported one by one, and a release checks them.
+  if (tracked.pin.set) return { ...nothingKnown, pin, enough: true }
+  const plan = coordinator.plan(tracked)
+  const peers = new Set([...tracked.pin.holders, ...plan.target, ...tracked.answers.keys()])
   const holders = [...peers]
-    .map((peer) => holderOf(driven, peer, plan, { driver, presence }))
+    .map((peer) => holderOf(tracked, peer, plan, { coordinator, presence }))
     .filter((holder) => holder !== undefined)
     // An excluded member refuses as if it were full, but more room would not help.
-    .filter(({ peer, state }) => state !== 'full' || !driven.pin.group?.placement.excluded.includes(peer))
-  const rates = [...driven.answers.values()].map(({ bytesPerSecond }) => bytesPerSecond)
-  const { copiesWithAway, absent } = keptBy(driven, holders, { driver, presence })
-  const obstacle = whyNot(driven, plan, { holders, kept: copiesWithAway }, { driver, presence })
+    .filter(({ peer, state }) => state !== 'full' || !tracked.pin.group?.placement.excluded.includes(peer))
+  const rates = [...tracked.answers.values()].map(({ bytesPerSecond }) => bytesPerSecond)
+  const { copiesWithAway, absent } = keptBy(tracked, holders, { coordinator, presence })
+  const obstacle = whyNot(tracked, plan, { holders, kept: copiesWithAway }, { coordinator, presence })
   return {
     pin,
-    // Who is about to be named would let go of what it is counted for.
+    // A target that is not recorded yet would release the copy that is counted here.
     enough: plan.isHeld && plan.toAdd.length === 0,
     holders,
     bytesPerSecond: rates.reduce((sum, rate) => sum + rate, 0),
     why: obstacle?.why,
     cause: obstacle?.cause,
-    possible: driver.possibleFor(driven.pin),
+    possible: coordinator.possibleFor(tracked.pin),
     copiesWithAway,
     absent,
   }
@@ -140,13 +132,13 @@ const nothingKnown = {
 }
 
 function holderOf(
-  driven: DrivenPin,
+  tracked: TrackedPin,
   peer: PeerId,
   { target }: Plan,
-  { driver, presence }: Pick<ReportDeps, 'driver' | 'presence'>,
+  { coordinator, presence }: Pick<ReportDeps, 'coordinator' | 'presence'>,
 ): ReportedHolder | undefined {
-  const answer = driven.answers.get(peer)
-  const isNamed = driven.pin.holders.includes(peer)
+  const answer = tracked.answers.get(peer)
+  const isNamed = tracked.pin.holders.includes(peer)
   if (!presence.seesPeer(peer))
     return isNamed
       ? { peer, state: 'away', doneBytes: answer?.doneBytes ?? 0, why: awayText(peer, presence) }
@@ -155,15 +147,15 @@ function holderOf(
     return { peer, state: 'failing', doneBytes: 0, why: 'it is online, but does not answer requests about pins' }
   if (!answer) return { peer, state: 'asked', doneBytes: 0, why: undefined }
   // Its report has crossed its release. It is not asked again, so it would seem to be fetching for good.
-  if (answer.state === 'fetching' && driven.released.has(peer) && !isNamed && !target.includes(peer)) return undefined
+  if (answer.state === 'fetching' && tracked.released.has(peer) && !isNamed && !target.includes(peer)) return undefined
   const { doneBytes, why } = answer
   if (answer.failedAudits > 0)
     return { peer, state: 'failing', doneBytes, why: 'it says that it holds everything, but could not prove it' }
   if (answer.awaitsProof) return { peer, state: 'fetching', doneBytes, why }
-  // Whoever holds it and is not named is about to be named, or to let go.
+  // A member with a copy that is not in the record is about to be recorded, or released.
   if (answer.state === 'held' && !isNamed)
     return target.includes(peer) ? { peer, state: 'fetching', doneBytes, why } : undefined
-  if (answer.state === 'held' && !driver.confirms(driven, peer))
+  if (answer.state === 'held' && !coordinator.confirms(tracked, peer))
     return {
       peer,
       state: 'failing',
@@ -183,18 +175,18 @@ function awayText(peer: PeerId, presence: Presence): string {
 
 /** Why there are fewer copies than wanted; undefined when nothing is in the way. */
 function whyNot(
-  { pin }: DrivenPin,
+  { pin }: TrackedPin,
   plan: Plan,
   { holders, kept }: { holders: ReportedHolder[]; kept: number },
-  { driver, presence }: Pick<ReportDeps, 'driver' | 'presence'>,
+  { coordinator, presence }: Pick<ReportDeps, 'coordinator' | 'presence'>,
 ): { cause: Cause; why: string } | undefined {
   const copies = copiesOf(pin)
   const held = holders.filter(({ state }) => state === 'held').length
   if (held >= copies) return undefined
-  const possible = driver.possibleFor(pin)
-  const isTooLarge = pin.sizeBytes > driver.largestRoom && !pin.group?.placement.preferred.length
+  const possible = coordinator.possibleFor(pin)
+  const isTooLarge = pin.sizeBytes > coordinator.largestRoom && !pin.group?.placement.preferred.length
   const onAll = { cause: 'members', why: onAllText(pin, pin.group ? Math.max(possible, held) : possible) } as const
-  // Whoever is not here could not help.
+  // No absent member could add a copy.
   if (held >= possible && !isTooLarge && holders.length === held) return onAll
   // Other groups of the same content may have fewer copies, so only their summary gives a count.
   const away = (why: string) => ({ cause: 'away', why: why + (pin.group ? '' : keptText(kept)) }) as const
@@ -206,7 +198,7 @@ function whyNot(
       `only ${seen} of ${joined} machines ${seen === 1 ? 'is' : 'are'} here, and others get copies only while more than half are`,
     )
   }
-  // For one that is being replaced nobody waits.
+  // A holder that is being replaced is not waited for.
   const isWaitedFor = ({ peer, state }: ReportedHolder) =>
     state === 'failing' || (state === 'away' && !presence.isGone(peer))
   const reason = holders.find(isWaitedFor)
@@ -219,7 +211,7 @@ function whyNot(
   const isMoving = holders.some(({ state }) => state === 'fetching' || state === 'asked')
   if (plan.target.length >= Math.min(copies, pin.group ? possible : copies) && isMoving) return undefined
   const full = holders.filter(({ state }) => state === 'full').length
-  if (isTooLarge) return tooLarge(pin, driver)
+  if (isTooLarge) return tooLarge(pin, coordinator)
   if (full > 0) {
     const unused = pin.wishes.some(({ offload }) => offload) ? ', and the machine that offloaded it is not used' : ''
     const why = `${full} ${full === 1 ? 'member has' : 'members have'} no room for it${unused}; 'potluck doctor' there shows whether its capacity is reached or a disk is full or missing; or add a machine, or unpin what is not needed`
@@ -234,7 +226,7 @@ function whyNot(
 
 export function tooLarge(
   { sizeBytes }: Pin,
-  { largestRoom, spreadAdvice }: DriverWorker,
+  { largestRoom, spreadAdvice }: Coordinator,
 ): { cause: Cause; why: string } {
   return {
     cause: 'room',
@@ -242,20 +234,20 @@ export function tooLarge(
   }
 }
 
-/** Machines that have it, those included that sleep and had proven it; none while nobody is here who has. */
+/** The copies, with the proven ones of absent members; 0 while no present member has one. */
 function keptBy(
-  driven: DrivenPin,
+  tracked: TrackedPin,
   holders: ReportedHolder[],
-  { driver, presence }: Pick<ReportDeps, 'driver' | 'presence'>,
+  { coordinator, presence }: Pick<ReportDeps, 'coordinator' | 'presence'>,
 ): { copiesWithAway: number; absent: PeerId[] } {
   const held = holders.filter(({ state }) => state === 'held').length
-  const open = driven.pin.series?.others.filter((peer) => presence.seesPeer(peer)) ?? []
+  const open = tracked.pin.series?.others.filter((peer) => presence.seesPeer(peer)) ?? []
   // A laptop with a folder is still a copy after a long weekend, although another member has one by then if it can.
   const isExpected = (peer: PeerId) =>
     !presence.isGone(peer) ||
-    (driven.pin.group?.placement.preferred.includes(peer) && presence.awayMs(peer) < times.folderAwayMs)
+    (tracked.pin.group?.placement.preferred.includes(peer) && presence.awayMs(peer) < times.folderAwayMs)
   const asleep = holders.filter(({ peer, state }) => state === 'away' && isExpected(peer))
-  const hadIt = asleep.filter(({ peer }) => driven.pin.proven?.includes(peer) || driver.confirms(driven, peer))
+  const hadIt = asleep.filter(({ peer }) => tracked.pin.proven?.includes(peer) || coordinator.confirms(tracked, peer))
   const here = held + open.length
   return { copiesWithAway: here === 0 ? 0 : here + hadIt.length, absent: hadIt.map(({ peer }) => peer) }
 }
