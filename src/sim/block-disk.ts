@@ -5,7 +5,6 @@
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { textOf } from '../base/bytes.ts'
-import type { Random } from '../base/random.ts'
 import { codecs, matches } from '../core/block.ts'
 import { decodeEntry } from '../store/entry.ts'
 import { tagOf } from '../store/file-ids.ts'
@@ -47,11 +46,6 @@ export class BlockDisk {
     return names.map(cidOf).filter((cid) => this.#holds(cid))
   }
 
-  /** True if the catalog has the block, whatever has become of its bytes. */
-  lists(cid: CID): boolean {
-    return this.#map('index').has(textOf(cid.multihash.bytes))
-  }
-
   isPinned(root: CID): boolean {
     const look = () => this.#map('pins').has(textOf(CID.createV1(root.code, root.multihash).bytes))
     return remembered(this.#sinceChange().pinned, root, look)
@@ -68,15 +62,6 @@ export class BlockDisk {
       for (const [name, file] of files) memory.files.set(name, file)
       memory.changes++
     }
-  }
-
-  /** One block rots. False if there is none. */
-  rot(random: Random): boolean {
-    const names = [...this.#map('index').keys()]
-    const name = names[Math.floor(random.unit() * names.length)]
-    if (name === undefined) return false
-    this.#garble(name)
-    return true
   }
 
   /** These blocks are gone or have rotted, and the catalog believes that they are there. */

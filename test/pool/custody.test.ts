@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { lowestRank, releases } from '../../src/pins/custody/formats.ts'
 import { pinKey, pinPrefix, withoutWishes } from '../../src/pins/pin.ts'
-import { pinDag } from '../../src/sim/pins/peer.ts'
+import { pinDag } from './assembled.ts'
 import { restrictedWorld, trashMs } from './restricted-world.ts'
 import { contentOf, dayMs, fileOf, hourMs } from './world.ts'
 

@@ -6,8 +6,8 @@ import { Cluster } from '../../src/sim/cluster.ts'
 import { UserDisk } from '../../src/sim/folders/user-disk.ts'
 import { PeerProgram } from '../../src/sim/peer/program.ts'
 import { ContentMaker } from '../../src/sim/pins/content.ts'
-import { pinDag } from '../../src/sim/pins/peer.ts'
 import { poolFolder } from '../../src/sim/pool/workload.ts'
+import { pinDag } from './assembled.ts'
 
 export const hourMs = 3_600_000
 export const dayMs = 24 * hourMs

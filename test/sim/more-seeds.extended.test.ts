@@ -1,8 +1,6 @@
-// Further seeds of records.test.ts and pins.test.ts, which keep the first seeds and all that have found a fault.
+// Further seeds of records.test.ts, which keeps the first seeds and all that have found a fault.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { startPinPeer } from '../../src/sim/pins/peer.ts'
-import { pinsStoryOf, runPins } from '../../src/sim/pins/run.ts'
 import { startPeer } from '../../src/sim/records/peer.ts'
 import { recordsStoryOf, runRecords } from '../../src/sim/records/run.ts'
 
@@ -11,11 +9,4 @@ for (let seed = 11; seed <= 25; seed++)
     const options = { seed, peers: 5, steps: 200, disksLie: false }
     const result = await runRecords((ports) => startPeer(ports, { copies: 3 }), options)
     assert.equal(result.findings.length, 0, recordsStoryOf(result).join('\n'))
-  })
-
-for (const seed of [3, 4])
-  test(`pins: seed ${seed} keeps every promise`, async () => {
-    const options = { seed, peers: 5, steps: 120 }
-    const result = await runPins((ports, graceMs) => startPinPeer(ports, { copies: 3, graceMs }), options)
-    assert.equal(result.findings.length, 0, pinsStoryOf(result).join('\n'))
   })

@@ -1,9 +1,6 @@
-// The checks of the simulators of records and of pins find each injected bug, and raise no false alarm.
+// The checks of the simulator of records find each injected bug, and raise no false alarm.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { pinBugs, pinsWithBug } from '../../src/sim/pins/injected-bugs.ts'
-import { startPinPeer } from '../../src/sim/pins/peer.ts'
-import { runPins } from '../../src/sim/pins/run.ts'
 import { recordBugs } from '../../src/sim/records/injected-bugs.ts'
 import { startPeer } from '../../src/sim/records/peer.ts'
 import { recordsStoryOf, runRecords } from '../../src/sim/records/run.ts'
@@ -35,20 +32,3 @@ test('records: seeds that raised a false alarm keep every promise', async () => 
     assert.equal(result.findings.length, 0, `seed ${seed}\n${recordsStoryOf(result).join('\n')}`)
   }
 })
-
-const pinSeeds = {
-  'held-too-soon': { seed: 1, checker: /a copy that is told of is there/ },
-  'trims-too-soon': { seed: 1, checker: /a copy that is told of is there|nothing pinned is lost/ },
-  // One seed in sixteen: a driver that is cut off must be asked to place something while it is.
-  'names-blindly': { seed: 2, checker: /an isolated peer names no new holders/ },
-}
-
-for (const bug of pinBugs) {
-  const finds = async (seed) => {
-    const spoil = pinsWithBug(bug)
-    const options = { seed, peers: 5, steps: bug === 'names-blindly' ? 120 : 50 }
-    const { findings } = await runPins((ports, graceMs) => startPinPeer(ports, { copies: 3, graceMs, spoil }), options)
-    return findings.some((finding) => pinSeeds[bug].checker.test(finding.checker))
-  }
-  test(`pins: an injected bug is caught: ${bug}`, () => assertFound(pinSeeds[bug].seed, finds))
-}

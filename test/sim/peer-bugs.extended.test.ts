@@ -2,13 +2,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { HouseholdWorkload } from '../../src/sim/household/workload.ts'
-import { bugNames, claimBugs } from '../../src/sim/peer/injected-bugs.ts'
+import { bugNames, claimBugs, pinBugs } from '../../src/sim/peer/injected-bugs.ts'
 import { PeerProgram } from '../../src/sim/peer/program.ts'
 import { runPeers } from '../../src/sim/peer/run.ts'
 import { assertFound } from './seeds.ts'
 
 const sizes = {
   peer: { peers: 4, steps: 20 },
+  pins: { peers: 5, steps: 50 },
   pool: { peers: 4, steps: 25 },
   rights: { peers: 5, steps: 20 },
   history: { peers: 4, steps: 20 },
@@ -21,6 +22,9 @@ const expected = {
   'skips-a-block': ['peer', 3, 'claimed copies exist'],
   'asks-by-plain-cid': ['peer', 1, 'no message shows the private folder', 1],
   'trusts-storage': ['peer', 1, 'plain content stays off storage machines', 1],
+  'held-too-soon': ['pins', 1, 'a copy that is told of is there'],
+  'trims-too-soon': ['pins', 1, 'a copy that is told of is there'],
+  'names-blindly': ['pins', 1, 'an isolated peer names no new holders', 120],
   'drops-own-writes': ['pool', 27, 'nothing is lost without a fault'],
   'never-releases': ['pool', 8, 'removed content leaves all stores'],
   'ignores-capacity': ['pool', 8, 'capacity is respected'],
@@ -48,7 +52,7 @@ function replaceOperations(t, operationsOf) {
   })
 }
 
-for (const bug of [...bugNames, ...claimBugs])
+for (const bug of [...bugNames, ...claimBugs, ...pinBugs])
   test(`an injected bug is caught: ${bug}`, () => assertCaught(expected[bug], bug))
 
 test('a status that always says safe is caught', async (t) => {

@@ -19,3 +19,20 @@ testPreset('disks', { seeds: [8], peers: 3, steps: 60 }, [
 ])
 
 testPreset('locks', { seeds: [4], peers: 3, steps: 12 }, ['each holder alone can read what is locked', 'locks end'])
+
+testPreset('pins', { seeds: [1, 2], peers: 5, steps: 120 }, [
+  'a pin stays',
+  'unpinned stays unpinned',
+  'every pin has its copies where it should',
+  'room is counted right',
+  'nobody else keeps it',
+  'unpinned frees its room',
+  'a copy that is told of is there',
+  'nothing pinned is lost',
+  'a status is true',
+  'little is moved in vain',
+  'an isolated peer names no new holders',
+  'nobody promises more than it has',
+  'what is released as proven is on another disk',
+  'what is released as ended was removed',
+])

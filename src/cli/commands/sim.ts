@@ -5,6 +5,7 @@ import { NodeError } from '../../home/errors.ts'
 import { countBuffersAsHeap } from '../../node/heap.ts'
 import { pairPrefix } from '../../sim/claims/features.ts'
 import type { Preset, PresetName } from '../../sim/peer/presets.ts'
+import type { PeerResult } from '../../sim/peer/run.ts'
 import type { RunOptions } from '../../sim/run.ts'
 import type { Outcome as SeedOutcome, SeedsOptions, SeedsReport } from '../../sim/seeds.ts'
 import { define, type Register } from '../define.ts'
@@ -18,6 +19,7 @@ import { simSweep, sweepFlags } from './sim-sweep.ts'
 const wholePeer = [
   'peer',
   'claims',
+  'pins',
   'folders',
   'disks',
   'history',
@@ -81,7 +83,6 @@ export const registerSim: Register = (parent) =>
     async action({ output, signal }, [name = ''], flags) {
       countBuffersAsHeap()
       if (name === 'records') await simRecords(output, signal, flags)
-      else if (name === 'pins') await simPins(output, signal, flags)
       else if (wholePeer.includes(name)) await simPeers(name as PresetName, output, signal, flags)
       else if (name === 'members') await simMembers(output, signal, flags)
       else if (name === 'network') await simNetwork(output, signal, flags)
@@ -118,29 +119,21 @@ async function simRecords(output: Output, signal: AbortSignal, flags: Flags): Pr
   await tell(output, await runSeeded({ name: 'records', bugs, run, storyOf }, output, signal, flags))
 }
 
-async function simPins(output: Output, signal: AbortSignal, flags: Flags): Promise<void> {
-  const { startPinPeer } = await import('../../sim/pins/peer.ts')
-  const { pinBugs: bugs, pinsWithBug } = await import('../../sim/pins/injected-bugs.ts')
-  const { pinsStoryOf: storyOf, runPins } = await import('../../sim/pins/run.ts')
-  const moved = { bytes: 0, needed: 0, most: 0 }
-  const run = ({ bug, ...options }: RunOptions & { bug: (typeof bugs)[number] | undefined }) =>
-    runPins((ports, graceMs) => startPinPeer(ports, { copies: 3, graceMs, spoil: pinsWithBug(bug) }), options)
-  const onResult = ({ movedBytes, neededBytes }: Awaited<ReturnType<typeof run>>): void => {
-    moved.bytes += movedBytes
-    moved.needed += neededBytes
-    moved.most = Math.max(moved.most, neededBytes > 0 ? movedBytes / neededBytes : 0)
-  }
-  const report = await runSeeded({ name: 'pins', bugs, run, storyOf, onResult }, output, signal, flags)
-  const factor = moved.needed > 0 ? moved.bytes / moved.needed : 0
-  const explained = `moved ${factor.toFixed(2)} times the bytes that had to be, ${moved.most.toFixed(2)} times at most`
-  await tell(output, { ...report, moved }, explained)
-}
-
 async function simPeers(name: PresetName, output: Output, signal: AbortSignal, flags: Flags): Promise<void> {
   const size: Preset = (await import('../../sim/peer/presets.ts')).presets[name]
   const { peerStoryOf: storyOf, runSeed } = await import('../../sim/peer/run.ts')
   const run = (options: Parameters<typeof runSeed>[1]) => runSeed(name, options)
-  await tell(output, await runSeeded({ name, size, bugs: size.bugs, run, storyOf }, output, signal, flags))
+  const moved = { bytes: 0, needed: 0, most: 0 }
+  const onResult = ({ moved: { bytes, needed } = { bytes: 0, needed: 0 } }: PeerResult): void => {
+    moved.bytes += bytes
+    moved.needed += needed
+    moved.most = Math.max(moved.most, needed > 0 ? bytes / needed : 0)
+  }
+  const report = await runSeeded({ name, size, bugs: size.bugs, run, storyOf, onResult }, output, signal, flags)
+  if (name !== 'pins') return await tell(output, report)
+  const factor = moved.needed > 0 ? moved.bytes / moved.needed : 0
+  const explained = `moved ${factor.toFixed(2)} times the bytes that had to be, ${moved.most.toFixed(2)} times at most`
+  await tell(output, { ...report, moved }, explained)
 }
 
 async function runSeeded<Bug extends string, Result extends SeedOutcome>(

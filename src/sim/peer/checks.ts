@@ -7,6 +7,7 @@ import { checkRestores, checkVersions } from '../history/checks.ts'
 import type { Judged } from '../judged.ts'
 import { checkFire } from '../kits/fire.ts'
 import { checkAttack } from '../locks/attack.ts'
+import { checkPins } from '../pins/ending.ts'
 import { PoolEnding } from '../pool/ending.ts'
 import { RightsEnding } from '../rights/ending.ts'
 import { checkVerdicts } from './verdicts.ts'
@@ -29,6 +30,7 @@ export const checks: Record<'healed' | 'running' | 'atRest' | 'last', Record<str
   atRest: {
     disks: ({ disks }, judged) => disks && checkDisks(disks, judged),
     pool: ({ pool }, judged) => pool && new PoolEnding(pool, judged).judge(),
+    pins: (world, judged) => world.pins && checkPins(world, world.pool!, judged),
     rights: ({ rights }, judged) => rights && new RightsEnding(rights, judged).judge(),
     versions: ({ versions }, judged) => versions && checkVersions(versions, judged),
     converted: ({ conversion }, judged) => conversion && checkConverted(conversion, judged),
@@ -39,6 +41,7 @@ export const checks: Record<'healed' | 'running' | 'atRest' | 'last', Record<str
     secrecy: ({ rights }) => rights?.witness.search(),
     plaintext: ({ conversion }, judged) => conversion && searchPlaintext(conversion, judged),
     reports: ({ disks }, judged) => disks && checkReports(disks, judged),
+    moves: ({ pins }, judged) => pins?.checkMoves(judged),
     content: ({ pool }, judged) => pool?.checkReadable(judged),
     restores: ({ versions }, judged) => versions && checkRestores(versions, judged),
     objects: async ({ bucket }, judged) => bucket && checkObjects(await bucket.readEverywhere(), judged),

@@ -2,6 +2,7 @@
 // cluster secrets, but the simulated network does not check them.
 import { Scope } from '../../base/scope.ts'
 import { sha256 } from '../../core/block.ts'
+import type { Dht } from '../../core/ports.ts'
 import { linksOf } from '../../files/unixfs/links.ts'
 import { WrittenPieces } from '../../files/write/written-pieces.ts'
 import { type Config, mergeConfig } from '../../home/config.ts'
@@ -13,7 +14,6 @@ import { LocalPeer } from '../../operations/local-peer.ts'
 import { ledgerRows } from '../../rights/ledger.ts'
 import type { DiskSpace } from '../../store/disk-space.ts'
 import type { Store } from '../../store/open.ts'
-import { noDht } from '../assembled.ts'
 import type { MachinePorts } from '../cluster.ts'
 import type { UserDisk } from '../folders/user-disk.ts'
 import type { Doors } from '../kits/doors.ts'
@@ -44,6 +44,15 @@ export interface Started {
   peer: LocalPeer
   online: Online
   store: Store
+}
+
+export const noDht: Dht = {
+  size: () => 0,
+  closest: () => Promise.reject(new Error('there are no servers')),
+  addProviders: async () => {},
+  async *findProviders() {},
+  putValue: async () => 0,
+  getValues: async () => [],
 }
 
 const diskBytes = 1e12

@@ -2,6 +2,7 @@
 import type { CID } from 'multiformats/cid'
 import { reveal } from '../../core/sealed.ts'
 import type { Part } from '../history/snapshots.ts'
+import { seconds } from '../history.ts'
 import { pick } from '../random.ts'
 import { addDisks, loseDisk, removeDisk, unplugDisk } from './data-disks.ts'
 import type { Peer } from './program.ts'
@@ -26,6 +27,30 @@ export const faultTable = {
     if (held.length === 0) return
     const { cid } = pick(random, held)
     for (const peer of ledger.members()) rot(world, peer, [cid])
+  },
+  /** The catalog still lists them, and the next audit must notice it. */
+  loseAllBlocks({ faults, history, ledger }, peer) {
+    if (!faults.mayLose(peer)) return
+    faults.wiped.add(peer.name)
+    history.event(`${peer.name} loses all its blocks`)
+    ledger.destroy(peer, () => peer.disk.blocks.loseAll())
+  },
+  /** For longer than the grace time, as is the next. */
+  isolate({ cluster, history, ledger, random }) {
+    const [members, forMs] = [ledger.members(), 40_000 + 80_000 * random.unit()]
+    const side = members.filter(() => random.unit() < 0.4).slice(0, Math.floor(members.length / 2))
+    if (side.length === 0) return
+    history.event(`${side.map(({ name }) => name).join(' ')} are cut off for ${seconds(forMs)} s`)
+    cluster.partition(side)
+    cluster.time.schedule(forMs, () => cluster.fabric.heal())
+  },
+  switchOff({ cluster, history, faults, users, random }, peer) {
+    const forMs = 30_000 + 120_000 * random.unit()
+    history.event(`${peer.name} is switched off for ${seconds(forMs)} s`)
+    void cluster.stop(peer).then(() => {
+      users.abandon(peer)
+      cluster.time.schedule(forMs, () => faults.start(peer))
+    })
   },
   /** Versions expire, and the trash is emptied. */
   passDays({ history, cluster, ledger }) {

@@ -1,5 +1,7 @@
 // Bugs for the checks to find, one at a time. Each replaces a port of the pins, or alters the components of a peer or its open
 // folders. Nothing in production does either.
+import type { Member } from '../../core/member.ts'
+import type { FetchSession } from '../../core/ports.ts'
 import { type RootEdit, RootsView } from '../../core/roots.ts'
 import { plainCid } from '../../core/sealed.ts'
 import { registerPrefix } from '../../folders/commits/register.ts'
@@ -21,17 +23,10 @@ export interface Bug {
 
 const ofPins = {
   // A holder leaves out one of several blocks that it fetches for a group, and an audit may miss that.
-  'skips-a-block': (real) => ({
-    ...real,
-    fetcher: {
-      session(...given) {
-        const session = real.fetcher.session(...given)
-        return overriding(session, {
-          bringAll: (roots, options) => session.bringAll(roots.length > 2 ? roots.slice(1) : roots, options),
-        })
-      },
-    },
-  }),
+  'skips-a-block': (real) =>
+    withSessions(real, (session) => ({
+      bringAll: (roots, options) => session.bringAll(roots.length > 2 ? roots.slice(1) : roots, options),
+    })),
   // The writer of a group keeps only its manifest, before anybody has proven a copy.
   'drops-own-writes': (real) =>
     withEdits(real, (edit) => (`${edit.name}`.startsWith('manifest/') ? { ...edit, metadataOnly: true } : edit)),
@@ -39,6 +34,31 @@ const ofPins = {
   'never-releases': (real) => withEdits(real, (edit) => (edit.root ? { ...edit, metadataOnly: false } : [])),
   // A holder does not count what it holds already.
   'ignores-capacity': (real) => ({ ...real, store: overriding(real.store, { heldBytes: 0 }) }),
+} satisfies Record<string, Spoil>
+
+const ofWholePins = {
+  // A holder claims a pin when only its root has arrived.
+  'held-too-soon': (real) =>
+    withSessions(real, (session) => ({ fetchDag: async (cid, options) => void (await session.get(cid, options)) })),
+  // A coordinator hears `held` where a member has said `fetching`. These are texts of DAG-CBOR, with their lengths.
+  'trims-too-soon': (real) => ({
+    ...real,
+    async openCalls(options) {
+      const calls = await real.openCalls(options)
+      const spoil = (answer: Uint8Array): Uint8Array =>
+        Buffer.from(Buffer.from(answer).toString('latin1').replaceAll('\x68fetching', '\x64held'), 'latin1')
+      return overriding(calls, { call: async (...given) => spoil(await calls.call(...given)) })
+    },
+  }),
+  // A coordinator that is cut off takes every member for alive.
+  'names-blindly': ({ membership, ...real }) => {
+    const alive = (member: Member): Member => ({ ...member, liveness: 'alive' })
+    const members = (): Member[] => membership.members().map(alive)
+    return {
+      ...real,
+      membership: overriding(membership, { members, member: (id) => members().find(({ peer }) => peer === id) }),
+    }
+  },
 } satisfies Record<string, Spoil>
 
 const ofRights = {
@@ -142,15 +162,20 @@ export type BugName =
   | keyof typeof ofClaims
   | keyof typeof ofFolders
   | keyof typeof ofPins
+  | keyof typeof ofWholePins
   | keyof typeof ofRights
   | keyof typeof ofCommits
+export const pinBugs = Object.keys(ofWholePins) as BugName[]
 export const poolBugs = Object.keys(ofPins) as BugName[]
 export const rightsBugs = Object.keys(ofRights) as BugName[]
 export const historyBugs = Object.keys(ofFolders) as BugName[]
 export const bugNames = [...poolBugs, ...rightsBugs, ...historyBugs, ...Object.keys(ofCommits)] as BugName[]
 
 export function bugNamed(name: BugName): Bug {
-  const [spoils, tampers]: [Record<string, Spoil>, Record<string, Tamper>] = [ofPins, { ...ofRights, ...ofCommits }]
+  const [spoils, tampers]: [Record<string, Spoil>, Record<string, Tamper>] = [
+    { ...ofPins, ...ofWholePins },
+    { ...ofRights, ...ofCommits },
+  ]
   const folder = (ofFolders as Record<string, Bug['folder']>)[name]
   return { pins: spoils[name], components: tampers[name], folder, ...(ofClaims as Record<string, Partial<Bug>>)[name] }
 }
@@ -162,6 +187,14 @@ function withWriters(state: State): State {
     return [id, { ...folder, readers }] as const
   })
   return { ...state, folders: new Map(folders) }
+}
+
+function withSessions(real: Deps, spoil: (session: FetchSession) => Partial<FetchSession>): Deps {
+  const session: Deps['fetcher']['session'] = (...given) => {
+    const opened = real.fetcher.session(...given)
+    return overriding(opened, spoil(opened))
+  }
+  return { ...real, fetcher: { session } }
 }
 
 function withEdits(real: Deps, spoil: (edit: RootEdit) => RootEdit | []): Deps {

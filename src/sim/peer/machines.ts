@@ -51,7 +51,7 @@ export class Machines {
     let machine = this.#all.get(ports.name)
     if (!machine) {
       // The first machine shares the folder.
-      const possible = roles.filter((role) => this.#all.size > 0 || role !== 'holder')
+      const possible = roles.filter((role) => this.#all.size > 0 || role !== 'holder' || roles.length === 1)
       const role = isStorage ? 'holder' : pick(this.#random, possible)
       machine = { role, disk: newDisk(), wasLean: isLean(role), added: new Set(), blocks }
       this.#all.set(ports.name, machine)

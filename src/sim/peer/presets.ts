@@ -3,7 +3,7 @@ import type { Random } from '../../base/random.ts'
 import { drawFeatures } from '../claims/features.ts'
 import { pick } from '../random.ts'
 import type { FaultName } from './faults.ts'
-import { type BugName, bugNames, claimBugs, historyBugs, poolBugs, rightsBugs } from './injected-bugs.ts'
+import { type BugName, bugNames, claimBugs, historyBugs, pinBugs, poolBugs, rightsBugs } from './injected-bugs.ts'
 import type { Role } from './program.ts'
 import { dayMs, type Shape } from './stage.ts'
 
@@ -109,6 +109,19 @@ export const presets = {
       trouble: pick(random, ['still', 'all', 'all'] as const),
       isTight: random.unit() < 0.5,
     }),
+  },
+  pins: {
+    ...{ peers: 5, steps: 200, peersMin: 1, bugs: pinBugs },
+    shapeOf(random) {
+      const isUnread = random.unit() < 0.4
+      return {
+        ...{ zones: pick(random, [1, 2, 3, 4]), stepMs: 1_500, faultEverySteps: 14, isTight: random.unit() < 0.25 },
+        ...{ pins: { isUnread }, pool: { roles: ['holder'], keepMs: 0, hasLongAbsence: false } },
+        loss: random.unit() < 0.33 ? 0.05 * random.unit() : 0,
+        trouble: pick(random, ['still', 'all', 'churn'] as const),
+        faults: [isUnread ? 'loseAllBlocks' : 'rotFew', 'loseAllBlocks', 'isolate', 'switchOff', 'cutPowerInWrite'],
+      }
+    },
   },
   disks: {
     ...{ peers: 3, steps: 60, peersMin: 1, bugs: [] },

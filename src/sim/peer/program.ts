@@ -17,8 +17,8 @@ import { levelIn } from '../../rights/state.ts'
 import type { Store } from '../../store/open.ts'
 import type { MachinePorts, SimulatedPeer } from '../cluster.ts'
 import type { Leaving } from '../faults.ts'
+import type { Dag } from '../pins/content.ts'
 import { leafMostBytes } from '../pins/content.ts'
-import type { Dag } from '../pins/program.ts'
 import { type LocalPeerOptions, type Started, startLocalPeer } from './environment.ts'
 import type { Bug } from './injected-bugs.ts'
 
@@ -37,6 +37,10 @@ export interface FolderSpec {
 
 export interface ProgramOptions extends Pick<LocalPeerOptions, 'disks' | 'ticket' | 'doors' | 'onAlert'> {
   copies?: number
+  /** Larger content is divided into groups. */
+  groupBytes?: number | undefined
+  /** Observes the ports of the pins. */
+  watch?: Bug['pins']
   /** In place of the simulator's, whose periods are short. */
   settings?: LocalPeerOptions['settings'] | undefined
   bug?: Bug | undefined
@@ -48,6 +52,8 @@ export interface ProgramOptions extends Pick<LocalPeerOptions, 'disks' | 'ticket
 export const selected = 'd'
 /** A group holds at least the largest block. */
 export const groupBytes = leafMostBytes
+/** A holder that is away for longer is replaced. */
+export const graceMs = 40_000
 /** Short enough to outlast skipped time. */
 const deadlineMs = 44_000
 
@@ -76,15 +82,15 @@ export class PeerProgram implements Leaving {
 
   static async start(
     ports: MachinePorts,
-    { copies = 3, bug, onComponents, ...options }: ProgramOptions,
+    { copies = 3, groupBytes: mostBytes = groupBytes, bug, watch, onComponents, ...options }: ProgramOptions,
   ): Promise<PeerProgram> {
     let components: Components | undefined
     const started = await startLocalPeer(ports, {
       ...options,
-      settings: options.settings ?? { copies, 'repair.grace': 40_000, 'repair.concurrency': 4 },
+      settings: options.settings ?? { copies, 'repair.grace': graceMs, 'repair.concurrency': 4 },
       async assemble(real, settings) {
-        const spoiled = { ...real, ...(bug?.pins && { spoil: bug.pins }) }
-        components = await assemble(spoiled, { ...settings, groupBytes, trashMs: 60_000 })
+        const spoil: Bug['pins'] = (deps) => [watch, bug?.pins].reduce((given, one) => one?.(given) ?? given, deps)
+        components = await assemble({ ...real, spoil }, { ...settings, groupBytes: mostBytes, trashMs: 60_000 })
         onComponents?.(components)
         return bug?.components?.(components) ?? components
       },
@@ -161,7 +167,10 @@ export class PeerProgram implements Leaving {
   }
 
   /** `add` makes blocks of 256 KiB or more, so the small blocks of a simulation are stored first, and then pinned. */
-  async pin({ root, blocks, sizeBytes }: Dag, wish: { copies: number; offload: boolean }): Promise<void> {
+  async pin(
+    { root, blocks, sizeBytes }: Dag,
+    wish: { copies: number; offload: boolean; expiresMs?: number },
+  ): Promise<void> {
     using lease = this.store.lease('add')
     await using writer = this.store.writer(lease)
     for (const block of blocks) await writer.put(block)

@@ -10,6 +10,8 @@ import { Faults } from '../faults.ts'
 import { type Finding, storyOf } from '../history.ts'
 import { Year } from '../household/year.ts'
 import { Judged } from '../judged.ts'
+import { pinCheckers } from '../pins/ending.ts'
+import type { Moved } from '../pins/watch.ts'
 import { fork, pick } from '../random.ts'
 import { Model, type ModelDeps, type RunOptions, type RunResult, runModel } from '../run.ts'
 import { checks } from './checks.ts'
@@ -18,13 +20,15 @@ import { type BugName, bugNamed } from './injected-bugs.ts'
 import { Ledger } from './ledger.ts'
 import { type Preset, type PresetName, presets } from './presets.ts'
 import { type Peer, PeerProgram, programOf } from './program.ts'
+import { checkingReleases } from './releases.ts'
 import { dayMs, type Shape } from './stage.ts'
 import { lineOf, type Operation, PeerHistory, Users } from './users.ts'
 import { type World, worldOf } from './world.ts'
 
-export type PeerResult = RunResult<PeerHistory>
+export type PeerResult = RunResult<PeerHistory> & { moved?: Moved }
 
 const tightBytes = 250_000
+const wholePinBytes = 10_000_000
 const callLimitMs = 600_000
 /** While the cluster settles, each round skips long enough for all hourly work to become due, and then runs. */
 const round = { skipMs: 65 * 60_000, runMs: 22_000, most: 14, long: [7, 11] }
@@ -49,14 +53,14 @@ export async function runSeed(preset: PresetName, options: PeerOptions): Promise
   return { ...first, events: first.events + second.events, simulatedMs: first.simulatedMs + second.simulatedMs }
 }
 
-export function runPeers(preset: PresetName, { bug, peers, ...options }: PeerOptions): Promise<PeerResult> {
+export async function runPeers(preset: PresetName, { bug, peers, ...options }: PeerOptions): Promise<PeerResult> {
   const random = seededRandom(options.seed ^ 0x9001)
   const shape: ReturnType<Preset['shapeOf']> = presets[preset].shapeOf(random)
-  let model: PeerModel
-  return runModel(
+  let model!: PeerModel
+  const result = await runModel(
     {
       start: (ports) => model.start(ports, bug),
-      cluster: { zones: shape.zones, capacityOf: () => capacityOf(shape, random) },
+      cluster: { zones: shape.zones, loss: shape.loss ?? 0, capacityOf: () => capacityOf(shape, random) },
       history: (nowMs) => new PeerHistory(nowMs),
       model: (deps) => {
         model = new PeerModel(deps, shape)
@@ -65,6 +69,11 @@ export function runPeers(preset: PresetName, { bug, peers, ...options }: PeerOpt
     },
     { ...options, peers: peers - (shape.claims ? 1 : ((shape.rights ?? shape.conversion)?.storageMachines ?? 0)) },
   )
+  if (!model.pins) return result
+  const named = (checker: string): string => pinCheckers[checker] ?? checker
+  const judged = Object.fromEntries(Object.entries(result.judged).map(([checker, cases]) => [named(checker), cases]))
+  const findings = result.findings.map((finding) => ({ ...finding, checker: named(finding.checker) }))
+  return { ...result, judged, findings, moved: model.pins.moved }
 }
 
 /** Only the pool's checks allow for members without room. */
@@ -93,12 +102,17 @@ class PeerModel extends Model<PeerProgram, Operation> {
     this.#world = worldOf({ ...deps, shape, ledger, storage, users: this.clients, judged: this.judged }, this.faults)
   }
 
-  start(ports: MachinePorts, bug: BugName | undefined): Promise<PeerProgram> {
+  get pins(): World['pins'] {
+    return this.#world.pins
+  }
+
+  async start(ports: MachinePorts, bug: BugName | undefined): Promise<PeerProgram> {
     const peer = this.cluster.byName(ports.name)!
     const [{ workloads }, ticket] = [this.clients, this.#world.storage.get(peer)]
     const { household, claims } = this.#world
     const how = { isStorage: ticket !== undefined }
-    return PeerProgram.start(ports, {
+    const program = await PeerProgram.start(ports, {
+      ...(this.pins && { watch: this.pins.spoil, groupBytes: wholePinBytes }),
       ...{
         ticket,
         ...(this.#world.locks && { copies: limits.copiesMax }),
@@ -112,6 +126,8 @@ class PeerModel extends Model<PeerProgram, Operation> {
         for (const workload of workloads) workload.started?.(peer, components)
       },
     })
+    program.store.pins.guard(checkingReleases(this.#world, peer))
+    return program
   }
 
   viewOf(program: PeerProgram): string {
@@ -140,6 +156,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
   look(): void {
     this.#world.ledger.update()
     for (const workload of this.clients.workloads) workload.look?.(this.members())
+    this.pins?.look(this.members())
   }
 
   override async work(steps: number): Promise<void> {
@@ -230,7 +247,9 @@ class PeerModel extends Model<PeerProgram, Operation> {
   async #round(skipMs: number): Promise<string[]> {
     const { time, peers } = this.cluster
     const before = new Map(this.members().map((peer) => [peer, this.#stateOf(peer)]))
-    await this.onAll((peer, program) => this.#world.ledger.scrub(peer, program), round.runMs)
+    const { shape, ledger } = this.#world
+    if (!shape.pins?.isUnread || ledger.isAllNoticeable)
+      await this.onAll((peer, program) => ledger.scrub(peer, program), round.runMs)
     this.cluster.skip(skipMs)
     this.look()
     const { fired } = time

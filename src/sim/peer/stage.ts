@@ -16,6 +16,8 @@ export interface Shape {
   /** Mean time between two operations. */
   stepMs: number
   faultEverySteps: number
+  /** The share of messages that the network drops. */
+  loss?: number
   /** Disks and machines that may be lost. */
   lossesMost?: number
   /** Most members have room for only a few groups. */
@@ -26,6 +28,8 @@ export interface Shape {
   disks?: true | undefined
   /** Pins, and a plain folder that machines use in these roles. */
   pool?: { roles: readonly Role[]; keepMs: number; hasLongAbsence: boolean }
+  /** The pool has no folder, and its pins are held whole. `isUnread`: nobody verifies a store, so only audits find losses. */
+  pins?: { isUnread: boolean }
   /** Roles and a private folder. `expels`: members are also forgotten, or made storage machines. */
   rights?: { storageMachines: number; expels: boolean }
   /** Recovery kits for that folder, and a fire at the end. */

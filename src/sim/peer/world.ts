@@ -8,6 +8,7 @@ import { HistoryWorkload } from '../history/workload.ts'
 import { HouseholdWorkload } from '../household/workload.ts'
 import { KitsWorkload } from '../kits/workload.ts'
 import { LocksWorkload } from '../locks/workload.ts'
+import { PinsWatch } from '../pins/watch.ts'
 import { PoolWorkload } from '../pool/workload.ts'
 import { fork } from '../random.ts'
 import { RightsWorkload } from '../rights/workload.ts'
@@ -20,6 +21,7 @@ export interface World extends Stage {
   kits: KitsWorkload | undefined
   locks: LocksWorkload | undefined
   pool: PoolWorkload | undefined
+  pins: PinsWatch | undefined
   disks: DisksWorkload | undefined
   bucket: BucketWorkload | undefined
   versions: HistoryWorkload | undefined
@@ -45,5 +47,6 @@ export function worldOf(stage: Stage, faults: World['faults']): World {
     claims: shape.claims && new ClaimsWorkload(own(), shape.claims),
   }
   users.workloads.push(...Object.values(workloads).filter((workload) => workload !== undefined))
-  return { ...own(), ...workloads, faults }
+  const pins = shape.pins && workloads.pool && new PinsWatch(stage, workloads.pool)
+  return { ...own(), ...workloads, pins, faults }
 }

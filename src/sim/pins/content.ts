@@ -7,7 +7,15 @@ import { Block, codecs } from '../../core/block.ts'
 import { unixfsV1 } from '../../files/unixfs/profiles.ts'
 import { fileBlock, partOf } from '../../files/unixfs/unixfs.ts'
 import { pick } from '../random.ts'
-import type { Dag } from './program.ts'
+
+export interface Dag {
+  /** Its name in a history. */
+  name: string
+  root: CID
+  /** Each once, the root last. */
+  blocks: readonly Block[]
+  sizeBytes: number
+}
 
 const usualLeavesMost = 8
 const leafLeastBytes = 100
@@ -67,28 +75,6 @@ export class ContentMaker {
     if (this.#leaves.length > sharedMost) this.#leaves.shift()
     return leaf
   }
-}
-
-/** In how many contents each block is. */
-export function sharesOf(dags: readonly Dag[]): Map<string, number> {
-  const shares = new Map<string, number>()
-  for (const { cid } of dags.flatMap(({ blocks }) => blocks))
-    shares.set(cid.toString(), (shares.get(cid.toString()) ?? 0) + 1)
-  return shares
-}
-
-/**
- * By content, the bytes for which a member would have to make room: all but what is in contents that it holds whole. Of one
- * that is lost parts may be on its disk too, but for another reason: its own copy of something, which takes no room given to others.
- */
-export function newBytesOf(
-  dags: readonly Dag[],
-  { named, has }: { named: readonly Dag[]; has: (cid: CID) => boolean },
-): Map<string, number> {
-  const whole = named.filter(({ blocks }) => blocks.every(({ cid }) => has(cid)))
-  const held = new Set(whole.flatMap(({ blocks }) => blocks.map(({ cid }) => cid.toString())))
-  const newOf = ({ blocks }: Dag) => blocks.filter(({ cid }) => !held.has(cid.toString()))
-  return new Map(dags.map((dag) => [dag.name, newOf(dag).reduce((sum, { bytes }) => sum + bytes.byteLength, 0)]))
 }
 
 /** A dag-pb node with these links. Format: https://ipld.io/specs/codecs/dag-pb/spec/ */

@@ -9,7 +9,7 @@ import { seconds } from '../history.ts'
 import type { Dags, FileEntry } from '../peer/dags.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import type { Stage } from '../peer/stage.ts'
-import type { Dag } from '../pins/program.ts'
+import type { Dag } from '../pins/content.ts'
 
 type ClaimsDeps = Stage & { dags: Dags }
 

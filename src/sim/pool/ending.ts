@@ -48,7 +48,7 @@ export class PoolEnding {
     const { workload } = this.#deps
     Object.assign(workload, { kept: [], readable: [] })
     const [isFolderKnown] = await Promise.all([this.#folder(), ...workload.pinned.map((dag) => this.#pin(dag))])
-    if (isFolderKnown) this.#stores()
+    if (isFolderKnown || this.#deps.shape.pins) this.#stores()
   }
 
   #check(checker: keyof typeof checkers, isKept: boolean, sentence: () => string): void {
@@ -122,7 +122,9 @@ export class PoolEnding {
     const peer = pick(random, this.#members)
     const info = await claims.ofPin(peer, dag)
     const cids = dag.blocks.map(({ cid }) => cid)
-    const wasStored = dag.isAcknowledged && !dag.wasUnpinned
+    const mayExpire = dag.requests.some(({ expires }) => expires)
+    if (mayExpire) claims.withdraw(dag)
+    const wasStored = dag.requests.some(({ isDone }) => isDone) && dag.removals.length === 0 && !mayExpire
     if (!info) return void (wasStored && this.#loss(dag.name, dag.root, { what: `the pin ${dag.name}`, wasStored }))
     workload.kept.push({ dag, wanted: info.copies })
     for (const cid of cids) this.#wanted.set(keyOfBlock(cid), cid)
@@ -137,7 +139,7 @@ export class PoolEnding {
     this.#judged.add(`${checkers.lost}, when something is`, Number(!exists))
     if (!exists) return
     workload.readable.push(dag.root)
-    const able = this.#members.filter((one) => this.#hasRoom(one) && !dag.offloaders.has(one.name))
+    const able = this.#members.filter((one) => this.#hasRoom(one, dag.sizeBytes) && !dag.offloaders.has(one.name))
     this.#replicated(dag.name, cids, { wanted: info.copies, able })
     if (able.length >= info.copies)
       this.#check(
@@ -187,10 +189,13 @@ export class PoolEnding {
     }
   }
 
-  /** For any group, and its manifest. A member that cannot finish leaving a full cluster takes no new copies. */
-  #hasRoom({ capacity, run }: Peer): boolean {
+  /** For any group and its manifest, or for a pin that is held whole. A member that cannot finish leaving a full cluster takes no new copies. */
+  #hasRoom({ capacity, run }: Peer, pinBytes = 0): boolean {
     const { isLeaving, components } = run!.program!
-    return !isLeaving && capacity - components.pins.summary().heldBytes >= 1.25 * groupBytes
+    return (
+      !isLeaving &&
+      capacity - components.pins.summary().heldBytes >= (this.#deps.shape.pins ? pinBytes : 1.25 * groupBytes)
+    )
   }
 
   #stores(): void {

@@ -3,21 +3,31 @@
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../base/errors.ts'
 import { Block, codecs, keyOfBlock } from '../../core/block.ts'
+import { pinKey } from '../../pins/pin.ts'
 import type { Judged } from '../judged.ts'
 import { Dags } from '../peer/dags.ts'
 import { hasDirectory, isLean, Machines } from '../peer/machines.ts'
 import { type Peer, type PeerProgram, programOf, selected } from '../peer/program.ts'
 import type { Shape, Stage } from '../peer/stage.ts'
 import type { Workload } from '../peer/users.ts'
+import type { Dag } from '../pins/content.ts'
 import { ContentMaker, leafMostBytes } from '../pins/content.ts'
-import type { Dag } from '../pins/program.ts'
 import { fork, pick } from '../random.ts'
 import { Claims } from './claims.ts'
 
+/** A user's call. One that has failed has no end, since it may still take effect. */
+interface Call {
+  peer: Peer
+  startMs: number
+  endMs: number
+  isDone: boolean
+}
+
 export interface Pinned extends Dag {
-  /** Somebody has tried to unpin it. */
-  wasUnpinned: boolean
-  isAcknowledged: boolean
+  /** Pins, and restores, which ask for no copies of their own. */
+  requests: (Call & { copies: number; expires?: boolean })[]
+  /** `isInformed`: all members were up, and agreed on its record. */
+  removals: (Call & { isInformed: boolean })[]
   /** Machines that have asked for it to be kept elsewhere. */
   offloaders: Set<string>
 }
@@ -60,8 +70,9 @@ export class PoolWorkload implements Workload {
     this.#content = new ContentMaker(fork(stage.random))
   }
 
-  prepare(first: Peer): Promise<void> {
-    return programOf(first).share(poolFolder, this.machines.get(first.name).role, this.#keepMs)
+  async prepare(first: Peer): Promise<void> {
+    if (!this.stage.shape.pins)
+      await programOf(first).share(poolFolder, this.machines.get(first.name).role, this.#keepMs)
   }
 
   look(members: readonly Peer[]): void {
@@ -69,14 +80,16 @@ export class PoolWorkload implements Workload {
   }
 
   step(all: readonly Peer[]): void {
-    const { random, ledger, storage, users } = this.stage
+    const { random, ledger, storage, users, shape } = this.stage
     const awake = all.filter((peer) => !storage.has(peer))
     if (awake.length === 0) return
     const [peer, roll] = [pick(random, awake), random.unit()]
-    if (roll < 0.65) this.edit(peer)
+    if (shape.pins && roll < 0.4) this.#read(peer)
+    else if (roll < 0.65 && !shape.pins) this.edit(peer)
     else if (roll < 0.85) this.#usePins(peer)
     else if (roll < 0.88) this.#changeRole(peer)
-    else if (roll < 0.92) void users.run(peer, 'verifies', (program) => ledger.scrub(peer, program))
+    else if (roll < 0.92 && !shape.pins?.isUnread)
+      void users.run(peer, 'verifies', (program) => ledger.scrub(peer, program))
     else void users.run(peer, 'collects', (program) => program.peer.gc())
     this.#ask(
       pick(random, awake),
@@ -171,46 +184,77 @@ export class PoolWorkload implements Workload {
     })
   }
 
-  #usePins(peer: Peer): void {
+  #read(peer: Peer): void {
     const { random, users } = this.stage
+    if (this.pinned.length === 0) return
+    const { name, root } = pick(random, this.pinned)
+    void users.call(peer, `reads ${name}`, (local, options) => Array.fromAsync(local.exportCar(`${root}`, options)))
+  }
+
+  #usePins(peer: Peer): void {
+    const { random, users, ledger } = this.stage
     const roll = random.unit()
     if (this.pinned.length === 0 || roll < 0.5) return void this.#pin(peer, this.#newDag())
-    const removed = this.pinned.filter(({ wasUnpinned }) => wasUnpinned)
+    const removed = this.pinned.filter(({ removals }) => removals.length > 0)
     const dag = pick(random, roll >= 0.8 && removed.length > 0 ? removed : this.pinned)
     if (roll < 0.6) return void this.#pin(peer, dag)
     if (roll >= 0.8)
-      return void users.call(peer, `restores ${dag.name}`, (local, options) => local.pinRestore(`${dag.root}`, options))
-    dag.wasUnpinned = true
+      return void this.#note(dag.requests, { peer, copies: 0 }, () =>
+        users.call(peer, `restores ${dag.name}`, (local, options) => local.pinRestore(`${dag.root}`, options)),
+      )
+    const key = pinKey(dag.root)
+    const versions = ledger.members().flatMap(({ run }) => run?.program?.recordVersions ?? `${key} is unknown`)
+    const isInformed =
+      new Set(versions.filter((version) => version.startsWith(`${key} at `))).size === 1 &&
+      !versions.includes(`${key} is unknown`)
     this.claims.withdraw(dag)
-    void users.call(peer, `unpins ${dag.name}`, (local, options) =>
-      local.pinRemove(`${dag.root}`, options).finally(() => this.claims.withdraw(dag)),
+    void this.#note(dag.removals, { peer, isInformed }, () =>
+      users.call(peer, `unpins ${dag.name}`, (local, options) =>
+        local.pinRemove(`${dag.root}`, options).finally(() => this.claims.withdraw(dag)),
+      ),
     )
   }
 
+  async #note<T extends Pick<Call, 'peer'>>(calls: NoInfer<T & Call>[],
+    what: T,
+    work: () => Promise<boolean>,
+  ): Promise<boolean> {
+    const { time } = this.stage.cluster
+    const call = { ...what, startMs: time.nowMs, endMs: Number.POSITIVE_INFINITY, isDone: false }
+    calls.push(call)
+    call.isDone = await work()
+    if (call.isDone) call.endMs = time.nowMs
+    return call.isDone
+  }
+
   #newDag(): Pinned {
-    const [{ random }, { dags }] = [this.stage, this]
-    const dag = this.#content.make({ isFile: true, ...(random.unit() < 0.6 && { leavesMost: largeLeavesMost }) })
+    const [{ random, shape }, { dags }] = [this.stage, this]
+    const dag = this.#content.make({
+      isFile: true,
+      ...(random.unit() < 0.6 && !shape.pins && { leavesMost: largeLeavesMost }),
+    })
     for (const [at, { cid }] of dag.blocks.entries())
       if (!dags.names.has(keyOfBlock(cid))) dags.names.set(keyOfBlock(cid), `block ${at} of ${dag.name}`)
     for (const { cid } of dag.blocks) if (cid.code !== codecs.raw) dags.linking.add(keyOfBlock(cid))
-    this.pinned.push({ ...dag, wasUnpinned: false, isAcknowledged: false, offloaders: new Set() })
+    this.pinned.push({ ...dag, requests: [], removals: [], offloaders: new Set() })
     return this.pinned.at(-1)!
   }
 
   async #pin(peer: Peer, dag: Pinned): Promise<void> {
-    const { random } = this.stage
-    const [copies, elsewhere] = [pick(random, [1, 2, 2, 3]), random.unit() < 0.4]
+    const { random, shape, users } = this.stage
+    const [copies, elsewhere] = [pick(random, shape.pins ? [1, 2, 3, 4] : [1, 2, 2, 3]), random.unit() < 0.4]
+    const expires = shape.pins !== undefined && random.unit() < 0.15
+    const expiry = expires && { expiresMs: Math.round(peer.run!.clock.nowMs() + 1_000 + 60_000 * random.unit()) }
     for (const { cid } of dag.blocks) this.machines.get(peer.name).added.add(keyOfBlock(cid))
     if (elsewhere) dag.offloaders.add(peer.name)
-    const isStreamed = elsewhere && dag.sizeBytes > leafMostBytes && random.unit() < 0.5
-    const what = `${isStreamed ? 'streams' : 'pins'} ${dag.name} (${dag.sizeBytes} bytes) with ${copies} copies`
+    const isStreamed = elsewhere && !shape.pins && dag.sizeBytes > leafMostBytes && random.unit() < 0.5
+    const what = `${isStreamed ? 'streams' : 'pins'} ${dag.name} (${dag.sizeBytes} bytes) with ${copies} copies${expires ? ' for a minute' : ''}`
     const add = (program: PeerProgram): Promise<void> =>
-      isStreamed ? program.stream(dag, copies) : program.pin(dag, { copies, offload: elsewhere })
-    if (!(await this.stage.users.run(peer, elsewhere ? `${what} elsewhere` : what, add))) return
-    dag.isAcknowledged = true
+      isStreamed ? program.stream(dag, copies) : program.pin(dag, { copies, offload: elsewhere, ...expiry })
+    const adding = (): Promise<boolean> => users.run(peer, elsewhere ? `${what} elsewhere` : what, add)
+    if (!(await this.#note(dag.requests, { peer, copies, expires }, adding))) return
     this.#askLater(peer, dag)
-    if (elsewhere)
-      await this.stage.users.run(peer, `offloads ${dag.name}`, (program) => program.offload(dag.root, copies))
+    if (elsewhere) await users.run(peer, `offloads ${dag.name}`, (program) => program.offload(dag.root, copies))
   }
 
   /** The first claim after a change is the likeliest to be wrong. */

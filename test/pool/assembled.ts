@@ -1,34 +1,19 @@
 // Wires members, records, exchange and pins over the ports of a simulated machine, as the node does in production.
-// The simulation of pins starts its peers here. There are no DHT servers.
-import type { Dht, Table } from '../core/ports.ts'
-import { times } from '../core/times.ts'
-import { measureDag } from '../files/read/dag.ts'
-import { linksOf } from '../files/unixfs/links.ts'
-import { assemble, type Components, type Ports, type Settings } from '../node/assemble.ts'
-import { rootsOf } from '../node/roots.ts'
-import type { Store } from '../store/open.ts'
-import type { MachinePorts } from './cluster.ts'
-import { simulatedEnvelopes } from './proofs.ts'
+// It has no folders and no operations.
 
-export interface PeerOptions
-  extends Pick<Settings, 'copies' | 'graceMs' | 'trashMs' | 'groupBytes'>,
-    Pick<Ports, 'spoil'> {
-  /** Replaces the store's table of records. */
-  records?: Table
-}
+import { times } from '../../src/core/times.ts'
+import { measureDag } from '../../src/files/read/dag.ts'
+import { linksOf } from '../../src/files/unixfs/links.ts'
+import { assemble, type Components } from '../../src/node/assemble.ts'
+import { rootsOf } from '../../src/node/roots.ts'
+import type { MachinePorts } from '../../src/sim/cluster.ts'
+import { noDht } from '../../src/sim/peer/environment.ts'
+import { simulatedEnvelopes } from '../../src/sim/proofs.ts'
+import type { Store } from '../../src/store/open.ts'
 
 const concurrency = 4
 
-export const noDht: Dht = {
-  size: () => 0,
-  closest: () => Promise.reject(new Error('there are no servers')),
-  addProviders: async () => {},
-  async *findProviders() {},
-  putValue: async () => 0,
-  getValues: async () => [],
-}
-
-export function assemblePeer(ports: MachinePorts, store: Store, options: PeerOptions): Promise<Components> {
+export function assemblePeer(ports: MachinePorts, store: Store, options): Promise<Components> {
   const { zone, capacity, invitedBy, clock } = ports
   const { records = store.table('records'), spoil, ...settings } = options
   // As in a home, all tables are in the catalog, on the disk that has the blocks.
@@ -64,4 +49,14 @@ export function assemblePeer(ports: MachinePorts, store: Store, options: PeerOpt
     },
     { ...settings, zone, capacity, private: true, concurrency, isInvited: invitedBy.length > 0 },
   )
+}
+
+/** Puts the blocks into the store and pins them. */
+export async function pinDag({ store, pins, clock }, { root, blocks, sizeBytes }, { copies, endsAfterMs, elsewhere }) {
+  using lease = store.lease('add')
+  await using writer = store.writer(lease)
+  for (const block of blocks) await writer.put(block)
+  await writer.flush()
+  const expiresMs = endsAfterMs === undefined ? undefined : Math.round(clock.nowMs() + endsAfterMs)
+  await pins.pin(root, { copies, sizeBytes, expiresMs, offload: elsewhere })
 }

@@ -1,0 +1,147 @@
+// Watches the coordinators and holders of the `pins` preset after every step: who is cut off and whom they record as holders, what
+// each member has promised, and how many bytes were fetched for each that had to be.
+import type { FetchSession } from '../../core/ports.ts'
+import type { Ports } from '../../node/assemble.ts'
+import { type Pin, pinOf, pinPrefix } from '../../pins/pin.ts'
+import type { Judged } from '../judged.ts'
+import { graceMs, type Peer, type PeerProgram, programOf } from '../peer/program.ts'
+import type { Stage } from '../peer/stage.ts'
+import type { Pinned, PoolWorkload } from '../pool/workload.ts'
+
+export interface Moved {
+  bytes: number
+  needed: number
+}
+
+/** Members that reach one another, and are at most half of the cluster. */
+interface Minority {
+  /** From this time on they must know that they are cut off. */
+  knownAtMs: number
+  /** As `holder of CID`. */
+  recorded: Set<string>
+}
+
+const isolation = 'an isolated peer names no new holders'
+/** A member that has just started or woken distrusts its own measurements, and takes longer. */
+const [noticeMs, noticeAfterStartMs] = [20_000, 60_000]
+/** Bytes that may be fetched for each that has to be, and what a few interrupted transfers cost. */
+const [factor, slackBytes] = [2, 200_000]
+
+/** By CID, the pins whose records a member owns. */
+export function pinsKnownTo(peer: Peer): Map<string, Pin> {
+  const records = [...programOf(peer).components.records.local()]
+  const pins = records.flatMap((record) => (record.key.startsWith(pinPrefix) && !record.standIn && pinOf(record)) || [])
+  return new Map(pins.map((pin) => [pin.cid, pin]))
+}
+
+export class PinsWatch {
+  readonly #stage: Stage
+  readonly #pool: PoolWorkload
+  readonly #sessions: FetchSession[] = []
+  /** By pin, who has all its blocks now, and how often a member that did not add it has come to have them. */
+  readonly #copies = new Map<Pinned, { complete: Set<Peer>; gains: number }>()
+  readonly #awaySinceMs = new Map<Peer, number>()
+  #upSinceMs = new Map<PeerProgram, number>()
+  #minorities = new Map<string, Minority>()
+  #absences = 0
+  #founders: number | undefined
+
+  constructor(stage: Stage, pool: PoolWorkload) {
+    this.#stage = stage
+    this.#pool = pool
+    stage.judged.add(isolation, 0)
+  }
+
+  /** Notes the fetches of a member. A session without a lease only looks at blocks, as an audit does. */
+  readonly spoil: NonNullable<Ports['spoil']> = (real) => {
+    const session: typeof real.fetcher.session = (root, lease, options) => {
+      const opened = real.fetcher.session(root, lease, options)
+      if (lease) this.#sessions.push(opened)
+      return opened
+    }
+    return { ...real, fetcher: { session } }
+  }
+
+  look(running: readonly Peer[]): void {
+    const { judged, ledger } = this.#stage
+    this.#founders ??= ledger.members().length
+    for (const peer of running) {
+      const { heldBytes, reservedBytes, capacity } = programOf(peer).components.pins.summary()
+      const what = `${peer.name} holds and has promised more than ${capacity} bytes`
+      judged.check('nobody promises more than it has', heldBytes + reservedBytes <= capacity, what)
+    }
+    for (const dag of this.#pool.pinned) {
+      const { complete: before, gains } = this.#copies.get(dag) ?? { complete: new Set<Peer>(), gains: 0 }
+      const complete = new Set(
+        ledger.members().filter(({ disk }) => dag.blocks.every(({ cid }) => disk.blocks.holds(cid))),
+      )
+      const gained = [...complete.difference(before)].filter((peer) => !dag.requests.some((one) => one.peer === peer))
+      this.#copies.set(dag, { complete, gains: gains + gained.length })
+    }
+    this.#lookAtSides(running.filter(({ run }) => !run!.clock.asleep))
+  }
+
+  /** A pin has to move once for each copy, each lost copy, each long absence and each new member, and no more often than it arrived. */
+  get moved(): Moved {
+    const { ledger, cluster } = this.#stage
+    const changes = this.#absences + cluster.peers.length - (this.#founders ?? 0)
+    let needed = 0
+    for (const [{ requests, blocks, sizeBytes }, { gains }] of this.#copies) {
+      const losses = Math.max(...blocks.map(({ cid }) => ledger.count(cid)))
+      needed +=
+        sizeBytes *
+        Math.min(
+          gains,
+          requests.reduce((sum, { copies }) => sum + copies, losses + changes),
+        )
+    }
+    return { bytes: this.#sessions.reduce((sum, session) => sum + session.report().bytes, 0), needed }
+  }
+
+  checkMoves(judged: Judged): void {
+    const { bytes, needed } = this.moved
+    const what = `${bytes} bytes were moved; ${needed} had to be`
+    judged.check('little is moved in vain', bytes <= factor * needed + slackBytes, what)
+  }
+
+  #lookAtSides(awake: Peer[]): void {
+    const [{ cluster, ledger, judged }, before] = [this.#stage, this.#minorities]
+    const [{ nowMs }, sides, members] = [cluster.time, sidesOf(this.#stage, awake), ledger.members()]
+    const majority = sides.find(({ length }) => 2 * length > members.length) ?? []
+    for (const peer of members) {
+      const sinceMs = this.#awaySinceMs.get(peer) ?? nowMs
+      // A little early, since the others count from when they last heard of it.
+      const isReplaced = nowMs - sinceMs >= graceMs - 5_000
+      if (isReplaced) this.#absences++
+      if (majority.includes(peer)) this.#awaySinceMs.delete(peer)
+      else this.#awaySinceMs.set(peer, isReplaced ? Number.POSITIVE_INFINITY : sinceMs)
+    }
+    this.#upSinceMs = new Map(awake.map(programOf).map((program) => [program, this.#upSinceMs.get(program) ?? nowMs]))
+    this.#minorities = new Map()
+    for (const side of sides) {
+      if (side.some((peer) => 2 * side.length > programOf(peer).components.members.view().members.length)) continue
+      const name = side.map((peer) => peer.name).join(' ')
+      const upMs = nowMs - Math.max(...side.map((peer) => this.#upSinceMs.get(programOf(peer))!))
+      const pins = side.flatMap((peer) => [...pinsKnownTo(peer).values()])
+      const recorded = new Set(pins.flatMap(({ cid, holders }) => holders.map((holder) => `${holder} of ${cid}`)))
+      const known = upMs === 0 ? undefined : before.get(name)
+      const [added] = recorded.difference(known?.recorded ?? recorded)
+      if (known && nowMs > known.knownAtMs) judged.check(isolation, !added, `${name}, cut off, recorded ${added}`)
+      const knownAtMs = known?.knownAtMs ?? nowMs + (upMs < noticeAfterStartMs ? noticeAfterStartMs : noticeMs)
+      this.#minorities.set(name, { knownAtMs, recorded })
+    }
+  }
+}
+
+/** Peers that reach one another, in either direction and over any number of others. */
+function sidesOf({ cluster: { fabric } }: Stage, peers: Peer[]): Peer[][] {
+  const left = new Set(peers)
+  return peers.flatMap((first) => {
+    const side = left.delete(first) ? [first] : []
+    for (const { machine } of side)
+      for (const other of left)
+        if ((fabric.reaches(machine, other.machine) || fabric.reaches(other.machine, machine)) && left.delete(other))
+          side.push(other)
+    return side.length > 0 ? [side] : []
+  })
+}
