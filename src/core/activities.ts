@@ -2,6 +2,7 @@
 // Batches begin at fixed times of the wall clock, so other members' audits reach a disk while it is spinning anyway.
 import { Activity } from '../base/activity.ts'
 import type { Clock } from '../base/clock.ts'
+import { SleepWatch } from '../base/sleep.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import { times } from './times.ts'
 
@@ -28,10 +29,12 @@ export class Activities implements Worker {
   /** The same, or any batch, or a record has changed. */
   readonly cluster: Activity
   readonly #clock: Clock
+  readonly #sleep: SleepWatch
   #wallMs: number
 
   constructor(clock: Clock) {
     this.#clock = clock
+    this.#sleep = new SleepWatch(clock, times.sleptMs, { isPolled: true })
     this.#wallMs = clock.nowMs()
     this.machine = new Activity(clock, times.idleAfterMs)
     this.disks = this.machine.dependent()
@@ -47,7 +50,7 @@ export class Activities implements Worker {
   async step(): Promise<StepResult> {
     const beforeMs = this.#wallMs
     this.#wallMs = this.#clock.nowMs()
-    if (Math.abs(this.#wallMs - beforeMs) >= times.sleptMs) this.machine.note()
+    if (this.#sleep.take()) this.machine.note()
     else if (batchAt(this.#wallMs) !== batchAt(beforeMs)) {
       const isDaily = this.#wallMs % times.folderForgetEveryMs < times.batchEveryMs
       for (const part of isDaily ? [this.machine] : [this.disks, this.cluster]) part.note(times.batchActiveMs)

@@ -2,7 +2,7 @@
 // and other machines would take a repeated dot for a write that they have replaced. So each run of the process adds a random suffix
 // to its ID, unless all members have confirmed in this run that they know of no later write.
 import type { Clock } from '../base/clock.ts'
-import { ClockJumps } from '../base/clock-jumps.ts'
+import { SleepWatch } from '../base/sleep.ts'
 import type { Random } from '../base/random.ts'
 import { limits } from '../core/limits.ts'
 import { folderLimits } from './limits.ts'
@@ -51,7 +51,7 @@ export function isDiskWriter(identity: Identity, writer: string): boolean {
 export class Writers {
   readonly #deps: WritersDeps
   readonly #identity: Identity
-  readonly #jumps: ClockJumps
+  readonly #jumps: SleepWatch
   /** By writer that this run has used, its count before that. */
   readonly #countsBefore = new Map<string, number>()
   /** What the state had seen when it was opened. */
@@ -62,7 +62,7 @@ export class Writers {
   constructor(deps: WritersDeps, identity: Identity) {
     this.#deps = deps
     this.#identity = identity
-    this.#jumps = new ClockJumps(deps.clock, folderLimits.writerJumpMs)
+    this.#jumps = new SleepWatch(deps.clock, folderLimits.writerJumpMs)
   }
 
   /** True if the next write needs no new writer ID. */

@@ -1,6 +1,7 @@
 // Time as a busy or sleeping process has to see it: the monotonic clock, less the time in which its timers stood still. A
 // pause of this process then shortens nobody's time to answer. It tells a late timer from a punctual one, and sleep from
 // both; the wall clock is asked because some monotonic clocks stop while a machine sleeps. It reads no clock itself.
+import { gapBetween, type Reading } from '../base/sleep.ts'
 import { times } from '../core/times.ts'
 
 /**
@@ -14,7 +15,7 @@ export class AwakeTime {
   #missedMs = 0
   #dueMs: number
   #isBehind = false
-  #last: { ms: number; wallMs: number } | undefined
+  #last: Reading | undefined
 
   /** `clockMs` is of the monotonic clock, here and below; all other times are on this axis. */
   constructor(clockMs: number) {
@@ -37,11 +38,11 @@ export class AwakeTime {
 
   /** The timer for `dueMs` has fired, or an earlier one. */
   tick(clockMs: number, wallMs: number): Punctuality {
-    const lateMs = clockMs - this.#dueMs
-    const jumpedMs = this.#last ? wallMs - this.#last.wallMs - (clockMs - this.#last.ms) : 0
-    this.#last = { ms: clockMs, wallMs }
+    const now = { nowMs: wallMs, monotonicMs: clockMs }
+    const { jumpMs, lateMs } = gapBetween(this.#last, now, this.#dueMs)
+    this.#last = now
     const isLate = lateMs > times.timerLateMs
-    const slept = Math.max(lateMs, jumpedMs) >= times.sleptMs
+    const slept = Math.max(lateMs, jumpMs) >= times.sleptMs
     const isBehind = isLate && !this.#isBehind && !slept
     this.#isBehind = isBehind
     if (isLate && (slept || isBehind)) {

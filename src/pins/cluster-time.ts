@@ -3,6 +3,7 @@
 // When the own clock jumps, since it was set or since the machine slept, what was heard before says nothing any more.
 import type { Clock } from '../base/clock.ts'
 import { Lru } from '../base/lru.ts'
+import { SleepWatch } from '../base/sleep.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import { times } from '../core/times.ts'
@@ -11,11 +12,11 @@ export class ClusterTime {
   readonly #clock: Clock
   /** How far others' clocks are ahead of ours, milliseconds. */
   #ahead = new Lru<PeerId, number>(limits.membersMax)
-  /** What our wall clock said when the monotonic one was at zero. */
-  #zeroMs = 0
+  readonly #sleep: SleepWatch
 
   constructor(clock: Clock) {
     this.#clock = clock
+    this.#sleep = new SleepWatch(clock, times.sleptMs)
   }
 
   heard(from: PeerId, nowMs: number): void {
@@ -41,9 +42,6 @@ export class ClusterTime {
   }
 
   #noticeJump(): void {
-    const zeroMs = this.#clock.nowMs() - this.#clock.monotonicMs()
-    if (Math.abs(zeroMs - this.#zeroMs) < times.sleptMs) return
-    this.#zeroMs = zeroMs
-    this.#ahead = new Lru(limits.membersMax)
+    if (this.#sleep.take()) this.#ahead = new Lru(limits.membersMax)
   }
 }

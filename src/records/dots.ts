@@ -10,7 +10,7 @@
 // bounded for each key. Beyond the bound a run draws one of the key's earlier ids, and counts on from the wall clock: should a run
 // that was rolled back have drawn the same, the new write replaces that run's instead of being lost.
 import type { Clock } from '../base/clock.ts'
-import { ClockJumps } from '../base/clock-jumps.ts'
+import { SleepWatch } from '../base/sleep.ts'
 import type { Random } from '../base/random.ts'
 import { limits } from '../core/limits.ts'
 import type { Table } from '../core/ports.ts'
@@ -63,13 +63,13 @@ export class Dots {
   #losses: number
   #lossesKept: number
   #isClosed = false
-  readonly #jumps: ClockJumps
+  readonly #jumps: SleepWatch
   #run: Run | undefined
 
   private constructor(deps: DotsDeps, store: StoreId, { reserved, losses, isClean }: Counted) {
     this.store = store
     this.#deps = deps
-    this.#jumps = new ClockJumps(deps.clock, runLimits.jumpMs)
+    this.#jumps = new SleepWatch(deps.clock, runLimits.jumpMs)
     this.#last = reserved
     this.#reserved = reserved
     this.#losses = isClean ? losses : losses + 1

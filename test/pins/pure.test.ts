@@ -357,7 +357,7 @@ test('the time of the cluster is that of its middle clock', () => {
 
 test('a driver forgets a pin whose record has gone to others', () => {
   const presence = { votes: {}, seesMost: true }
-  const coordinator = new Coordinator({ presence } as CoordinatorDeps, { copies: 3 })
+  const coordinator = new Coordinator({ presence, clock: new VirtualClock() } as CoordinatorDeps, { copies: 3 })
   const key = pinKey(block)
   const value = encodePin({ cid, sizeBytes: 5, wishes: [], ended: [], holders: [] })
   coordinator.follow({ key, siblings: [{ value }], context: 'one' })

@@ -8,6 +8,7 @@ import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
+import { SleepWatch } from '../../base/sleep.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import { times } from '../../core/times.ts'
 import { counted } from '../../core/units.ts'
@@ -33,10 +34,11 @@ export class Keepalive<C extends ConnectionView> implements Worker {
   #pingedMs = new Map<string, number>()
   readonly #pinging = new Set<string>()
   #closed = 0
-  #stepWallMs: number | undefined
+  readonly #sleep: SleepWatch
 
   constructor(deps: KeepaliveDeps<C>) {
     this.#deps = deps
+    this.#sleep = new SleepWatch(deps.clock, times.sleptMs, { isPolled: true })
   }
 
   status(): string {
@@ -47,12 +49,8 @@ export class Keepalive<C extends ConnectionView> implements Worker {
     const { connections, isVital, clock } = this.#deps
     const nowMs = clock.monotonicMs()
     const open = connections().filter(({ status }) => status === 'open')
-    const slept = clock.nowMs() - (this.#stepWallMs ?? clock.nowMs()) > times.sleptMs
-    this.#stepWallMs = clock.nowMs()
-    const before = this.#pingedMs
-    this.#pingedMs = new Map(
-      open.map(({ id }) => [id, (slept ? undefined : before.get(id)) ?? Number.NEGATIVE_INFINITY]),
-    )
+    const before = this.#sleep.take() ? undefined : this.#pingedMs
+    this.#pingedMs = new Map(open.map(({ id }) => [id, before?.get(id) ?? Number.NEGATIVE_INFINITY]))
     for (const connection of open) {
       if (this.#pinging.has(connection.id)) continue
       const everyMs = isVital(connection) ? times.pingVitalEveryMs : times.pingEveryMs

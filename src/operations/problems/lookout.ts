@@ -1,4 +1,5 @@
 // Follows the other members from look to look, and counts the time for which each has been gone. It reads no clock and no network.
+import { gapBetween } from '../../base/sleep.ts'
 import type { Member } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
@@ -143,15 +144,14 @@ export class Lookout {
     })
   }
 
-  /** Some monotonic clocks stop during sleep, which the wall clock then reveals; the others make the look late. */
   #advance(look: Look): number {
-    const { monotonicMs, nowMs, dueMs, settings } = look
+    const { monotonicMs, dueMs, settings } = look
     const last = this.#last
     this.#last = look
     const passedMs = last ? monotonicMs - last.monotonicMs : 0
     const patienceMs = Math.max(2_000, Math.min(times.sleptMs, settings['alerts.after'] / 2))
-    const isLate = settings.presence !== 'always' && monotonicMs - dueMs > patienceMs
-    const hasJumped = last !== undefined && nowMs - last.nowMs - passedMs >= times.sleptMs
+    const { jumpMs, lateMs } = gapBetween(last, look, dueMs)
+    const [isLate, hasJumped] = [settings.presence !== 'always' && lateMs > patienceMs, jumpMs >= times.sleptMs]
     this.#hasSlept ||= last !== undefined && (isLate || hasJumped)
     if (!last || isLate || hasJumped) this.#awakeAtMs = monotonicMs
     return isLate ? 0 : passedMs

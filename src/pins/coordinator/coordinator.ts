@@ -2,6 +2,7 @@
 // holders, releases the surplus ones, and ends expired pin requests. This class schedules that: each step takes the pins that are
 // due, gets a decision for each from decide.ts, and has round.ts execute them together.
 import { abortable } from '../../base/abort.ts'
+import { SleepWatch } from '../../base/sleep.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import type { ActivityDeps } from '../../core/activities.ts'
 import { viewKey } from '../../core/member.ts'
@@ -43,6 +44,7 @@ export class Coordinator implements Worker {
   copies: number
   readonly #deps: CoordinatorDeps
   readonly #trashMs: number
+  readonly #sleep: SleepWatch
   /** Every record that this machine owns, whichever owner coordinates it. */
   readonly #pins = new Map<string, TrackedPin>()
   /** Keys for the next step; keys that are decided on at growing intervals until they settle; keys that wait for an audit. */
@@ -50,10 +52,9 @@ export class Coordinator implements Worker {
   readonly #unsettled = new Set<string>()
   readonly #unproven = new Set<string>()
   #unsettledEveryMs: number = times.pinsUnsettledMs
-  /** Monotonic times: when the unsettled pins were last due, when all were, and when the last step began. */
+  /** Monotonic times: when the unsettled pins were last due, and when all were. */
   #unsettledAtMs = Number.NEGATIVE_INFINITY
   #sweptAtMs: number | undefined
-  #steppedAtMs = Number.POSITIVE_INFINITY
   /** Cluster time of the next expiry of a pin request. */
   #nextEndMs = Number.POSITIVE_INFINITY
   /** At the last step: the incarnations of the present members, and everything else that changes plans. */
@@ -66,6 +67,7 @@ export class Coordinator implements Worker {
     this.#deps = deps
     this.copies = copies
     this.#trashMs = trashMs
+    this.#sleep = new SleepWatch(deps.clock, times.driverSleptMs, { isPolled: true })
   }
 
   onWork(wake: () => void): void {
@@ -176,7 +178,7 @@ export class Coordinator implements Worker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    this.#noticeStall()
+    this.#noticeSleep()
     await this.#deps.presence.update()
     this.#noticeMembers()
     const mayExpire = await mayEndWishes(this.#deps, this.copies, signal)
@@ -248,12 +250,10 @@ export class Coordinator implements Worker {
   }
 
   /** On some systems the monotonic clock goes on during sleep. All proofs would then seem too old, and all copies be made again. */
-  #noticeStall(): void {
-    const nowMs = this.#deps.clock.monotonicMs()
-    const sinceMs = nowMs - this.#steppedAtMs
-    this.#steppedAtMs = nowMs
-    if (sinceMs < times.driverSleptMs) return
-    for (const tracked of this.#pins.values()) noteSleep(tracked, sinceMs)
+  #noticeSleep(): void {
+    const { lateMs = 0 } = this.#sleep.take() ?? {}
+    if (lateMs < times.driverSleptMs) return
+    for (const tracked of this.#pins.values()) noteSleep(tracked, lateMs)
     this.#deps.presence.woke()
   }
 

@@ -3,7 +3,7 @@
 // listed its record.
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
-import { ClockJumps } from '../../base/clock-jumps.ts'
+import { SleepWatch } from '../../base/sleep.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Kind } from '../../core/walk.ts'
 import { inherited } from '../locks/notices.ts'
@@ -22,13 +22,13 @@ interface KnownGroups {
 export class Tails {
   readonly #deps: TailsDeps
   readonly #set: KnownGroups
-  readonly #jumps: ClockJumps
+  readonly #jumps: SleepWatch
   #last: Partial<Record<Kind, string>> = {}
 
   constructor(deps: TailsDeps, set: KnownGroups) {
     this.#deps = deps
     this.#set = set
-    this.#jumps = new ClockJumps(deps.clock, groupTimes.jumpMs)
+    this.#jumps = new SleepWatch(deps.clock, groupTimes.jumpMs)
   }
 
   appended(kind: Kind, key: string): void {

@@ -1,0 +1,48 @@
+// The one definition of "this machine has slept". Some monotonic clocks stop during sleep, and the wall clock then jumps against
+// them. Others go on, and timers then fire late. A jump may also mean that the clock was set, or that a virtual machine was restored
+// with its memory, and another copy of this process may have run meanwhile.
+//
+// Workers need not look: src/core/activities.ts asks regularly, and wakes them all. Code that must know before its next action has a
+// `SleepWatch` of its own.
+import type { Clock } from './clock.ts'
+
+export interface Reading {
+  nowMs: number
+  monotonicMs: number
+}
+
+export interface Gap {
+  /** How much further the wall clock has moved than the monotonic one. Negative if it was set back. */
+  jumpMs: number
+  /** How late the second reading came. */
+  lateMs: number
+}
+
+/** `dueMs`: the monotonic time at which the second reading was due. */
+export function gapBetween(before: Reading | undefined, now: Reading, dueMs: number): Gap {
+  const jumpMs = before ? now.nowMs - before.nowMs - (now.monotonicMs - before.monotonicMs) : 0
+  return { jumpMs, lateMs: now.monotonicMs - dueMs }
+}
+
+export class SleepWatch {
+  readonly #clock: Clock
+  readonly #leastMs: number
+  readonly #isPolled: boolean
+  #last: Reading
+
+  /** `isPolled`: it is asked more often than every `leastMs`, so a longer pause is a sleep too. */
+  constructor(clock: Clock, leastMs: number, { isPolled = false } = {}) {
+    this.#clock = clock
+    this.#leastMs = leastMs
+    this.#isPolled = isPolled
+    this.#last = { nowMs: clock.nowMs(), monotonicMs: clock.monotonicMs() }
+  }
+
+  /** The gap since the last call, if it is at least `leastMs`. */
+  take(): Gap | undefined {
+    const before = this.#last
+    this.#last = { nowMs: this.#clock.nowMs(), monotonicMs: this.#clock.monotonicMs() }
+    const gap = gapBetween(before, this.#last, (this.#isPolled ? before : this.#last).monotonicMs)
+    return Math.max(Math.abs(gap.jumpMs), gap.lateMs) >= this.#leastMs ? gap : undefined
+  }
+}
