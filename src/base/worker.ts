@@ -52,6 +52,19 @@ export interface Worker {
   onWork?(wake: () => void): void
 }
 
+/** A worker whose work comes from outside. */
+export abstract class WakeableWorker implements Worker {
+  abstract readonly name: string
+  abstract status(): string
+  abstract step(signal: AbortSignal): Promise<StepResult>
+  /** Ends the wait for the next step. It does nothing until a loop runs the worker. */
+  wake = (): void => {}
+
+  onWork(wake: () => void): void {
+    this.wake = wake
+  }
+}
+
 export interface WorkerStatus {
   name: string
   status: string

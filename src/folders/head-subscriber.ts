@@ -4,7 +4,7 @@ import { SharedWork, withDeadline } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
-import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../base/worker.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
@@ -51,7 +51,7 @@ export interface MergeGaps {
   scanning: PeerId[]
 }
 
-export class HeadSubscriber implements Worker {
+export class HeadSubscriber extends WakeableWorker {
   readonly name: string
   /** When the heads were last read, this machine's was lost, outdated or dated ahead. */
   isOwnHeadWrong = false
@@ -72,9 +72,9 @@ export class HeadSubscriber implements Worker {
   #isAskDue = false
   #askedAtMs = Number.NEGATIVE_INFINITY
   #failure: string | undefined
-  #wake = () => {}
 
   constructor(deps: Deps, folder: Folder, heads: Map<PeerId, Head>, ids: ReadonlySet<string>) {
+    super()
     this.name = `hearing of folder ${folder.options.name}`
     this.#deps = deps
     this.#folder = folder
@@ -83,16 +83,12 @@ export class HeadSubscriber implements Worker {
     this.#earlier = new EarlierStates(deps.clock)
   }
 
-  onWork(wake: () => void): void {
-    this.#wake = wake
-  }
-
   status(): string {
     return this.#failure ?? `knows what ${this.#joined.size} other machines have told`
   }
 
   /** Who has closed the folder says nothing of it: what comes from now on is not there. */
-  heard(peer: PeerId, head: Head | undefined, wake = this.#wake): void {
+  heard(peer: PeerId, head: Head | undefined, wake = this.wake): void {
     if (peer === this.#deps.membership.self) return
     if (head) this.#heads.set(peer, head)
     else this.#heads.delete(peer)
@@ -101,10 +97,10 @@ export class HeadSubscriber implements Worker {
 
   askSoon(): void {
     this.#isAskDue = true
-    this.#wake()
+    this.wake()
   }
 
-  async ask(signal: AbortSignal, wake = this.#wake, unreached?: Set<PeerId>): Promise<void> {
+  async ask(signal: AbortSignal, wake = this.wake, unreached?: Set<PeerId>): Promise<void> {
     const { records, membership, clock } = this.#deps
     let own: Head | undefined
     const silent = new Set(this.#heads.keys())
@@ -134,7 +130,7 @@ export class HeadSubscriber implements Worker {
     const { state, options } = this.#folder
     // A machine that is cut off goes on with what it has.
     const silent = new Set<PeerId>()
-    await this.ask(signal, this.#wake, silent).catch((error: unknown) => {
+    await this.ask(signal, this.wake, silent).catch((error: unknown) => {
       if (signal.aborted || !state.cid) throw error
       silent.add(membership.self)
     })
@@ -241,7 +237,7 @@ export class HeadSubscriber implements Worker {
       }
       unreached = new Set()
       await this.ask(signal, hear, unreached)
-      if (isHeard) this.#wake()
+      if (isHeard) this.wake()
       this.#askedAtMs = clock.monotonicMs()
     }
     this.#failure = undefined

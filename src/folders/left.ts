@@ -9,7 +9,7 @@ import { sentenceOf } from '../base/errors.ts'
 import { lazy } from '../base/lazy.ts'
 import type { Log } from '../base/log.ts'
 import type { Turns } from '../base/turns.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import type { Fetcher, Membership, Table, TableOperation } from '../core/ports.ts'
 import { equalRights, may, type Rights } from '../core/rights.ts'
@@ -81,25 +81,21 @@ export async function forgetFolder(
   await table.write([notLeft(id), ...keys.map((key) => ({ delete: key }))])
 }
 
-export class LeftFolders implements Worker {
+export class LeftFolders extends WakeableWorker {
   readonly name = 'closed folders'
   readonly #deps: LeftDeps
   /** Those in which folders are opened. */
   readonly #turns: Turns
-  #wake = () => {}
 
   constructor(deps: LeftDeps, turns: Turns) {
+    super()
     this.#deps = deps
     this.#turns = turns
   }
 
-  onWork(wake: () => void): void {
-    this.#wake = wake
-  }
-
   /** Something has been closed. */
   look(): void {
-    this.#wake()
+    this.wake()
   }
 
   status(): string {

@@ -3,7 +3,7 @@
 import type { CID } from 'multiformats/cid'
 import { backOffMs } from '../base/backoff.ts'
 import type { Random } from '../base/random.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../base/worker.ts'
 import { type Block, codecs } from '../core/block.ts'
 import type { Losses } from '../core/ports.ts'
 import { times } from '../core/times.ts'
@@ -25,7 +25,7 @@ interface Folders {
 
 const mapLinksOf = (block: Block): CID[] => linksOf(block).filter(({ code }) => code === codecs.dagCbor)
 
-export class MapRepair implements Worker, Disposable {
+export class MapRepair extends WakeableWorker implements Disposable {
   readonly name = 'repairing the file lists of folders'
   readonly #deps: MapRepairDeps
   readonly #folders: Folders
@@ -34,9 +34,9 @@ export class MapRepair implements Worker, Disposable {
   #dueMs: number | undefined
   #attempts = 0
   #damaged: string[] = []
-  #wake = (): void => {}
 
   constructor(deps: MapRepairDeps, folders: Folders) {
+    super()
     this.#deps = deps
     this.#folders = folders
     this.#stopListening = deps.store.onLost(() => this.#checkWithin(times.recheckAfterMs))
@@ -45,10 +45,6 @@ export class MapRepair implements Worker, Disposable {
 
   [Symbol.dispose](): void {
     this.#stopListening()
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
   }
 
   status(): string {
@@ -76,7 +72,7 @@ export class MapRepair implements Worker, Disposable {
 
   #checkWithin(delayMs: number): void {
     this.#dueMs = Math.min(this.#dueMs ?? Number.POSITIVE_INFINITY, this.#deps.clock.monotonicMs() + delayMs)
-    this.#wake()
+    this.wake()
   }
 
   /** True if nothing more is to be done for it. */

@@ -2,7 +2,7 @@
 // so it goes only by time that has demonstrably passed here, and another machine's removal is accepted only if it is plausible.
 
 import { decode, encode } from '@ipld/dag-cbor'
-import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../base/worker.ts'
 import { may } from '../core/rights.ts'
 import { times } from '../core/times.ts'
 import { hasSeen, unknownForgottenMs } from './map/entries.ts'
@@ -30,7 +30,7 @@ type Misdated = [atMs: number, vector: [writer: string, count: number][]]
 const misdatedKey = (id: string): string => `misdated/${id}`
 export const expiryKeys = (id: string): string[] => [sightingsKey(id), misdatedKey(id)]
 
-export class VersionExpiry implements Worker {
+export class VersionExpiry extends WakeableWorker {
   readonly name: string
   readonly #folder: Folder
   readonly #deps: ReplicationDeps
@@ -40,15 +40,15 @@ export class VersionExpiry implements Worker {
   #claimedMs: number | undefined
   /** The last `forgottenMs` of another machine that was not plausible yet. */
   #offeredMs = 0
-  #wake = (): void => {}
 
   constructor(folder: Folder, deps: ReplicationDeps) {
+    super()
     this.name = `versions of folder ${folder.options.name}`
     this.#folder = folder
     this.#deps = deps
     this.#intent = new ReleaseIntent(deps, folder.options.id)
     this.#sightings = new Sightings({ table: deps.table, time: deps.pins.passed }, folder.options.id)
-    folder.state.onChange(() => this.#wake())
+    folder.state.onChange(() => this.wake())
     folder.state.expiry = {
       accepts: (forgottenMs) => this.#accepts(forgottenMs),
       noteArrival: async (endMs) => {
@@ -56,10 +56,6 @@ export class VersionExpiry implements Worker {
           await this.#sightings.note(endMs, folder.retention.keepMs)
       },
     }
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
   }
 
   status(): string {

@@ -10,7 +10,7 @@ import { codeOf, sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import { eachOf } from '../base/parallel.ts'
 import type { Random } from '../base/random.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Admission, Calls, Network } from '../core/ports.ts'
@@ -38,7 +38,7 @@ export interface HandshakeDeps {
   reconcile: (peer: PeerId, options: Abortable) => Promise<void>
 }
 
-export class Handshakes implements Worker {
+export class Handshakes extends WakeableWorker {
   readonly name = 'connecting to members'
   readonly #deps: HandshakeDeps
   readonly #proven = new Map<PeerId, { isOlder: boolean }>()
@@ -48,9 +48,9 @@ export class Handshakes implements Worker {
   readonly #otherSecret = new Set<PeerId>()
   /** Those that hung up after the last handshake: once they may have been about to stop. */
   readonly #hungUp = new Set<PeerId>()
-  #wake = () => {}
 
   constructor(deps: HandshakeDeps) {
+    super()
     this.#deps = deps
   }
 
@@ -65,10 +65,6 @@ export class Handshakes implements Worker {
   /** Sorted, so that a choice among them does not depend on who came first. */
   provenPeers(): PeerId[] {
     return [...this.#proven.keys()].sort()
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
   }
 
   status(): string {
@@ -86,25 +82,25 @@ export class Handshakes implements Worker {
     this.#otherSecret.delete(peer)
     this.#hungUp.delete(peer)
     this.#tries.delete(peer)
-    this.#wake()
+    this.wake()
   }
 
   disconnected(peer: PeerId): void {
     this.#proven.delete(peer)
-    this.#wake()
+    this.wake()
   }
 
   /** Peers that were refused may have been admitted since. Those that are not admitted any more must start over. */
   retryAll(): void {
     for (const peer of this.#proven.keys()) if (!this.#deps.memberList.isAdmitted(peer)) this.#proven.delete(peer)
     this.#tries.clear()
-    this.#wake()
+    this.wake()
   }
 
   /** The peer is to prove itself anew: it does not know us, or is forgotten. */
   requireProof(peer: PeerId): void {
     this.#proven.delete(peer)
-    this.#wake()
+    this.wake()
   }
 
   // Nothing here is waited for: a peer that does not answer must not hold up the others.
@@ -231,7 +227,7 @@ export class Handshakes implements Worker {
       if (!signal.aborted) log.debug(`${peer} is not connected: ${sentenceOf(error)}`)
     }
     // There may be others that wait for their turn.
-    this.#wake()
+    this.wake()
   }
 
   /** Members that should be here and are not among these, by PeerId. */

@@ -11,7 +11,7 @@ import { sameBytes } from '../base/bytes.ts'
 import type { Clock } from '../base/clock.ts'
 import { Listeners } from '../base/listeners.ts'
 import type { Log } from '../base/log.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import { times } from '../core/times.ts'
@@ -22,7 +22,7 @@ import { plainPeerId } from './peer-id.ts'
 
 type Answer = 'copy' | 'self'
 
-export class OwnCopy implements Worker {
+export class OwnCopy extends WakeableWorker {
   readonly name = 'looking for a copy of this home'
   /** Every process has another one, which tells this one from a copy. */
   readonly noiseKey: Uint8Array = randomBytes(32)
@@ -37,9 +37,9 @@ export class OwnCopy implements Worker {
   #node: { transportManager: Pick<TransportManager, 'dial'>; own: () => readonly Multiaddr[] } | undefined
   #metMs = Number.NEGATIVE_INFINITY
   #metAt = ''
-  #wake = () => {}
 
   constructor({ clock, log }: { clock: Clock; log: Log }, identity: Uint8Array) {
+    super()
     this.#clock = clock
     this.#listeners = new Listeners(log, 'copies of this home')
     this.#self = peerIdOf(identity)
@@ -57,10 +57,6 @@ export class OwnCopy implements Worker {
     return this.#listeners.add(listen)
   }
 
-  onWork(wake: () => void): void {
-    this.#wake = wake
-  }
-
   status(): string {
     return this.#isMet() ? 'a copy of this home runs on another machine' : 'no copy of this home was met'
   }
@@ -71,13 +67,13 @@ export class OwnCopy implements Worker {
     for (const address of addresses.map(bareAddress)) {
       if (own.has(address) || this.#places.has(address) || this.#places.size >= limits.addressesPerPeerMax) continue
       this.#places.add(address)
-      this.#wake()
+      this.wake()
     }
   }
 
   /** This peer is reached elsewhere now. */
   moved(): void {
-    if (this.#relayed().some((place) => !this.#relays.has(place))) this.#wake()
+    if (this.#relayed().some((place) => !this.#relays.has(place))) this.wake()
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

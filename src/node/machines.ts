@@ -5,7 +5,7 @@
 import { toString as bytesToString } from 'uint8arrays/to-string'
 import { backOffMs } from '../base/backoff.ts'
 import { Lru } from '../base/lru.ts'
-import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../base/worker.ts'
 import { basicMachineName } from '../core/input/names.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
@@ -35,7 +35,7 @@ const nameRow = 'name/'
 /** What machines are called. */
 export type MachineNames = ReadonlyMap<PeerId, string>
 
-export class Machines implements Worker {
+export class Machines extends WakeableWorker {
   readonly name = 'names of machines'
   /** All that are known, those of machines that are away or have left included. */
   readonly names: MachineNames
@@ -47,9 +47,9 @@ export class Machines implements Worker {
   readonly #stops: (() => void)[]
   #stopWatchingVault: (() => void) | undefined
   #looksInVain = 0
-  #wake = () => {}
 
   constructor(deps: MachinesDeps, { name }: { name: string }) {
+    super()
     this.#deps = deps
     this.#own = name
     this.#names = new Map([...storedNames(deps.table), [deps.members.self, name]])
@@ -60,15 +60,11 @@ export class Machines implements Worker {
     ]
   }
 
-  onWork(wake: () => void): void {
-    this.#wake = wake
-  }
-
   /** This machine has another name from now on. */
   rename(name: string): void {
     this.#own = name
     this.#names.set(this.#deps.members.self, name)
-    this.#wake()
+    this.wake()
   }
 
   status(): string {
@@ -122,7 +118,7 @@ export class Machines implements Worker {
   #greet(): void {
     if (this.#isComplete()) return
     this.#looksInVain = 0
-    this.#wake()
+    this.wake()
   }
 
   #isComplete(): boolean {
@@ -158,7 +154,7 @@ export class Machines implements Worker {
       if (!this.#isMember(peer)) return
       if (!this.#isMember(other)) this.#names.delete(other)
     }
-    if (this.#names.get(peer) !== name) this.#wake()
+    if (this.#names.get(peer) !== name) this.wake()
     this.#names.set(peer, name)
   }
 

@@ -1,27 +1,23 @@
 // Notices when a full disk has space again. Nothing announces that, so the free space is read every few seconds, but only while
 // some copy waits for it.
 
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import { times } from '../core/times.ts'
 import { counted } from '../core/units.ts'
 import type { Room } from './room.ts'
 
-export class DiskWatch implements Worker {
+export class DiskWatch extends WakeableWorker {
   readonly name = 'waiting for disk space'
   readonly #room: Pick<Room, 'diskFreeBytes'>
   readonly #onSpace: (keys: string[]) => Promise<void>
   /** By key: the bytes that the copy is known to need, and the least free space seen since it was refused. */
   readonly #waiting = new Map<string, { needBytes: number; leastBytes: number }>()
-  #wake = (): void => {}
 
   constructor(room: Pick<Room, 'diskFreeBytes'>, onSpace: (keys: string[]) => Promise<void>) {
+    super()
     this.#room = room
     this.#onSpace = onSpace
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
   }
 
   status(): string {
@@ -32,7 +28,7 @@ export class DiskWatch implements Worker {
   add(key: string, needBytes: number): void {
     if (this.#waiting.size >= limits.holdRefusalsMax) return
     this.#waiting.set(key, { needBytes, leastBytes: Number.POSITIVE_INFINITY })
-    this.#wake()
+    this.wake()
   }
 
   async step(): Promise<StepResult> {

@@ -6,7 +6,7 @@ import { backOffMs } from '../base/backoff.ts'
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../base/worker.ts'
 import type { BlockStore, Fetcher, Table } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { counted } from '../core/units.ts'
@@ -39,7 +39,7 @@ interface KeptCopy {
 const doubtRow = 'own-doubted'
 const idOf = ({ reason, key, root }: KeptCopy): string => `${reason} ${key} ${root}`
 
-export class KeptCopies implements Worker {
+export class KeptCopies extends WakeableWorker {
   readonly name = 'repairing what was pinned here'
   readonly #deps: KeptCopiesDeps
   /** `hasFailed`: a repair has been tried, and no member had the rest. */
@@ -48,15 +48,11 @@ export class KeptCopies implements Worker {
   #dueMs: number | undefined
   #isLossNew: boolean
   #passes = 0
-  #wake = (): void => {}
 
   constructor(deps: KeptCopiesDeps) {
+    super()
     this.#deps = deps
     this.#isLossNew = deps.table.get(doubtRow) !== undefined
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
   }
 
   status(): string {
@@ -80,14 +76,14 @@ export class KeptCopies implements Worker {
 
   noteLoss(): void {
     this.#isLossNew = true
-    this.#wake()
+    this.wake()
   }
 
   /** A member has come back, and may have what is missing. */
   retry(): void {
     if (this.#dueMs === undefined) return
     this.#dueMs = Math.min(this.#dueMs, this.#deps.clock.monotonicMs() + times.recheckAfterMs)
-    this.#wake()
+    this.wake()
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

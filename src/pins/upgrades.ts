@@ -3,7 +3,7 @@
 import { type Abortable, abortable, withDeadline } from '../base/abort.ts'
 import { backOffMs } from '../base/backoff.ts'
 import { type Clock, sleep } from '../base/clock.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../base/worker.ts'
 import type { Member } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership, Table } from '../core/ports.ts'
@@ -29,26 +29,22 @@ export interface UpgradesDeps {
   clock: Clock
 }
 
-export class Upgrades implements Worker {
+export class Upgrades extends WakeableWorker {
   readonly name = 'releases of members'
   readonly #deps: UpgradesDeps
   /** Members that answered as earlier releases do, with their incarnation then. */
   readonly #outdated = new Map<PeerId, number>()
   #attempts = 0
-  #wake = (): void => {}
 
   constructor(deps: UpgradesDeps) {
+    super()
     this.#deps = deps
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
   }
 
   onMembersChanged(): void {
     if (this.pending().length === 0) return
     this.#attempts = 0
-    this.#wake()
+    this.wake()
   }
 
   status(): string {

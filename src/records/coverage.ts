@@ -3,7 +3,7 @@
 import { backOffMs } from '../base/backoff.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../base/worker.ts'
 import type { View } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership, Table } from '../core/ports.ts'
@@ -80,18 +80,14 @@ export function holdersOf(membership: Membership): PeerId[] {
 
 type CatchUpDeps = CoverageDeps & { coverage: Coverage; peers: Peers; antiEntropy: AntiEntropyWorker; log: Log }
 
-export class CatchUpWorker implements Worker {
+export class CatchUpWorker extends WakeableWorker {
   readonly name = 'catch-up'
   readonly #deps: CatchUpDeps
   #progress = { ring: '', compared: new Set<PeerId>(), heard: new Set<PeerId>(), attempts: 0 }
-  wake: () => void = () => {}
 
   constructor(deps: CatchUpDeps) {
+    super()
     this.#deps = deps
-  }
-
-  onWork(wake: () => void): void {
-    this.wake = wake
   }
 
   status(): string {

@@ -5,7 +5,7 @@
 
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
@@ -29,17 +29,13 @@ export interface HandOffDeps {
   log: Log
 }
 
-export class HandOffWorker implements Worker {
+export class HandOffWorker extends WakeableWorker {
   readonly name = 'hand-off'
   readonly #deps: HandOffDeps
-  wake: () => void = () => {}
 
   constructor(deps: HandOffDeps) {
+    super()
     this.#deps = deps
-  }
-
-  onWork(wake: () => void): void {
-    this.wake = wake
   }
 
   status(): string {

@@ -4,7 +4,7 @@
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../base/worker.ts'
 import { partitionOf } from '../core/keyspace.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
@@ -27,18 +27,14 @@ export interface HintsDeps {
   log: Log
 }
 
-export class HintDelivery implements Worker {
+export class HintDelivery extends WakeableWorker {
   readonly name = 'hints'
   readonly #deps: HintsDeps
   #delivering: PeerId | undefined
-  wake: () => void = () => {}
 
   constructor(deps: HintsDeps) {
+    super()
     this.#deps = deps
-  }
-
-  onWork(wake: () => void): void {
-    this.wake = wake
   }
 
   status(): string {

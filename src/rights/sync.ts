@@ -6,7 +6,7 @@ import { backOffMs } from '../base/backoff.ts'
 import type { Clock } from '../base/clock.ts'
 import { codeOf, sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../base/worker.ts'
 import { CoreError } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
@@ -49,7 +49,7 @@ export interface SyncDeps {
   onOutdated: () => void
 }
 
-export class LedgerSync implements Worker {
+export class LedgerSync extends WakeableWorker {
   readonly name = 'comparing rights'
   readonly #deps: SyncDeps
   /** By connected peer, the heads that it is known to have. */
@@ -57,14 +57,10 @@ export class LedgerSync implements Worker {
   readonly #running = new Map<PeerId, Promise<void>>()
   readonly #retries = new Map<PeerId, { failures: number; dueMs: number }>()
   readonly #outdated = new Set<PeerId>()
-  wake = (): void => {}
 
   constructor(deps: SyncDeps) {
+    super()
     this.#deps = deps
-  }
-
-  onWork(wake: () => void): void {
-    this.wake = wake
   }
 
   status(): string {

@@ -11,7 +11,7 @@ import { codeOf, sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import { Lru } from '../base/lru.ts'
 import { Turns } from '../base/turns.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../base/worker.ts'
 import { formatIpnsName, ipnsKeyOf } from '../core/ipns-name.ts'
 import {
   compareIpnsRecords,
@@ -50,7 +50,7 @@ interface Own {
   lifetimeMs: number
 }
 
-export class Ipns implements Worker {
+export class Ipns extends WakeableWorker {
   readonly name = 'publishing'
   readonly #deps: IpnsDeps
   readonly #seen = new Lru<PeerId, IpnsRecord>(limits.ipnsRemembered)
@@ -58,9 +58,9 @@ export class Ipns implements Worker {
   #published: { servers: number; atMs: number; dueMs: number } | undefined
   /** Publishing happens one at a time, so that no older record follows a newer one. */
   readonly #turns = new Turns()
-  #wake: () => void = () => {}
 
   constructor(deps: IpnsDeps) {
+    super()
     this.#deps = deps
     const row = deps.table.get(deps.signer.self)
     if (row) this.#own = ownOf(row)
@@ -86,7 +86,7 @@ export class Ipns implements Worker {
       this.#own = own
       this.#published = undefined
       // From here on it will be published, whatever becomes of this try.
-      this.#wake()
+      this.wake()
       return { record, servers: await this.#put(record, own, { signal }) }
     })
   }
@@ -112,10 +112,6 @@ export class Ipns implements Worker {
     const newest = known && compareIpnsRecords(known, given) < 0 ? known : given
     this.#seen.set(name, newest)
     await dht.putValue(ipnsKeyOf(name), newest.bytes, { signal })
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
   }
 
   status(): string {

@@ -3,7 +3,7 @@
 // costs far less, and so does what could not be announced in time.
 
 import type { Lru } from '../base/lru.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import { times } from '../core/times.ts'
@@ -18,7 +18,7 @@ const earlyServers = 4
 /** After a burst of `limits.newRootsMax`, one root in this time gets a lookup of its own. Others go with their region. */
 export const newRootEveryMs = 1_000
 
-export class NewRoots implements Worker {
+export class NewRoots extends WakeableWorker {
   readonly name = 'announcing what is new'
   readonly #deps: ExploreDeps & TellingDeps
   readonly #roots: Roots
@@ -27,20 +27,16 @@ export class NewRoots implements Worker {
   readonly #waiting: { position: Uint8Array; added: Promise<unknown> }[] = []
   /** Monotonic time until which the roots taken so far have used up the rate. */
   #spentUntilMs = Number.NEGATIVE_INFINITY
-  #wake: () => void = () => {}
 
   constructor(
     deps: ExploreDeps & TellingDeps & { known: Lru<PeerId, Server> },
     { roots, phase }: { roots: Roots; phase: number },
   ) {
+    super()
     this.#known = deps.known
     this.#deps = deps
     this.#roots = roots
     this.#phase = phase
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
   }
 
   status(): string {
@@ -59,7 +55,7 @@ export class NewRoots implements Worker {
   async add(position: Uint8Array, added: Promise<unknown>): Promise<void> {
     this.#spentUntilMs = Math.max(this.#spentUntilMs, this.#deps.clock.monotonicMs()) + newRootEveryMs
     this.#waiting.push({ position, added: added.catch(() => {}) })
-    this.#wake()
+    this.wake()
     await added
   }
 

@@ -2,7 +2,7 @@
 // enough has been written to pay for it. Replacing a named root or ending a lease, as every edit in a folder does, is neither.
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
-import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import { times } from '../core/times.ts'
 import { counted, formatSize } from '../core/units.ts'
@@ -43,7 +43,7 @@ export interface LastCollection {
   garbage: Garbage
 }
 
-export class Collecting implements Worker {
+export class Collecting extends WakeableWorker {
   readonly name = 'collection'
   readonly #deps: CollectingDeps
   #capacity = Number.POSITIVE_INFINITY
@@ -52,9 +52,9 @@ export class Collecting implements Worker {
   #wantedMs: number | undefined
   #running = false
   #doing = 'about to check how full the store is'
-  #wake = () => {}
 
   constructor(deps: CollectingDeps, options: CollectingOptions = {}) {
+    super()
     this.#deps = deps
     this.capacity = options.capacity
     this.cacheBytes = options['cache.size'] ?? storeLimits.recentBytes
@@ -71,11 +71,7 @@ export class Collecting implements Worker {
   set cacheBytes(bytes: number) {
     const { recent } = this.#deps.store.cache
     recent.sizeBytes = bytes
-    if (recent.bytes > bytes) this.#wake()
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
+    if (recent.bytes > bytes) this.wake()
   }
 
   status(): string {
@@ -86,7 +82,7 @@ export class Collecting implements Worker {
   soon(): void {
     if (this.#wantedMs !== undefined && !this.#running) return
     this.#wantedMs = this.#deps.clock.monotonicMs() + times.collectSoonMs
-    this.#wake()
+    this.wake()
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

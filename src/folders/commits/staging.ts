@@ -7,7 +7,7 @@ import { sameBytes } from '../../base/bytes.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { Block, keyOfBlock } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -80,16 +80,16 @@ const prefix = 'staged/'
 const nameOf = ({ id, manifest, atMs, contentBytes }: Staged): string =>
   `${prefix}${atMs}/${contentBytes}/${manifest}/${id}`
 
-export class Staging implements Worker, Disposable {
+export class Staging extends WakeableWorker implements Disposable {
   readonly name = 'keeping recent commits'
   readonly #deps: StagingDeps
   readonly #staged = new Set<Staged>()
   readonly #stopWatching: () => void
   #comingBytes = 0
   #room: { id: string; bytes: number; untilMs: number } | undefined
-  #wake = (): void => {}
 
   constructor(deps: StagingDeps) {
+    super()
     this.#deps = deps
     for (const name of deps.store.pins.names(prefix)) {
       const [atMs, contentBytes, manifest = '', ...id] = name.slice(prefix.length).split('/')
@@ -108,10 +108,6 @@ export class Staging implements Worker, Disposable {
 
   [Symbol.dispose](): void {
     this.#stopWatching()
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
   }
 
   status(): string {
@@ -176,7 +172,7 @@ export class Staging implements Worker, Disposable {
     const keepOne = async (root: CID, at: number): Promise<void> => {
       const staged = { id, manifest: root, atMs, sinceMs, contentBytes: at === 0 ? contentBytes : 0 }
       await store.pins.keep(nameOf(staged), root)
-      if (this.#staged.add(staged).size === 1) this.#wake()
+      if (this.#staged.add(staged).size === 1) this.wake()
     }
     await Promise.all(manifests.map(keepOne))
   }

@@ -5,7 +5,7 @@ import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { Scope } from '../../base/scope.ts'
 import { Turns } from '../../base/turns.ts'
-import { runWorkers, type StepResult, type Worker } from '../../base/worker.ts'
+import { runWorkers, type StepResult, WakeableWorker } from '../../base/worker.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Reporting } from '../../core/progress.ts'
 import { levelIn } from '../../rights/state.ts'
@@ -32,7 +32,7 @@ interface Running {
 
 const isMoved = ({ stage }: Job): boolean => stage !== 'preparing' && stage !== 'moving'
 
-export class Conversions implements Worker, AsyncDisposable {
+export class Conversions extends WakeableWorker implements AsyncDisposable {
   readonly name = 'conversions of folders'
   readonly #deps: ConversionDeps
   /** By the ID of the private folder; also those that are done. */
@@ -41,9 +41,9 @@ export class Conversions implements Worker, AsyncDisposable {
   readonly #scope = new Scope()
   #hasLooked = false
   #attempts = 0
-  #wake = (): void => {}
 
   constructor(deps: ConversionDeps) {
+    super()
     this.#deps = deps
     for (const job of storedJobs(deps.table)) this.#add(job, { isStored: true })
     deps.plain.names.onConverted = (known) => this.#heard(known)
@@ -157,10 +157,6 @@ export class Conversions implements Worker, AsyncDisposable {
     })
   }
 
-  onWork(wake: () => void): void {
-    this.#wake = wake
-  }
-
   status(): string {
     return `${this.#pending.length} folders are being made private`
   }
@@ -191,7 +187,7 @@ export class Conversions implements Worker, AsyncDisposable {
 
   #hurry(): void {
     this.#attempts = 0
-    if (this.#pending.length > 0) this.#wake()
+    if (this.#pending.length > 0) this.wake()
   }
 
   #add(job: Job, { isStored }: { isStored: boolean }): Running {

@@ -6,7 +6,7 @@ import { sentenceOf } from '../../base/errors.ts'
 import { chunksOf } from '../../base/parallel.ts'
 import { Scope } from '../../base/scope.ts'
 import { Turns } from '../../base/turns.ts'
-import { chore, runWorkers, type StepResult, type Worker } from '../../base/worker.ts'
+import { chore, runWorkers, type StepResult, WakeableWorker, type Worker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { levelIn, readersIn } from '../../rights/state.ts'
@@ -18,16 +18,16 @@ export interface PrivateFoldersDeps extends Omit<PrivateFolderDeps, 'records' | 
   isForgotten: (peer: PeerId) => boolean
 }
 
-export class PrivateFolders implements Worker, AsyncDisposable {
+export class PrivateFolders extends WakeableWorker implements AsyncDisposable {
   readonly name = 'private folders'
   readonly deps: PrivateFoldersDeps
   readonly #open = new Map<string, PrivateFolder>()
   readonly #turns = new Turns()
   readonly #scope = new Scope()
   #isClosed = false
-  #wake = (): void => {}
 
   private constructor(deps: PrivateFoldersDeps) {
+    super()
     this.deps = deps
     this.#scope.defer(() =>
       this.#turns.run(async () => {
@@ -42,8 +42,8 @@ export class PrivateFolders implements Worker, AsyncDisposable {
     const { ledger, membership, log } = deps
     await folders.current().catch((error: unknown) => log.warn(`a private folder is not open: ${sentenceOf(error)}`))
     runWorkers(folders.#scope, deps, [folders, folders.#aliasSweeper()])
-    folders.#scope.defer(ledger.onChange(() => folders.#wake()))
-    folders.#scope.defer(membership.onChange(({ view }) => view && !ledger.isEmpty && folders.#wake()))
+    folders.#scope.defer(ledger.onChange(() => folders.wake()))
+    folders.#scope.defer(membership.onChange(({ view }) => view && !ledger.isEmpty && folders.wake()))
     return folders
   }
 
@@ -73,10 +73,6 @@ export class PrivateFolders implements Worker, AsyncDisposable {
       }
     })
     return this.all()
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
   }
 
   status(): string {

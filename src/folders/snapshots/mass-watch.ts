@@ -1,7 +1,7 @@
 // Watches a folder for mass deletions and rewrites, and keeps the state before one. It compares successive states, so it sees
 // changes from disks, S3, WebDAV and other machines alike, and it needs no correct clock for those made here.
 import { Turns } from '../../base/turns.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { hasSeen, keyOfDot } from '../map/entries.ts'
 import { includes } from '../map/join.ts'
 import type { Put } from '../map/put.ts'
@@ -21,7 +21,7 @@ import type { SnapshotsDeps, SnapshotsFolder } from './types.ts'
 const filesIn = ({ state }: Stored): number => state.top?.files ?? 0
 const massSnapshots = (state: State): MassSnapshot[] => snapshotsOf(state).filter((one) => one.kind === 'massChange')
 
-export class MassWatch implements Worker, AsyncDisposable {
+export class MassWatch extends WakeableWorker implements AsyncDisposable {
   readonly name: string
   readonly #deps: SnapshotsDeps
   readonly #folder: SnapshotsFolder
@@ -43,13 +43,13 @@ export class MassWatch implements Worker, AsyncDisposable {
   #examinedMs = Number.NEGATIVE_INFINITY
   #delaysSinceMs: number | undefined
   #isWaiting = false
-  #wake = (): void => {}
 
   constructor(
     deps: SnapshotsDeps,
     folder: SnapshotsFolder,
     parts: { snapshots: FolderSnapshots; reports: MassReports },
   ) {
+    super()
     this.name = `mass changes of folder ${folder.options.name}`
     this.#deps = deps
     this.#folder = folder
@@ -61,10 +61,6 @@ export class MassWatch implements Worker, AsyncDisposable {
     parts.reports.onUndone = (stored) => {
       this.#undone = stored
     }
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
   }
 
   status(): string {
@@ -121,7 +117,7 @@ export class MassWatch implements Worker, AsyncDisposable {
     if (last && (!isPeak || states.length > massLimits.checkpointsMax)) states.pop()
     states.push(now)
     this.#changedMs = this.#deps.clock.monotonicMs()
-    if (!this.#isWaiting) this.#wake()
+    if (!this.#isWaiting) this.wake()
   }
 
   async #load(): Promise<void> {

@@ -1,6 +1,6 @@
 // The background work on a folder's snapshots: applying removals, taking scheduled snapshots, and removing automatic ones that
 // have expired. Only an admin removes shared ones, by the ages that it has measured itself.
-import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import { times } from '../../core/times.ts'
 import { idOf } from '../map/snapshots.ts'
 import type { Listed } from './labels.ts'
@@ -9,7 +9,7 @@ import { expired } from './schedule.ts'
 import type { FolderSnapshots, Kept } from './snapshots.ts'
 import type { SnapshotsDeps, SnapshotsFolder } from './types.ts'
 
-export class SnapshotUpkeep implements Worker {
+export class SnapshotUpkeep extends WakeableWorker {
   readonly name: string
   readonly #deps: SnapshotsDeps
   readonly #folder: SnapshotsFolder
@@ -18,9 +18,9 @@ export class SnapshotUpkeep implements Worker {
   #mark = ''
   /** Monotonic time since when a scheduled snapshot has been due. */
   #dueSinceMs: number | undefined
-  wake = (): void => {}
 
   constructor(deps: SnapshotsDeps, folder: SnapshotsFolder, snapshots: FolderSnapshots) {
+    super()
     this.name = `snapshots of folder ${folder.options.name}`
     this.#deps = deps
     this.#folder = folder
@@ -31,10 +31,6 @@ export class SnapshotUpkeep implements Worker {
       if (mark !== this.#mark) this.wake()
       this.#mark = mark
     })
-  }
-
-  onWork(wake: () => void): void {
-    this.wake = wake
   }
 
   status(): string {

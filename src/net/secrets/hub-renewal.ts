@@ -9,7 +9,7 @@ import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { ByteReader, varintBytes } from '../../base/frames.ts'
 import type { Log } from '../../base/log.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership, Network } from '../../core/ports.ts'
@@ -99,29 +99,25 @@ export function serveHubRenewal(deps: HubRenewalDeps): Promise<() => Promise<voi
 }
 
 /** On a member: tells connected hubs of the present key, each once. */
-export class HubRenewal implements Worker, Disposable {
+export class HubRenewal extends WakeableWorker implements Disposable {
   readonly name = 'renewing hubs'
   readonly #deps: HubRenewalDeps
   /** By hub, the generation that it knows. */
   readonly #told = new Map<PeerId, number>()
   readonly #stop: () => void
-  #wake = () => {}
 
   constructor(deps: HubRenewalDeps) {
+    super()
     this.#deps = deps
     this.#stop = deps.network.onPeer(({ peer, connected }) => {
-      if (connected) this.#wake()
+      if (connected) this.wake()
       else this.#told.delete(peer)
     })
   }
 
-  onWork(wake: () => void): void {
-    this.#wake = wake
-  }
-
   /** The secret was replaced. */
   changed(): void {
-    this.#wake()
+    this.wake()
   }
 
   status(): string {

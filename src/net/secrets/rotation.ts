@@ -13,7 +13,7 @@ import type { Log } from '../../base/log.ts'
 import { eachOf } from '../../base/parallel.ts'
 import type { Random } from '../../base/random.ts'
 import { Turns } from '../../base/turns.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { openCalls } from '../../core/calls/calls.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -86,7 +86,7 @@ export async function openRotations(deps: RotationDeps): Promise<Rotations> {
   return rotations
 }
 
-export class Rotations implements Worker, AsyncDisposable {
+export class Rotations extends WakeableWorker implements AsyncDisposable {
   readonly name = 'passing on the cluster secret'
   readonly #deps: RotationDeps
   readonly #ledger: RotationLedger
@@ -102,9 +102,9 @@ export class Rotations implements Worker, AsyncDisposable {
   #mismatchSinceMs: number | undefined
   readonly #turns = new Turns()
   #isClosed = false
-  #wake = () => {}
 
   constructor(deps: RotationDeps) {
+    super()
     this.#deps = deps
     this.#ledger = deps.ledger ?? noLedger
   }
@@ -114,9 +114,9 @@ export class Rotations implements Worker, AsyncDisposable {
     this.#calls = await openCalls(this.#deps, { protocol, answer })
     const stopPeers = this.#deps.network.onPeer(({ peer, connected }) => {
       // It may come back from a backup, with what it had then.
-      if (connected && (this.#upToDate.delete(peer) || this.#ledger.hasRoles)) this.#wake()
+      if (connected && (this.#upToDate.delete(peer) || this.#ledger.hasRoles)) this.wake()
     })
-    const stopLedger = this.#ledger.onChange(() => this.#wake())
+    const stopLedger = this.#ledger.onChange(() => this.wake())
     this.#stopListening = () => {
       stopPeers()
       stopLedger()
@@ -131,7 +131,7 @@ export class Rotations implements Worker, AsyncDisposable {
     const rotation = await this.#inTurn(() => this.#begin(request))
     const others = this.#receivers(rotation).filter((peer) => peer !== this.#deps.network.self)
     const reached = await this.#offerAll(others, options)
-    this.#wake()
+    this.wake()
     const missed = others.filter((peer) => !reached.includes(peer))
     return { generation: rotation.generation, reached, missed }
   }
@@ -155,10 +155,6 @@ export class Rotations implements Worker, AsyncDisposable {
       return { next: 'later', delayMs: rotationLimits.arrivalMs }
     const isBusy = waiting.length > 0 || this.#mismatchSinceMs !== undefined
     return { next: 'later', delayMs: isBusy ? times.rotationOfferMs : times.rotationOverlapMs }
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -223,7 +219,7 @@ export class Rotations implements Worker, AsyncDisposable {
     const lost = rotationOf(held)
     if (lost?.by === this.#deps.network.self) this.#toRepeat = leftUndone(lost, rotation) ?? this.#toRepeat
     this.#deps.log.info(`the cluster has a new secret (generation ${rotation.generation}), made by ${rotation.by}`)
-    this.#wake()
+    this.wake()
   }
 
   async #answer(request: Uint8Array, from: PeerId): Promise<Uint8Array> {
@@ -269,7 +265,7 @@ export class Rotations implements Worker, AsyncDisposable {
     if (!isFormer || this.#refused.has(by) || generation > held.generation + rotationLimits.generationsSkippedMax)
       return
     this.#refused.set(by, generation)
-    this.#wake()
+    this.wake()
   }
 
   /** Those who have the current secret afterwards. */

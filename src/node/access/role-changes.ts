@@ -2,7 +2,7 @@
 // machine or stops being one. Each step is durable, and the worker finishes what a crash has interrupted.
 import type { Abortable } from '../../base/abort.ts'
 import { Turns } from '../../base/turns.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Table } from '../../core/ports.ts'
 import { may, type Role, requireRight } from '../../core/rights.ts'
@@ -29,17 +29,17 @@ export interface RoleChangesDeps {
 /** Present from before a change that needs a rotation until that rotation is stored. */
 const dueRow = 'roles/rotation-due'
 
-export class RoleChanges implements Worker, AsyncDisposable {
+export class RoleChanges extends WakeableWorker implements AsyncDisposable {
   readonly name = 'changing roles'
   readonly #deps: RoleChangesDeps
   readonly #turns = new Turns()
   readonly #stopListening: () => void
   #isClosed = false
-  #wake = (): void => {}
 
   constructor(deps: RoleChangesDeps) {
+    super()
     this.#deps = deps
-    this.#stopListening = deps.ledger.onChange(() => this.#wake())
+    this.#stopListening = deps.ledger.onChange(() => this.wake())
   }
 
   /** Starts to use roles, unless the cluster does. Returns the rotation, if one was needed. Throws ROLE_REFUSED, UPGRADE_NEEDED. */
@@ -58,10 +58,6 @@ export class RoleChanges implements Worker, AsyncDisposable {
       await ledger.assign(peer, role)
       return (await this.#rotateIfNeeded(options)) ?? first
     })
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
   }
 
   status(): string {

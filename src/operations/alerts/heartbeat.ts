@@ -2,7 +2,7 @@
 import { withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import type { Config } from '../../home/config.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import { alertLimits, soon } from '../problems/limits.ts'
@@ -12,20 +12,16 @@ interface HeartbeatDeps extends Pick<OnlineDeps, 'clock' | 'log' | 'environment'
   isWell: () => boolean
 }
 
-export class Heartbeat implements Worker {
+export class Heartbeat extends WakeableWorker {
   readonly name = 'heartbeat'
   /** Why the last request failed, until one succeeds. */
   failure: string | undefined
   readonly #deps: HeartbeatDeps
   #last = { url: '', atMs: 0, failures: 0 }
-  wake = (): void => {}
 
   constructor(deps: HeartbeatDeps) {
+    super()
     this.#deps = deps
-  }
-
-  onWork(wake: () => void): void {
-    this.wake = wake
   }
 
   status(): string {

@@ -4,7 +4,7 @@ import { backOffMs } from '../../base/backoff.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import type { Alert } from '../../node/observer.ts'
 import { alertLimits } from '../problems/limits.ts'
 
@@ -15,7 +15,7 @@ interface OutboxDeps {
   save: () => Promise<void>
 }
 
-export class Outbox implements Worker {
+export class Outbox extends WakeableWorker {
   readonly name: string
   waiting: Alert[]
   /** Why the last attempt failed, until one succeeds. */
@@ -23,17 +23,13 @@ export class Outbox implements Worker {
   readonly #deps: OutboxDeps
   readonly #limits: { triesMax: number; waitingMax: number }
   #tries = 0
-  wake = (): void => {}
 
   constructor(deps: OutboxDeps, channel: 'url' | 'desktop', waiting: readonly Alert[]) {
+    super()
     this.name = `sending alerts to the ${channel === 'url' ? 'URL' : channel}`
     this.#deps = deps
     this.#limits = alertLimits[channel]
     this.waiting = [...waiting]
-  }
-
-  onWork(wake: () => void): void {
-    this.wake = wake
   }
 
   status(): string {

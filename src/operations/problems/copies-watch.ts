@@ -3,7 +3,7 @@
 import { withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import type { Clock } from '../../base/clock.ts'
-import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import type { Config } from '../../home/config.ts'
 import { problemLimits, soon } from './limits.ts'
 
@@ -20,20 +20,16 @@ interface CopiesWatchDeps {
 /** Larger clusters wait longer in proportion, because all their members ask. */
 const householdMembers = 8
 
-export class CopiesWatch implements Worker {
+export class CopiesWatch extends WakeableWorker {
   readonly name = 'checking copies'
   readonly #deps: CopiesWatchDeps
   #dueMs = Number.POSITIVE_INFINITY
   #checks = 0
   #isCalm = false
-  #wake = (): void => {}
 
   constructor(deps: CopiesWatchDeps) {
+    super()
     this.#deps = deps
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
   }
 
   status(): string {
@@ -44,7 +40,7 @@ export class CopiesWatch implements Worker {
     this.#checks = 0
     this.#isCalm = false
     this.#dueMs = Math.min(this.#dueMs, this.#deps.clock.monotonicMs() + this.#firstMs)
-    this.#wake()
+    this.wake()
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

@@ -3,7 +3,7 @@
 import { backOffMs } from '../../base/backoff.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
 import type { Online } from '../../node/online.ts'
@@ -17,7 +17,7 @@ interface ExchangeDeps {
   onReport: (from: PeerId, report: Report) => void
 }
 
-export class ReportExchange implements Worker {
+export class ReportExchange extends WakeableWorker {
   readonly name = 'exchanging problems'
   readonly #deps: ExchangeDeps
   /** Grows when this machine's problems change. */
@@ -26,14 +26,10 @@ export class ReportExchange implements Worker {
   readonly #told = new Map<PeerId, { version?: number; failures: number; dueMs: number }>()
   /** Gossip may say that a member is back before it has proven itself here, which no event announces. */
   #recheckMs = 0
-  #wake = (): void => {}
 
   constructor(deps: ExchangeDeps) {
+    super()
     this.#deps = deps
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
   }
 
   status(): string {
@@ -42,14 +38,14 @@ export class ReportExchange implements Worker {
 
   problemsChanged(): void {
     this.#version++
-    this.#wake()
+    this.wake()
   }
 
   membersChanged(): void {
     const partners = new Set(this.#partners())
     for (const peer of this.#told.keys()) if (!partners.has(peer)) this.#told.delete(peer)
     this.#recheckMs = this.#deps.clock.monotonicMs() + times.proofMs
-    this.#wake()
+    this.wake()
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

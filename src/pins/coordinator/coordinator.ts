@@ -3,7 +3,7 @@
 // due, gets a decision for each from decide.ts, and has round.ts execute them together.
 import { abortable } from '../../base/abort.ts'
 import { SleepWatch } from '../../base/sleep.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import type { ActivityDeps } from '../../core/activities.ts'
 import { viewKey } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -38,7 +38,7 @@ export interface CoordinatorDeps extends ActivityDeps, RoundDeps, ClusterState {
   passed: Pick<PassedTime, 'expiredBeforeMs'>
 }
 
-export class Coordinator implements Worker {
+export class Coordinator extends WakeableWorker {
   readonly name = 'keeping copies'
   /** Owners of each record. */
   copies: number
@@ -61,17 +61,13 @@ export class Coordinator implements Worker {
   #present = new Map<PeerId, number>()
   #epoch = ''
   onUnproven: () => void = () => {}
-  wake: () => void = () => {}
 
   constructor(deps: CoordinatorDeps, { copies, trashMs = 0 }: Pick<PinsSettings, 'copies' | 'trashMs'>) {
+    super()
     this.#deps = deps
     this.copies = copies
     this.#trashMs = trashMs
     this.#sleep = new SleepWatch(deps.clock, times.driverSleptMs, { isPolled: true })
-  }
-
-  onWork(wake: () => void): void {
-    this.wake = wake
   }
 
   status(): string {

@@ -3,7 +3,7 @@
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../base/errors.ts'
 import { Listeners } from '../../base/listeners.ts'
-import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import type { RingMember } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Keeps, OpaqueState, ReplicatedFolder } from '../folder-set.ts'
@@ -19,7 +19,7 @@ import { Upkeep, type UpkeepDeps } from './upkeep.ts'
 
 const roles: Record<Keeps, Role> = { all: 'preferred', files: 'excluded', nothing: 'ordinary' }
 
-export class Grouping implements Worker {
+export class Grouping extends WakeableWorker {
   readonly name: string
   /** Told when a state has been found completely in groups. */
   readonly covered: Listeners<void>
@@ -42,11 +42,11 @@ export class Grouping implements Worker {
   #hasCovered = false
   /** Newly appended blocks that are only in the user's files. */
   #recent: { key: string; entry: Entry }[] = []
-  #wake = (): void => {}
   /** Why the last step failed. */
   failure: string | undefined
 
   constructor(folder: ReplicatedFolder, deps: UpkeepDeps, set: LiveSet) {
+    super()
     this.name = `groups of folder ${folder.options.name}`
     this.#folder = folder
     this.#deps = deps
@@ -54,10 +54,10 @@ export class Grouping implements Worker {
     this.#isDeferred = folder.state.roots.whole !== undefined
     this.covered = new Listeners(deps.log, 'the groups of a folder')
     this.#upkeep = new Upkeep(folder, deps, set)
-    folder.state.onChange(() => this.#wake())
+    folder.state.onChange(() => this.wake())
     set.onChange = () => {
       if (this.#uncovered) this.#uncovered.quietMs = deps.clock.monotonicMs()
-      this.#wake()
+      this.wake()
     }
   }
 
@@ -84,11 +84,7 @@ export class Grouping implements Worker {
 
   noteLoss(): void {
     this.#isDamaged = true
-    this.#wake()
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
+    this.wake()
   }
 
   status(): string {

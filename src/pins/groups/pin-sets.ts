@@ -5,7 +5,7 @@
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
-import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
@@ -50,7 +50,7 @@ export interface PinSetsDeps extends Omit<SetBuilderDeps, 'store'>, Omit<ProofDe
   provide?: PinsDeps['provide']
 }
 
-export class PinSets implements Worker {
+export class PinSets extends WakeableWorker {
   readonly name = 'pins that are held as groups'
   readonly #deps: PinSetsDeps
   /** Keys of driven pins whose groups are to be looked at. */
@@ -62,15 +62,11 @@ export class PinSets implements Worker {
   #sweptAtMs: number
   #retriedAtMs = 0
   #isSweepWanted = false
-  #wake = (): void => {}
 
   constructor(deps: PinSetsDeps) {
+    super()
     this.#deps = deps
     this.#sweptAtMs = deps.clock.monotonicMs() - groupTimes.alignMs + groupTimes.maintainMs
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
   }
 
   status(): string {
@@ -81,7 +77,7 @@ export class PinSets implements Worker {
   changed(key: string): void {
     if (!this.#deps.coordinator.get(key)?.pin.set) return
     this.#due.add(key)
-    this.#wake()
+    this.wake()
   }
 
   /** Looks at all pins soon, because the members have changed. */

@@ -5,7 +5,7 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { Lease, Membership } from '../../core/ports.ts'
@@ -51,7 +51,7 @@ export interface HolderDeps extends FetchDeps {
   tell: (progress: readonly Told[]) => Promise<void>
 }
 
-export class Holder implements Worker {
+export class Holder extends WakeableWorker {
   readonly name = 'holding copies'
   readonly losses: LossCheck
   readonly diskWatch: DiskWatch
@@ -72,18 +72,14 @@ export class Holder implements Worker {
   #cancelRecheck: (() => void) | undefined
   #isRecheckStored = false
   #isClosed = false
-  wake: () => void = () => {}
 
   constructor(deps: HolderDeps, { concurrency }: { concurrency: number }) {
+    super()
     this.#deps = deps
     const seesPeer = (peer: PeerId): boolean => (deps.membership.member(peer)?.liveness ?? 'dead') !== 'dead'
     this.queue = new FetchQueue({ seesPeer, stateOf: (replica) => this.stateOf(replica) }, concurrency)
     this.losses = new LossCheck(deps, (broken) => this.#withdraw(broken))
     this.diskWatch = new DiskWatch(deps.room, (keys) => this.#retry(keys))
-  }
-
-  onWork(wake: () => void): void {
-    this.wake = wake
   }
 
   status(): string {

@@ -6,7 +6,7 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { chunksOf } from '../../base/parallel.ts'
-import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { Reason } from '../../core/roots.ts'
 import { times } from '../../core/times.ts'
@@ -48,7 +48,7 @@ type Copies = LocalCopies & { replica: Replica | undefined }
 
 const ended: Reason = { kind: 'ended' }
 
-export class Reconciler implements Worker {
+export class Reconciler extends WakeableWorker {
   readonly name = 'comparing what is here with the pins'
   readonly handover: Handover
   readonly orphans: Orphans
@@ -61,16 +61,12 @@ export class Reconciler implements Worker {
   #checkedAtMs = Number.NEGATIVE_INFINITY
   #lossAtMs: number | undefined
   #unregistered = 0
-  wake: () => void = () => {}
 
   constructor(deps: ReconcilerDeps) {
+    super()
     this.#deps = deps
     this.handover = new Handover(deps)
     this.orphans = new Orphans(deps)
-  }
-
-  onWork(wake: () => void): void {
-    this.wake = wake
   }
 
   status(): string {

@@ -25,7 +25,7 @@ interface Call {
 
 export interface Pinned extends Dag {
   /** Pins, and restores, which ask for no copies of their own. */
-  requests: (Call & { copies: number; expires?: boolean })[]
+  requests: (Call & { copies: number; expires: boolean })[]
   /** `isInformed`: all members were up, and agreed on its record. */
   removals: (Call & { isInformed: boolean })[]
   /** Machines that have asked for it to be kept elsewhere. */
@@ -199,7 +199,7 @@ export class PoolWorkload implements Workload {
     const dag = pick(random, roll >= 0.8 && removed.length > 0 ? removed : this.pinned)
     if (roll < 0.6) return void this.#pin(peer, dag)
     if (roll >= 0.8)
-      return void this.#note(dag.requests, { peer, copies: 0 }, () =>
+      return void this.#note(dag.requests, { peer, copies: 0, expires: false }, () =>
         users.call(peer, `restores ${dag.name}`, (local, options) => local.pinRestore(`${dag.root}`, options)),
       )
     const key = pinKey(dag.root)
