@@ -250,6 +250,12 @@ test('a link that is ended while it is brought up to date stays ended', async ()
     last = last.then(() => write(operations))
     return last
   }
+  const { release } = roots
+  roots.release = (...given) => {
+    writes++
+    last = last.then(() => release(...given))
+    return last
+  }
   const removing = links.remove(url)
   await until('it is being ended', () => writes === 1)
   followed.resolve()
@@ -257,6 +263,7 @@ test('a link that is ended while it is brought up to date stays ended', async ()
   written.resolve()
   await Promise.all([step, removing])
   table.write = write
+  roots.release = release
   assert.equal((await fetch(url)).status, 404)
 })
 

@@ -97,11 +97,11 @@ test('what is pinned anew just as its last copy here goes stays', async () => {
   const dag = world.dag()
   await world.pin('A', dag, { copies: 1 })
   await world.rest()
-  const remove = store.pins.remove.bind(store.pins)
+  const change = store.pins.change.bind(store.pins)
   // As on a disk, where nobody sees a change before it is there for certain.
-  store.pins.remove = async (cid) => {
-    await sleep(world.clock, 10)
-    return await remove(cid)
+  store.pins.change = async (given) => {
+    if (!given.edits[0].root) await sleep(world.clock, 10)
+    await change(given)
   }
   const unpinning = pins.unpin(dag.root)
   await world.rest(5)
@@ -122,16 +122,16 @@ test('what is unpinned while it is being pinned is either pinned and here, or ne
   await world.join('A', { capacity: 0 })
   const { store, pins } = world.peer('A')
   const dag = world.dag()
-  const add = store.pins.add.bind(store.pins)
+  const change = store.pins.change.bind(store.pins)
   const begun = Promise.withResolvers<void>()
-  store.pins.add = async (...given) => {
+  store.pins.change = async (...given) => {
     begun.resolve()
     await sleep(world.clock, 10)
-    await add(...given)
+    await change(...given)
   }
   const pinning = world.pin('A', dag, { copies: 1 })
   await begun.promise
-  assert.equal(await pins.unpin(dag.root), true)
+  assert.equal(await world.run(pins.unpin(dag.root)), true)
   await pinning
   await world.rest(hourMs)
   await store.gc()
