@@ -250,6 +250,7 @@ test('a link that is ended while it is brought up to date stays ended', async ()
     last = last.then(() => write(operations))
     return last
   }
+  const roots = deps.store.pins
   const { release } = roots
   roots.release = (...given) => {
     writes++

@@ -64,7 +64,7 @@ const registerOrphans: Register = (pin) => {
       ['--restore <id>', 'replicate it again'],
       ['--release <id>', 'delete it on all machines that answer; cannot be undone'],
     ],
-    examples: ['potluck pin orphans', 'potluck pin orphans --restore bafy…', 'potluck pin orphans --release bafy…'],
+    examples: ['potluck pin orphans', 'potluck pin orphans --restore ID', 'potluck pin orphans --release ID'],
     action: onPeer(async ({ peer, output, signal }, _, flags) => {
       const [restore, release] = [flags.restore, flags.release] as (string | undefined)[]
       const result = await peer.pinOrphans({ restore, release, signal })
