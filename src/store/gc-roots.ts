@@ -80,11 +80,14 @@ export class GcRoots extends NamedRoots {
   /** Throws STORE_FAILED for a reason that a root does not permit, and what a guard throws. Nothing has changed then. */
   async change({ edits, reason, rows }: RootsChange): Promise<void> {
     const { pins } = this.#catalog
-    const leaving = edits.flatMap((edit) => this.#leaving(edit) ?? [])
+    const present = edits.flatMap((edit) => this.#present(edit) ?? [])
+    const leaving = present.filter(({ stays }) => !stays)
     for (const { name } of leaving)
       if (typeof name === 'string' && !isPermitted(name, reason))
         throw new StoreError('STORE_FAILED', `the root ${name} may not be released as '${reason.kind}'`)
-    const guarding = leaving.flatMap(({ name, root }) =>
+    // A new revision can end a lock, or replace the partial root beside a manifest, and leave this root as it is.
+    const guarded = reason.kind === 'superseded' && reason.by ? present : leaving
+    const guarding = guarded.flatMap(({ name, root }) =>
       [...this.#guards].flatMap((one) => one(name, root, reason) ?? []),
     )
     // Changes that no guard delays stay in the order of their calls.
@@ -110,12 +113,12 @@ export class GcRoots extends NamedRoots {
     return () => this.#guards.delete(guard)
   }
 
-  /** The present root, if the edit keeps less of it. */
-  #leaving({ name, root, metadataOnly }: RootEdit): { name: string | CID; root: CID } | undefined {
+  /** The root that an edit meets. `stays`: the edit keeps all that it kept. */
+  #present({ name, root, metadataOnly }: RootEdit): { name: string | CID; root: CID; stays: boolean } | undefined {
     const value = this.#catalog.pins.get(keyOf(name))
     const before = value && parsePin(value)
     const stays = typeof name === 'string' ? root?.equals(before?.cid) && (!metadataOnly || before?.metadataOnly) : root
-    return before && !stays ? { name, root: before.cid } : undefined
+    return before && { name, root: before.cid, stays: Boolean(stays) }
   }
 
   /** What was kept under a name since the last call. One root may go from name to name, past whoever goes through `all` meanwhile. */

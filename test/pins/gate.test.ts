@@ -94,7 +94,7 @@ test('a lock goes only when it has expired, was released or is superseded, in th
   }
 })
 
-test('guards see every root that goes or keeps less, and no other', async () => {
+test('guards see every root that goes or keeps less', async () => {
   const { store } = await machine()
   const seen = []
   store.pins.guard((name, going) => void seen.push(`${name} ${going}`))
@@ -106,6 +106,28 @@ test('guards see every root that goes or keeps less, and no other', async () => 
   await store.pins.keep('b', root, { drops: 'a' })
   await store.pins.release(['a', 'b'], { kind: 'cache' })
   assert.deepEqual(seen, [`a ${root}`, `a ${root}`, `a ${other}`, `b ${root}`])
+})
+
+test('custody sees each revision that replaces the partial root of a group, not only the first', async () => {
+  const { store, holdings } = await machine()
+  const compared = []
+  const beforeReplace = async (copy, next) => void compared.push(`${copy.root} ${next}`)
+  store.pins.guard(protectCopies([holdings], { beforeReplace }, {}))
+  const third = Block.of(codecs.raw, Uint8Array.of(3)).cid
+  const replica = await holdings.take('group/a/1', pin)
+  await store.pins.keep(replica.key, root)
+  for (const next of [other, third]) await holdings.keepPartial(replica, next, { alone: true })
+  assert.deepEqual(compared, [`${root} ${other}`, `${root} ${third}`])
+})
+
+test('the locks of a written group are kept when a record with the same manifest replaces it', async () => {
+  const { store } = await machine()
+  const [locked, written] = [[], { kind: 'written', key: 'group/a/1', pin: { group: { locks: [] } } }]
+  const locks = { keep: async (copy) => void locked.push(`${copy.root}`) }
+  store.pins.guard(protectCopies([{ copyUnder: () => written }], { beforeReplace: async () => {} }, locks))
+  await store.pins.keep('manifest/group/a/1', root)
+  await store.pins.change({ edits: [{ name: 'manifest/group/a/1', root }], reason: { kind: 'superseded', by: root } })
+  assert.deepEqual(locked, [`${root}`])
 })
 
 test('a replica stays, with its row, if custody cannot take it over', async () => {

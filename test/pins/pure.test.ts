@@ -27,7 +27,6 @@ import {
   withWish,
 } from '../../src/pins/pin.ts'
 import type { Presence } from '../../src/pins/presence.ts'
-import { mayDrop } from '../../src/pins/safety/deletion.ts'
 import { infoOf } from '../../src/pins/status.ts'
 import { VirtualClock } from '../twins/clock.ts'
 
@@ -319,23 +318,6 @@ test('whatever a member says of itself, what is told of it can be read', () => {
   const report = { pin: encodePin(pin), enough: false, holders, bytesPerSecond: 1e300, why: `B: ${why}` }
   const answer = answers.decode(answers.encode({ nowMs: 1, usedBytes: 2, kind: 'told', reports: [report] }))
   assert.ok(answer.kind === 'told' && answer.reports[0]?.why?.startsWith('B: xxx'))
-})
-
-test('nobody drops what the record still names it for, nor what has too few others', () => {
-  const self = 'A' as PeerId
-  const wish = { id: 'a', by: self, copies: 2, expiresMs: undefined, offload: false }
-  const pin = (holders: string[], isWished = true): Pin => ({
-    cid,
-    sizeBytes: 1,
-    wishes: isWished ? [wish] : [],
-    ended: [],
-    holders: holders as PeerId[],
-  })
-  assert.equal(mayDrop(self, undefined, true), false, 'a record that is lost')
-  assert.equal(mayDrop(self, pin(['A', 'B']), true), false)
-  assert.equal(mayDrop(self, pin(['B', 'C']), false), false)
-  assert.equal(mayDrop(self, pin(['B', 'C']), true), true)
-  assert.equal(mayDrop(self, pin(['A'], false), false), true, 'nobody wishes for it')
 })
 
 test('the time of the cluster is that of its middle clock', () => {

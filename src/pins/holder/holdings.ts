@@ -9,7 +9,14 @@ import { equals } from 'uint8arrays/equals'
 import { TurnsByKey } from '../../base/turns.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { TableOperation, TransactionalTable } from '../../core/ports.ts'
-import { type NamedRoots, type Reason, type RootEdit, releasesOf, superseded } from '../../core/roots.ts'
+import {
+  type NamedRoots,
+  type Reason,
+  type RootEdit,
+  type RootsChange,
+  releasesOf,
+  superseded,
+} from '../../core/roots.ts'
 import type { Custody } from '../custody/custody.ts'
 import { rowsBelow } from '../custody/formats.ts'
 import { groupPrefix, isGroupKey } from '../group-keys.ts'
@@ -229,7 +236,7 @@ export class Holdings {
 
   /** Every block below the root of `pin` is durable here, and leased. A group may have a newer manifest by now. */
   complete(replica: Replica, pin = replica.pin): Promise<void> {
-    const [{ table, roots, named, custody }, { key }] = [this.#deps, replica]
+    const [{ table, named, custody }, { key }] = [this.#deps, replica]
     const root = pin.group ? CID.parse(pin.cid) : replica.cid
     return this.#turns.run(key, async () => {
       if (!this.has(replica)) return
@@ -239,7 +246,7 @@ export class Holdings {
       const isObserved = stored.pin.group?.locks !== undefined || custody?.tracks(key) === true
       const rows = table.prepare(isObserved ? [] : [row])
       const edits = releasesOf([key + partialSuffix])
-      if (!pin.group) await roots.add(root, { edits, rows, reason: superseded })
+      if (!pin.group) await this.#keepPin(root, { edits, rows, reason: superseded })
       else
         await named.change({ edits: [{ name: key, root }, ...edits], rows, reason: { kind: 'superseded', by: root } })
       if (isObserved) {
@@ -273,12 +280,12 @@ export class Holdings {
 
   /** Stores an own copy with its root and its request. The blocks must be leased. If it throws, the request is withdrawn. */
   async addOwn(cid: CID, pin: Pin, pending: PendingRequest): Promise<void> {
-    const [{ table, roots, custody }, { key, id, before, hadRoot }] = [this.#deps, pending]
+    const [{ table, custody }, { key, id, before, hadRoot }] = [this.#deps, pending]
     const value = encode([key, before ? encodePin(before) : null, hadRoot])
     const rows = table.prepare([ownRowOf(key, pin), { put: pendingPrefix + id, value }])
     this.#own.set(key, pin)
     try {
-      await this.#turns.run(key, () => roots.add(cid, { edits: [], rows, reason: superseded }))
+      await this.#turns.run(key, () => this.#keepPin(cid, { edits: [], rows, reason: superseded }))
       if (custody?.tracks(key)) await custody.observe(key, pin)
     } catch (error) {
       if (table.get(pendingPrefix + id)) await this.withdraw(pending).catch(() => {})
@@ -353,6 +360,12 @@ export class Holdings {
     })
   }
 
+  /** A root that is there already is not announced again. */
+  #keepPin(cid: CID, change: RootsChange): Promise<void> {
+    const { roots, named } = this.#deps
+    return roots.has(cid) ? named.change(change) : roots.add(cid, change)
+  }
+
   #leavingCopy(key: string): GuardedCopy | undefined {
     return this.#leaving.values().find((copy) => copy.key === key)
   }
@@ -369,8 +382,12 @@ export class Holdings {
     })
   }
 
+  /** The row of a copy that is being released goes with its root, and not here. */
   #writeOwn(key: string, more: TableOperation[]): Promise<void> {
-    return this.#turns.run(key, () => this.#deps.table.write([ownRowOf(key, this.#own.get(key)), ...more]))
+    return this.#turns.run(key, () => {
+      const isLeaving = this.#leaving.values().some((copy) => copy.key === key && copy.kind === 'own')
+      return this.#deps.table.write(isLeaving ? more : [ownRowOf(key, this.#own.get(key)), ...more])
+    })
   }
 
   #decode(key: string, bytes: Uint8Array): Replica {

@@ -8,7 +8,6 @@ import { compareRevisions } from '../groups/record.ts'
 import type { Replica } from '../holder/holdings.ts'
 import { copiesOf, isGroup, isTrash, mergePins, type Pin, pinOf, turnsOf } from '../pin.ts'
 import type { ReadRecord } from '../ports.ts'
-import { mayDrop } from '../safety/deletion.ts'
 
 export interface LocalCopies {
   self: PeerId
@@ -115,10 +114,10 @@ function isSurplus(
   pin: Pin | undefined,
   { self, isFull, isReplicated }: LocalCopies & { isReplicated: boolean },
 ): boolean {
-  if (!pin || isUnfinishedTrash(replica, pin)) return true
+  if (!pin || pin.wishes.length === 0 || isUnfinishedTrash(replica, pin)) return true
   // An earlier revision still counts as a copy of most of a group that has too few holders and has outgrown this machine.
   const isOutgrown = isFull && replica.verified !== undefined && pin.holders.length < copiesOf(pin)
-  return mayDrop(self, pin, isReplicated && !isOutgrown)
+  return isReplicated && !isOutgrown && !pin.holders.includes(self)
 }
 
 function isNewerRevision(ours: Pin, theirs: Pin): boolean {

@@ -218,6 +218,7 @@ export class Reconciler extends WakeableWorker {
     if (decision.action === 'publish')
       await records.put(key, encodePin(decision.pin), { context: record.context, signal })
     if (decision.action !== 'release') return
+    // Without a record to prove, this copy's requests have ended, or the root stays with the other local copy.
     const reason = decision.provenFor
       ? await reasonToRelease(this.#deps, decision.provenFor, report, { signal })
       : ended

@@ -1,7 +1,7 @@
 // When a copy may be deleted because other copies exist. Pure. A proof counts only if its machine has answered just now, so a copy
 // on an absent machine never justifies a deletion, even before the failure detector has noticed the absence.
 import type { PeerId } from '../../core/peer.ts'
-import { copiesOf, type Pin } from '../pin.ts'
+import { copiesOf } from '../pin.ts'
 import { spreadOf } from './tolerance.ts'
 import { type GroupState, holdersOf } from './verdict.ts'
 
@@ -27,13 +27,4 @@ export function byHolders(state: GroupState): Justification {
 export function byOtherHolders(state: GroupState, self: PeerId, isHolder: boolean): Justification {
   const { provers, needed } = byHolders(state)
   return { provers: provers.filter((peer) => peer !== self), needed: needed - Number(isHolder) }
-}
-
-/**
- * True if a holder may go on to challenge the others, and drop its replica when they pass. `pin` is undefined if no record is found,
- * and the replica may then be all there is. `isEnough`: its driver says that all who shall hold it do.
- */
-export function mayDrop(self: PeerId, pin: Pin | undefined, isEnough: boolean): boolean {
-  if (!pin) return false
-  return pin.wishes.length === 0 || (isEnough && !pin.holders.includes(self))
 }
