@@ -1,25 +1,21 @@
 // The process of `bench repair` that only plans: one driver with very many pins, whose members are made up and answer at once.
 // It is a process of its own so that the memory seen is the driver's and nobody else's. Messages are encoded and decoded as
 // they would be for a line; only the line, and the disk below the records, are not there.
+
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { systemClock } from '../base/clock.ts'
-import { silentLog } from '../base/log.ts'
 import { Block, codecs } from '../core/block.ts'
 import type { Member, View } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
-import type { Calls, Membership } from '../core/ports.ts'
 import { newIdentity, peerIdOf } from '../net/identity.ts'
-import { ClusterTime } from '../pins/cluster-time.ts'
 import { Coordinator } from '../pins/coordinator/coordinator.ts'
 import type { TrackedPin } from '../pins/coordinator/tracked-pin.ts'
-import { type Answer, answers, type Request, requests } from '../pins/messages.ts'
-import { Peers } from '../pins/peers.ts'
+import type { Answer, Request } from '../pins/messages.ts'
 import { encodePin, pinKey, withWish } from '../pins/pin.ts'
-import type { PinRecord, PinRecords } from '../pins/ports.ts'
-import { Presence } from '../pins/presence.ts'
+import type { PinRecord } from '../pins/ports.ts'
 import { viewOf } from '../placement/ring.ts'
-import { memoryTable } from '../store/memory.ts'
+import { coordinatorPorts } from '../sim/scale/coordinator-ports.ts'
 import { answerParent } from './role.ts'
 
 export interface PlanningCommand {
@@ -43,7 +39,6 @@ const zones = 3
 const pinBytes = 1_000_000
 const capacity = 100e9
 const clock = systemClock
-const log = silentLog
 
 setFlagsFromString('--expose-gc')
 const collect = runInNewContext('gc') as () => void
@@ -102,13 +97,12 @@ function usedBytes(): number {
 class World {
   /** Called before every message. */
   onCall = () => {}
-  #members: readonly Member[]
-  #byPeer!: ReadonlyMap<PeerId, Member>
-  #view!: View
-  #coordinator: Coordinator | undefined
+  readonly #all: readonly Member[]
+  readonly #members: Map<PeerId, Member>
+  #view: View
 
   constructor(count: number) {
-    this.#members = Array.from({ length: count }, (_, index) => ({
+    this.#all = Array.from({ length: count }, (_, index) => ({
       peer: peerIdOf(newIdentity()),
       incarnation: 1,
       state: 'joined',
@@ -117,82 +111,36 @@ class World {
       addresses: [],
       liveness: 'alive',
     }))
-    this.#become(this.#members)
+    this.#members = new Map(this.#all.map((member) => [member.peer, member]))
+    this.#view = viewOf(this.#all)
   }
 
   coordinator(): Coordinator {
-    const membership = this.#membership()
-    const time = new ClusterTime(clock)
-    const peers = new Peers({
-      self: membership.self,
-      time,
-      calls: () => this.#calls(),
-      local: async (request) => answerTo(request),
+    const ports = coordinatorPorts(this.#all[0]!.peer, {
+      clock,
+      members: this.#members,
+      view: () => this.#view,
+      answer: answerTo,
+      write: (key, value) => coordinator.follow(recordOf(key, value)),
+      onCall: () => this.onCall(),
     })
-    const presence = new Presence({ membership, table: memoryTable(), clock }, { graceMs: 0 })
-    const upgrades = { isOutdated: () => false, outdatedCount: 0, pending: () => [] }
-    const passed = { expiredBeforeMs: (periodMs: number) => clock.nowMs() - periodMs }
-    const deps = { passed, membership, records: this.#records(), peers, presence, upgrades, time, clock, log }
-    this.#coordinator = new CoordinatorOfAll(deps, { copies })
-    return this.#coordinator
+    const coordinator = new CoordinatorOfAll(ports, { copies })
+    return coordinator
   }
 
   /** The record of a pin that one of the members has just wished for. */
   wished(index: number): PinRecord {
     const { cid } = Block.of(codecs.raw, Buffer.from(String(index)))
     const id = Buffer.from(String(index).padStart(12, '0')).toString('base64url')
-    const by = this.#members[index % this.#members.length]!.peer
+    const by = this.#all[index % this.#all.length]!.peer
     const pin = withWish(undefined, cid, pinBytes, { id, by, copies, expiresMs: undefined, offload: false })
     return recordOf(pinKey(cid), encodePin(pin))
   }
 
   /** The last of the members is forgotten; the first one is the driver. */
   loseOne(): void {
-    this.#become(this.#members.slice(0, -1))
-  }
-
-  #become(members: readonly Member[]): void {
-    this.#members = members
-    this.#byPeer = new Map(members.map((member) => [member.peer, member]))
-    this.#view = viewOf(members)
-  }
-
-  #membership(): Membership {
-    return {
-      self: this.#members[0]!.peer,
-      members: () => this.#members,
-      member: (peer) => this.#byPeer.get(peer),
-      view: () => this.#view,
-      proven: () => true,
-      claims: () => [],
-      learn: () => false,
-      onChange: () => () => {},
-    }
-  }
-
-  #calls(): Calls {
-    return {
-      call: async (_peer, request) => {
-        this.onCall()
-        return answers.encode(answerTo(requests.decode(request)))
-      },
-      [Symbol.asyncDispose]: async () => {},
-    }
-  }
-
-  #records(): PinRecords {
-    return {
-      get: async (key) => ({ ...recordOf(key), acks: 1, wanted: 1 }),
-      put: async (key, value) => {
-        this.#coordinator?.follow(recordOf(key, value))
-        return { acks: 1, wanted: 1 }
-      },
-      remove: async () => {},
-      list: async () => ({ entries: [], unreached: [] }),
-      follow: () => () => {},
-      isInformed: () => true,
-      watch: () => () => {},
-    }
+    this.#members.delete(this.#all.at(-1)!.peer)
+    this.#view = viewOf([...this.#members.values()])
   }
 }
 

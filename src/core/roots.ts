@@ -6,7 +6,7 @@ import type { PeerId } from './peer.ts'
 import type { PreparedRows } from './ports.ts'
 
 export type Reason =
-  /** These other machines have just proven their copies of `root`. */
+  /** These holders have just proven their copies of `root`. For a written group, this machine may be one of them. */
   (
     | { kind: 'proven'; root: CID; provers: readonly PeerId[] }
     /** Groups list the same blocks, and either have proven copies or have a root here until they do. */

@@ -100,7 +100,7 @@ test('what is pinned anew just as its last copy here goes stays', async () => {
   const change = store.pins.change.bind(store.pins)
   // As on a disk, where nobody sees a change before it is there for certain.
   store.pins.change = async (given) => {
-    if (!given.edits[0].root) await sleep(world.clock, 10)
+    if (given.reason.kind === 'ended') await sleep(world.clock, 10)
     await change(given)
   }
   const unpinning = pins.unpin(dag.root)

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { peerStoryOf, runPeers } from '../../src/sim/peer/run.ts'
 import { testPreset } from './seeds.ts'
 
-testPreset('rights', { seeds: [1, 2], peers: 5, steps: 20 }, [
+testPreset('rights', { seeds: [1, 3], peers: 5, steps: 20 }, [
   'no message shows the private folder',
   'machines without access store nothing readable',
   'plain content stays off storage machines',

@@ -1,29 +1,18 @@
 // A cluster of real drivers for very many groups, without data, disks or a network. Members hold whatever they are asked to,
-// and a record reaches its driver as soon as it is written. Messages are encoded as for a connection, and counted.
+// and a record reaches its driver as soon as it is written. Messages are counted.
 import type { Clock } from '../../base/clock.ts'
-import { silentLog } from '../../base/log.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import type { Member, View } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Calls, Membership } from '../../core/ports.ts'
-import { ClusterTime } from '../../pins/cluster-time.ts'
-import { Coordinator } from '../../pins/coordinator/coordinator.ts'
+import { Coordinator, type CoordinatorDeps } from '../../pins/coordinator/coordinator.ts'
 import { noteAuditPassed } from '../../pins/coordinator/tracked-pin.ts'
-import { type Answer, answers, type Request, requests } from '../../pins/messages.ts'
-import { Peers } from '../../pins/peers.ts'
-import type { PinRecords } from '../../pins/ports.ts'
-import { Presence } from '../../pins/presence.ts'
+import type { Answer, Request } from '../../pins/messages.ts'
 import { ringOf, viewOf } from '../../placement/ring.ts'
-import { memoryTable } from '../../store/memory.ts'
+import { coordinatorPorts } from './coordinator-ports.ts'
 
 export const copies = 3
 
-export interface Driving {
-  membership: Membership
-  peers: Peers
-  presence: Presence
-  coordinator: Coordinator
-}
+export type Driving = CoordinatorDeps & { coordinator: Coordinator }
 
 export class GroupWorld {
   readonly records = new Map<string, Uint8Array>()
@@ -78,43 +67,16 @@ export class GroupWorld {
   }
 
   #drivingAt(self: PeerId): Driving {
-    const clock = this.#clock
-    const membership: Membership = {
-      self,
-      members: () => [...this.#members.values()],
-      member: (peer) => this.#members.get(peer),
+    const ports = coordinatorPorts(self, {
+      clock: this.#clock,
+      members: this.#members,
       view: () => this.#view,
-      proven: () => true,
-      claims: () => [],
-      learn: () => false,
-      onChange: () => () => {},
-    }
-    const calls: Calls = {
-      call: async (_peer, request) => {
-        const answer = answers.encode(this.#answer(requests.decode(request)))
-        this.messageBytes += request.byteLength + answer.byteLength
-        return answer
+      answer: this.#answer,
+      write: (key, value) => this.write(key, value),
+      onCall: (bytes) => {
+        this.messageBytes += bytes
       },
-      [Symbol.asyncDispose]: async () => {},
-    }
-    const records: PinRecords = {
-      get: async (key) => ({ key, siblings: [], context: 'none', acks: 1, wanted: 1 }),
-      put: async (key, value) => {
-        this.write(key, value)
-        return { acks: 1, wanted: 1 }
-      },
-      remove: async () => {},
-      list: async () => ({ entries: [], unreached: [] }),
-      follow: () => () => {},
-      isInformed: () => true,
-      watch: () => () => {},
-    }
-    const time = new ClusterTime(clock)
-    const peers = new Peers({ self, time, calls: () => calls, local: async (request) => this.#answer(request) })
-    const presence = new Presence({ membership, table: memoryTable(), clock }, { graceMs: 0 })
-    const upgrades = { isOutdated: () => false, outdatedCount: 0, pending: () => [] }
-    const passed = { expiredBeforeMs: (periodMs: number) => clock.nowMs() - periodMs }
-    const deps = { passed, membership, records, peers, presence, upgrades, time, clock, log: silentLog }
-    return { membership, peers, presence, coordinator: new Coordinator(deps, { copies }) }
+    })
+    return { ...ports, coordinator: new Coordinator(ports, { copies }) }
   }
 }
