@@ -40,3 +40,9 @@ export function hasToken({ headers }: Pick<IncomingMessage, 'headers'>, token: s
   )
   return timingSafeEqual(expected!, given!)
 }
+
+/** Compares secrets in a time that depends only on their lengths. */
+export function sameText(one: string, other: string): boolean {
+  const [a, b] = [Buffer.from(one), Buffer.from(other)]
+  return a.byteLength === b.byteLength && timingSafeEqual(a, b)
+}

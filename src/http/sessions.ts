@@ -2,10 +2,11 @@
 // read and that is sent from no other site. But browsers send cookies to every port of a host, and so to any program here that
 // somebody opens in them: the other half is known to the page alone, and neither is worth anything without the other. Nothing is
 // kept here, so that a page goes on when the peer was started anew.
-import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
+import { createHmac, randomBytes } from 'node:crypto'
 import type { FastifyRequest } from 'fastify'
 import type { Clock } from '../base/clock.ts'
 import { times } from '../core/times.ts'
+import { sameText } from './listen.ts'
 
 type Request = Pick<FastifyRequest, 'headers' | 'query'>
 type Query = Record<string, unknown> | undefined
@@ -48,13 +49,13 @@ export class Sessions {
   /** An event stream cannot have headers of its own: there, the half of the page is in the query. */
   admits({ headers, query }: Request): boolean {
     const pass = this.#passFor(headers.cookie)
-    return pass !== undefined && isSame(String(headers['x-potluck-page'] ?? (query as Query)?.pass), pass)
+    return pass !== undefined && sameText(String(headers['x-potluck-page'] ?? (query as Query)?.pass), pass)
   }
 
   /** Whether the request may read files: it has the cookie, and the file key as `key`. */
   admitsReader({ headers, query }: Request): boolean {
     const pass = this.#passFor(headers.cookie)
-    return pass !== undefined && isSame(String((query as Query)?.key), fileKeyOf(pass))
+    return pass !== undefined && sameText(String((query as Query)?.key), fileKeyOf(pass))
   }
 
   /** The pass that belongs to a valid cookie. */
@@ -68,15 +69,10 @@ export class Sessions {
     const cookie = header?.split(/; */).find((one) => one.startsWith(`${this.#cookie}=`))
     const [until = '', nonce = '', half = ''] = (cookie?.slice(this.#cookie.length + 1) ?? '').split('.')
     const session = `${until}.${nonce}`
-    return isSame(half, this.#half('cookie', session)) && atMs < Number.parseInt(until, 36) ? session : undefined
+    return sameText(half, this.#half('cookie', session)) && atMs < Number.parseInt(until, 36) ? session : undefined
   }
 
   #half(use: string, session: string): string {
     return createHmac('sha256', this.#secret).update(`${use} ${session}`).digest('base64url')
   }
-}
-
-function isSame(given: string, expected: string): boolean {
-  const [a, b] = [Buffer.from(given), Buffer.from(expected)]
-  return a.byteLength === b.byteLength && timingSafeEqual(a, b)
 }

@@ -1,8 +1,9 @@
 // The signed policy of a POST form: who signed it, and which fields and sizes it allows.
 import { createHmac } from 'node:crypto'
+import { sameText } from '../http/listen.ts'
 import { timeOf } from './documents.ts'
 import { S3Error } from './errors.ts'
-import { algorithmV4, type Claim, credentialPattern, Signer, sameText, wrongSignature } from './signature-v4.ts'
+import { algorithmV4, type Claim, credentialPattern, Signer, wrongSignature } from './signature-v4.ts'
 
 /** By lowercase name. */
 export type FormFields = ReadonlyMap<string, string>

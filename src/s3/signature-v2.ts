@@ -1,8 +1,9 @@
 // AWS Signature Version 2, with which boto3 presigns URLs by default. It covers neither the body nor most query parameters.
 import { createHmac } from 'node:crypto'
+import { sameText } from '../http/listen.ts'
 import { S3Error } from './errors.ts'
 import { type S3Request, splitOnce } from './request.ts'
-import { type Claim, requireRecent, sameText, wrongSignature } from './signature-v4.ts'
+import { type Claim, requireRecent, wrongSignature } from './signature-v4.ts'
 
 /** The only query parameters that this version signs, besides the `response-` overrides. */
 const subresources = new Set(

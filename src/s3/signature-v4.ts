@@ -1,6 +1,7 @@
 // AWS Signature Version 4, in the Authorization header or in a presigned URL, and the chain of signatures of a chunked body.
-import { createHmac, hash, timingSafeEqual } from 'node:crypto'
+import { createHmac, hash } from 'node:crypto'
 import { Lru } from '../base/lru.ts'
+import { sameText } from '../http/listen.ts'
 import { S3Error } from './errors.ts'
 import { s3Limits } from './limits.ts'
 import { encodeComponent, encodePath, type S3Request, splitOnce } from './request.ts'
@@ -170,11 +171,6 @@ export class ChunkSignatures {
     if (!sameText(this.#signer.sign(kind, `${this.#previous}\n${text}`), signature)) throw wrongSignature()
     this.#previous = signature
   }
-}
-
-export function sameText(expected: string, given: string): boolean {
-  const [a, b] = [Buffer.from(expected), Buffer.from(given)]
-  return a.byteLength === b.byteLength && timingSafeEqual(a, b)
 }
 
 export const wrongSignature = (): S3Error =>

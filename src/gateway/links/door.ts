@@ -1,11 +1,12 @@
 // The door of a link that has a password. Whoever knows it gets a cookie that is good for this link as long as its password is the same;
 // programs send it with each request, as HTTP has it. Guesses are counted, for each client and for the link, and each costs so much
 // work that only a few are tried at a time.
-import { createHash, createHmac, timingSafeEqual } from 'node:crypto'
+import { createHash, createHmac } from 'node:crypto'
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
+import { sameText } from '../../http/listen.ts'
 import { clientOf } from '../../http/request-rate.ts'
 import { isPassword, type Link } from '../../operations/links/kept.ts'
 
@@ -83,10 +84,9 @@ function cookieOf({ secret, password }: Link): string {
 }
 
 function hasCookie(link: Link, cookies: string): boolean {
-  const expected = Buffer.from(cookieOf(link))
+  const expected = cookieOf(link)
   return cookies.split(';').some((cookie) => {
     const [name, value = ''] = cookie.trim().split('=')
-    const given = Buffer.from(value)
-    return name === cookieName && given.byteLength === expected.byteLength && timingSafeEqual(given, expected)
+    return name === cookieName && sameText(value, expected)
   })
 }

@@ -1,8 +1,9 @@
 // The credentials of a paired device's browser, all derived from the device's secret. As for the owner (src/http/sessions.ts), a request
 // needs a cookie and a pass, because browsers send cookies to every port of a host. Safari deletes a site's storage after a week without
 // a visit, so a second cookie, which is sent to one path only, gets the pass back.
-import { createHmac, timingSafeEqual } from 'node:crypto'
+import { createHmac } from 'node:crypto'
 import type { FastifyRequest } from 'fastify'
+import { sameText } from '../listen.ts'
 import { fileKeyOf } from '../sessions.ts'
 
 export const resumePath = '/pair/resume'
@@ -41,14 +42,15 @@ export class Credentials {
     const kind = proof === 'resume' ? 'resume' : 'session'
     const prefix = `${this.#names[kind]}=`
     const cookie = (headers.cookie ?? '').split(/; */).find((one) => one.startsWith(prefix))
-    const [, id, value] = /^(PK\w{18})\.(.*)$/.exec(cookie?.slice(prefix.length) ?? '') ?? []
+    const [, id, value = ''] = /^(PK\w{18})\.(.*)$/.exec(cookie?.slice(prefix.length) ?? '') ?? []
     if (id === undefined) return undefined
     const { key, pass: inQuery } = (query ?? {}) as Record<string, unknown>
     const holds = (secret: Uint8Array): boolean => {
       const pass = derive(secret, 'pass')
       const hasPass =
-        isSame(headers['x-potluck-page'] ?? inQuery, pass) || (proof === 'file' && isSame(key, fileKeyOf(pass)))
-      return isSame(value, derive(secret, kind)) && (proof === 'resume' || hasPass)
+        sameText(String(headers['x-potluck-page'] ?? inQuery), pass) ||
+        (proof === 'file' && sameText(String(key), fileKeyOf(pass)))
+      return sameText(value, derive(secret, kind)) && (proof === 'resume' || hasPass)
     }
     return { id, holds }
   }
@@ -56,9 +58,4 @@ export class Credentials {
 
 function derive(secret: Uint8Array, use: string): string {
   return createHmac('sha256', secret).update(`potluck device ${use}`).digest('base64url')
-}
-
-function isSame(given: unknown, expected: string): boolean {
-  const [a, b] = [Buffer.from(String(given)), Buffer.from(expected)]
-  return a.byteLength === b.byteLength && timingSafeEqual(a, b)
 }
