@@ -17,9 +17,8 @@ import { Begun } from './begun.ts'
 import { carBody, carShown, wantedOf } from './car.ts'
 import { dataFormat, dataReply, otherFormat } from './data.ts'
 import { folderPage, type PageEntry } from './folder-page.ts'
-import { pagePolicy } from './page.ts'
 import { placesOf } from './places.ts'
-import { pageFresh, type Reader, Refused, type Reply, ranged, type Shown, unlessKnown } from './reply.ts'
+import { blockReply, htmlReply, type Reader, Refused, type Reply, ranged, type Shown, unlessKnown } from './reply.ts'
 import { siteReply } from './site.ts'
 
 /** Throws Refused, and what resolving and reading throw. */
@@ -110,14 +109,10 @@ function streamed(reader: Reader, found: Resolved, shown: Shown, body: () => Non
 }
 
 function rawReply(reader: Reader, found: Resolved): Reply {
-  const { cid, block } = found
+  const { cid } = found
   const filename = reader.asked.filename ?? `${cid}.bin`
   const shown: Shown = { etag: `"${cid}.raw"`, type: mediaTypes.raw, filename, disposition: 'attachment' }
-  return unlessKnown(reader, found, shown, (headers) =>
-    ranged(reader.headers, headers, block.bytes.byteLength, ({ offset, length }) =>
-      block.bytes.subarray(offset, offset + length),
-    ),
-  )
+  return blockReply(reader, found, shown)
 }
 
 /** A file of the same site, in place of what is not there. */
@@ -189,12 +184,8 @@ async function folderReply(reader: Reader, found: Resolved): Promise<Reply> {
   }
   const index = await indexOf(reader, found)
   if (index) return await fileReply(reader, found, index, 'index.html')
-  const shown = { etag: `"DirIndex-3_CID-${found.cid}"`, type: 'text/html; charset=utf-8' }
-  return unlessKnown(reader, found, shown, (headers) => ({
-    status: 200,
-    headers: { ...headers, 'cache-control': pageFresh(reader), 'content-security-policy': pagePolicy },
-    body: folderPage({ ...placesOf(asked), entries: entriesOf(reader, found.block) }),
-  }))
+  const page = () => folderPage({ ...placesOf(asked), entries: entriesOf(reader, found.block) })
+  return htmlReply(reader, found, `"DirIndex-3_CID-${found.cid}"`, page)
 }
 
 async function indexOf({ content, signal }: Reader, { cid }: Resolved): Promise<Resolved | undefined> {

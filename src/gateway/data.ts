@@ -4,8 +4,7 @@ import { codecs } from '../core/block.ts'
 import type { Resolved } from '../files/read/resolve.ts'
 import { type Asked, type Format, mediaTypes } from './asked.ts'
 import { dataPage } from './data-page.ts'
-import { pagePolicy } from './page.ts'
-import { pageFresh, type Reader, Refused, type Reply, ranged, type Shown, unlessKnown } from './reply.ts'
+import { blockReply, htmlReply, type Reader, Refused, type Reply, type Shown } from './reply.ts'
 
 const formats = new Map<number, Format>([
   [codecs.json, 'json'],
@@ -21,11 +20,12 @@ export function dataFormat({ cid }: Resolved): Format | undefined {
 
 /** Throws Refused. */
 export function dataReply(reader: Reader, found: Resolved, own: Format): Reply {
-  const { asked, headers } = reader
-  const { cid, block } = found
+  const { asked } = reader
+  const { cid } = found
   const plain = own.replace('dag-', '') as Format
   // JSON is readable as it is.
-  if (asked.forPeople && own !== 'json') return pageReply(reader, found, own)
+  if (asked.forPeople && own !== 'json')
+    return htmlReply(reader, found, `"DagIndex-1_CID-${cid}"`, () => dataPage(found, own, asked.origin))
   const format = asked.format ?? own
   if (format !== own && format !== plain) throw otherFormat(asked, `${cid} is ${own}`)
   const shown: Shown = {
@@ -34,22 +34,9 @@ export function dataReply(reader: Reader, found: Resolved, own: Format): Reply {
     filename: asked.filename ?? `${cid}.${plain}`,
     disposition: plain === 'json' ? 'inline' : 'attachment',
   }
-  return unlessKnown(reader, found, shown, (given) =>
-    ranged(headers, given, block.bytes.byteLength, ({ offset, length }) =>
-      block.bytes.subarray(offset, offset + length),
-    ),
-  )
+  return blockReply(reader, found, shown)
 }
 
 export function otherFormat({ format }: Asked, what: string): Refused {
   return new Refused(406, `${what}, and is not turned into ${format}; '?format=raw' gives its block`)
-}
-
-function pageReply(reader: Reader, found: Resolved, own: Format): Reply {
-  const shown: Shown = { etag: `"DagIndex-1_CID-${found.cid}"`, type: 'text/html; charset=utf-8' }
-  return unlessKnown(reader, found, shown, (headers) => ({
-    status: 200,
-    headers: { ...headers, 'cache-control': pageFresh(reader), 'content-security-policy': pagePolicy },
-    body: dataPage(found, own, reader.asked.origin),
-  }))
 }

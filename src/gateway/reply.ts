@@ -7,6 +7,7 @@ import type { Resolved } from '../files/read/resolve.ts'
 import { called, isKnown } from '../http/content-headers.ts'
 import { type Bytes, rangeOf } from '../http/ranges.ts'
 import type { Asked } from './asked.ts'
+import { pagePolicy } from './page.ts'
 import type { Ways } from './ways.ts'
 
 /** Who asks, and what there is to answer with. */
@@ -26,10 +27,12 @@ export interface Reader {
   signal: AbortSignal
 }
 
+type Body = AsyncIterable<Uint8Array | string> | Uint8Array | string
+
 export interface Reply {
   status: number
   headers: Record<string, string | number>
-  body?: AsyncIterable<Uint8Array | string> | Uint8Array | string
+  body?: Body
   /** Each piece of it is good until the next one is asked for. */
   isPassing?: boolean
 }
@@ -91,10 +94,23 @@ export function unstored(reply: Reply): Reply {
   return { ...reply, headers: { ...reply.headers, 'cache-control': 'no-store' } }
 }
 
-/** Pages may look otherwise after an update of this program, whatever they are of. */
-export function pageFresh({ isPublic, freshSeconds }: Reader): string {
-  const fresh = freshSeconds ?? '604800, stale-while-revalidate=2678400'
-  return `${isPublic ? 'public' : 'private'}, max-age=${fresh}`
+/** A generated HTML page. It is never immutable, because it may look different after an update of this program. */
+export function htmlReply(reader: Reader, found: Resolved, etag: string, body: () => Body): Reply {
+  const fresh = reader.freshSeconds ?? '604800, stale-while-revalidate=2678400'
+  const caching = `${reader.isPublic ? 'public' : 'private'}, max-age=${fresh}`
+  return unlessKnown(reader, found, { etag, type: 'text/html; charset=utf-8' }, (headers) => ({
+    status: 200,
+    headers: { ...headers, 'cache-control': caching, 'content-security-policy': pagePolicy },
+    body: body(),
+  }))
+}
+
+/** The bytes of the block that was found, or the requested range of them. */
+export function blockReply(reader: Reader, found: Resolved, shown: Shown): Reply {
+  const { bytes } = found.block
+  return unlessKnown(reader, found, shown, (headers) =>
+    ranged(reader.headers, headers, bytes.byteLength, ({ offset, length }) => bytes.subarray(offset, offset + length)),
+  )
 }
 
 /** Content of a known size, or the range of it that was asked for. */
@@ -102,7 +118,7 @@ export function ranged(
   request: Record<string, string | string[] | undefined>,
   headers: Reply['headers'],
   sizeBytes: number,
-  read: (bytes: Bytes) => NonNullable<Reply['body']>,
+  read: (bytes: Bytes) => Body,
 ): Reply {
   const isSame = request['if-range'] === undefined || request['if-range'] === headers.etag
   const range = isSame ? rangeOf(request.range as string | undefined, sizeBytes) : undefined
