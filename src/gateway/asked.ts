@@ -77,7 +77,7 @@ function filenameIn(query: URLSearchParams): string | undefined {
   return name === undefined ? undefined : (decodedOnce(name) ?? name)
 }
 
-function decodedOnce(text: string): string | undefined {
+export function decodedOnce(text: string): string | undefined {
   try {
     return decodeURIComponent(text)
   } catch {

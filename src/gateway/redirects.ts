@@ -1,6 +1,7 @@
 // The file `_redirects` of a web site: where its author sends readers who ask for what is not there. Pure.
 // Format: https://specs.ipfs.tech/http-gateways/web-redirects-file/
 import { limits } from '../core/limits.ts'
+import { decodedOnce } from './asked.ts'
 import { Refused } from './reply.ts'
 
 export interface Rule {
@@ -26,7 +27,7 @@ export function rulesIn(text: string): Rule[] {
     if (!moved.includes(status) && !shown.includes(status)) throw wrong(`'${code}' is no status that it can have`)
     const isPath = /^\/(?!\/)/.test(to)
     const isPlace = isPath || (moved.includes(status) && /^https?:\/\//.test(to))
-    if (!isPlace || decoded(to) === undefined) throw wrong(`'${to}' is no place for it`)
+    if (!isPlace || decodedOnce(to) === undefined) throw wrong(`'${to}' is no place for it`)
     return [{ from: namesOf(from), to: to.replace(/[^\x21-\x7e]+/g, encodeURIComponent), status }]
   })
 }
@@ -74,15 +75,7 @@ function match(from: string[], names: string[]): Map<string, string> | undefined
     const name = names[index]
     if (name === undefined) return undefined
     if (expected.startsWith(':')) found.set(expected.slice(1), name)
-    else if (decoded(expected) !== decoded(name)) return undefined
+    else if (decodedOnce(expected) !== decodedOnce(name)) return undefined
   }
   return names.length === from.length ? found : undefined
-}
-
-function decoded(name: string): string | undefined {
-  try {
-    return decodeURIComponent(name)
-  } catch {
-    return undefined
-  }
 }

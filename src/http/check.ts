@@ -54,7 +54,7 @@ function first<T>(items: Iterable<T>, faultOfOne: (item: T) => string | undefine
   return undefined
 }
 
-function isObject(value: unknown): value is Record<string, unknown> {
+export function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 

@@ -1,6 +1,7 @@
 // What clients of the Pinning Service API send: pin objects and the filters of a listing. Pure. Throws REQUEST_INVALID.
 import { parseRef } from '../../core/ref.ts'
 import { contentKey, type PinRequest, type RequestedPin, requestStates } from '../../operations/rpc/request-record.ts'
+import { isObject } from '../check.ts'
 import { invalid } from '../foreign-call.ts'
 
 /** The limits of the specification. */
@@ -71,10 +72,6 @@ function objectIn(json: string, what: string): Record<string, unknown> {
     // The parser's message would quote the input.
   }
   throw invalid(`${what} must be a JSON object`)
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 function checkedCid(cid: unknown): string {
