@@ -15,7 +15,7 @@
 // the block and its size plus 1 if it does; after a want, that many bytes follow.
 
 import type { CID } from 'multiformats/cid'
-import { varintBytes } from '../base/frames.ts'
+import { frameOf } from '../base/frames.ts'
 import { firstCid } from '../core/cid.ts'
 import { limits } from '../core/limits.ts'
 import { ExchangeError } from './errors.ts'
@@ -33,9 +33,7 @@ export const questionBytesMax = limits.blocksRequestWantsMax * cidBytesMax
 
 /** One frame. */
 export function encodeQuestion(question: Question, cids: CID[]): Uint8Array {
-  const body = [Uint8Array.of(kinds[question]), ...cids.map((cid) => cid.bytes)]
-  const length = body.reduce((sum, part) => sum + part.byteLength, 0)
-  return Buffer.concat([varintBytes(length), ...body])
+  return frameOf([Uint8Array.of(kinds[question]), ...cids.map((cid) => cid.bytes)])
 }
 
 /**

@@ -1,6 +1,8 @@
 // What binds a home to a cluster lies in several places: its secret, its settings, its identity, and what it knows of members.
 // They change together: what they shall be is written down first, in one file, and then carried out. A crash before that
 // file is there leaves all as it was; after one behind it, whoever opens the home next carries the change out to its end.
+
+import { chunksOf } from '../base/parallel.ts'
 import { limits } from '../core/limits.ts'
 import type { Table } from '../core/ports.ts'
 import type { Home, HomeFile } from './home.ts'
@@ -58,8 +60,6 @@ async function fill(table: Table, rows: readonly Row[]): Promise<void> {
     if (keys.length === 0) break
     await table.write(keys.map((key) => ({ delete: key })))
   }
-  for (let at = 0; at < rows.length; at += limits.tableBatchMax) {
-    const some = rows.slice(at, at + limits.tableBatchMax)
+  for (const some of chunksOf(rows, limits.tableBatchMax))
     await table.write(some.map(([put, base64]) => ({ put, value: new Uint8Array(Buffer.from(base64, 'base64')) })))
-  }
 }

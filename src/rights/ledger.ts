@@ -5,6 +5,7 @@ import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import { Listeners } from '../base/listeners.ts'
 import type { Log } from '../base/log.ts'
+import { chunksOf } from '../base/parallel.ts'
 import { Turns } from '../base/turns.ts'
 import { CoreError } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
@@ -209,10 +210,8 @@ export class Ledger implements Rights {
 
   /** Durable before it has any effect, so that a restart cannot bring a right back. */
   async #commit(graph: Graph, news: readonly Statement[]): Promise<void> {
-    for (let at = 0; at < news.length; at += limits.tableBatchMax) {
-      const some = news.slice(at, at + limits.tableBatchMax)
+    for (const some of chunksOf(news, limits.tableBatchMax))
       await this.#deps.table.write(some.map(({ bytes }) => ({ put: rowOf(this.#nextRow++), value: bytes })))
-    }
     this.#graph = graph
     this.#listeners.tell()
   }

@@ -1,6 +1,7 @@
 // The page of a folder that a link shows: pictures and videos as tiles, everything else as a list, and all of it as one archive. A folder
 // that is too large to be sorted is a list in the order in which it is read.
 
+import { chunksOf } from '../../base/parallel.ts'
 import { typeByName } from '../../http/media-type.ts'
 import { escaped } from '../page.ts'
 import type { Listed as Entry } from './listing.ts'
@@ -72,11 +73,7 @@ async function* listOf(entries: FolderPage['entries']): AsyncGenerator<string> {
 
 function* galleryOf(tiles: Entry[]): Generator<string> {
   yield '<div class="gallery">'
-  for (let at = 0; at < tiles.length; at += tilesInGroup)
-    yield `<ul class="pictures">${tiles
-      .slice(at, at + tilesInGroup)
-      .map(tileOf)
-      .join('')}</ul>`
+  for (const group of chunksOf(tiles, tilesInGroup)) yield `<ul class="pictures">${group.map(tileOf).join('')}</ul>`
   yield '</div>'
 }
 

@@ -8,7 +8,7 @@ import type { QueryEvent } from '@libp2p/kad-dht'
 import { multiaddr } from '@multiformats/multiaddr'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-import { type Abortable, withDeadline } from '../../base/abort.ts'
+import { type Abortable, linkedController, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { ByteReader } from '../../base/frames.ts'
@@ -121,10 +121,7 @@ export class Libp2pDht implements Dht {
 
   async *findProviders(cid: CID, options: Lookup = {}): AsyncIterable<PeerInfo> {
     const keys = dhtKeys(cid.multihash).map((key) => CID.createV1(rawCodec, Digest.decode(key)))
-    const controller = new AbortController()
-    const stop = () => controller.abort(options.signal?.reason)
-    options.signal?.addEventListener('abort', stop, { once: true })
-    if (options.signal?.aborted) stop()
+    const { controller, detach } = linkedController(options.signal)
     const seen = new Set<PeerId>([this.#network.self])
     try {
       const searches = this.#networks.flatMap((network) =>
@@ -138,7 +135,7 @@ export class Libp2pDht implements Dht {
       }
       options.signal?.throwIfAborted()
     } finally {
-      options.signal?.removeEventListener('abort', stop)
+      detach()
       controller.abort(new Error('the search has ended'))
     }
   }

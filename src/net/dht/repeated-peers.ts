@@ -2,6 +2,8 @@
 // before, and kad-dht handles each as a discovery: it updates the peer store and may dial. That was most of the work of a
 // lookup, and peers that had died were dialed after every response. Here a peer named moments ago at the same addresses is
 // skipped, and the addresses in a response are limited.
+
+import { textOf } from '../../base/bytes.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
 import { limits } from '../../core/limits.ts'
@@ -17,16 +19,12 @@ export function skipRepeatedPeers(answers: KadResponses, clock: Clock): void {
       .slice(0, limits.addressesPerPeerMax)
       .filter(({ bytes }) => bytes.byteLength <= limits.addressCharactersMax)
     // Binary keys are cheaper to make than text forms.
-    const peer = latin(id.toMultihash().bytes)
-    const addresses = multiaddrs.map(({ bytes }) => latin(bytes)).join()
+    const peer = textOf(id.toMultihash().bytes)
+    const addresses = multiaddrs.map(({ bytes }) => textOf(bytes)).join()
     const nowMs = clock.monotonicMs()
     const before = mentioned.get(peer)
     if (before && before.addresses === addresses && nowMs - before.atMs < times.dhtMentionMs) return true
     mentioned.set(peer, { addresses, atMs: nowMs })
     return tell.call(answers, type, { detail: { id, multiaddrs } })
   }
-}
-
-function latin(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1')
 }
