@@ -3,7 +3,7 @@
 import type { Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { limits } from '../../core/limits.ts'
-import { type CircuitMessage, decodeHop, decodeStop, encodeHop, encodeStop, hopTypes, stopTypes } from './messages.ts'
+import { type CircuitMessage, decodeCircuit, encodeCircuit, hopTypes, stopTypes } from './messages.ts'
 
 interface Signalled {
   signal: AbortSignal
@@ -20,10 +20,9 @@ export interface CircuitStream {
 
 export function circuitStream(stream: Stream, kind: 'hop' | 'stop'): CircuitStream {
   const messages = lpStream(stream, { maxDataLength: limits.circuitMessageBytesMax })
-  const [encode, decode] = kind === 'hop' ? [encodeHop, decodeHop] : [encodeStop, decodeStop]
-  const write = (message: CircuitMessage, options: Signalled) => messages.write(encode(message), options)
+  const write = (message: CircuitMessage, options: Signalled) => messages.write(encodeCircuit(kind, message), options)
   return {
-    read: async (options) => decode((await messages.read(options)).subarray()),
+    read: async (options) => decodeCircuit(kind, (await messages.read(options)).subarray()),
     write,
     async refuse(status, options) {
       await write({ type: kind === 'hop' ? hopTypes.status : stopTypes.status, status }, options)

@@ -46,26 +46,9 @@ export interface CircuitMessage {
 }
 
 // The same words have other numbers in the two protocols.
-const hopNumbers = { type: 1, peer: 2, reservation: 3, limits: 4, status: 5 }
-const stopNumbers = { type: 1, peer: 2, reservation: -1, limits: 3, status: 4 }
-type Numbers = typeof hopNumbers
-
-export function encodeHop(message: CircuitMessage): Uint8Array {
-  return encode(message, hopNumbers)
-}
-
-export function encodeStop(message: CircuitMessage): Uint8Array {
-  return encode(message, stopNumbers)
-}
-
-/** Throws CIRCUIT_FAILED for what is no such message. */
-export function decodeHop(bytes: Uint8Array): CircuitMessage {
-  return decode(bytes, hopNumbers)
-}
-
-/** Throws CIRCUIT_FAILED for what is no such message. */
-export function decodeStop(bytes: Uint8Array): CircuitMessage {
-  return decode(bytes, stopNumbers)
+const fieldNumbers = {
+  hop: { type: 1, peer: 2, reservation: 3, limits: 4, status: 5 },
+  stop: { type: 1, peer: 2, reservation: -1, limits: 3, status: 4 },
 }
 
 /** A status as people read it. */
@@ -82,7 +65,9 @@ export function statusName(status: number | undefined): string {
   return names[status ?? 0] ?? `it answered ${status === undefined ? 'nothing that is known' : `status ${status}`}`
 }
 
-function encode({ type, peer, reservation, limits: most, status }: CircuitMessage, numbers: Numbers): Uint8Array {
+export function encodeCircuit(kind: 'hop' | 'stop', message: CircuitMessage): Uint8Array {
+  const { type, peer, reservation, limits: most, status } = message
+  const numbers = fieldNumbers[kind]
   const pieces = [
     ...(type === undefined ? [] : varintField(numbers.type, type)),
     ...(peer ? bytesField(numbers.peer, ...bytesField(1, peer)) : []),
@@ -104,7 +89,9 @@ function limitFields({ seconds, bytes }: CircuitLimits): Uint8Array[] {
   ]
 }
 
-function decode(bytes: Uint8Array, numbers: Numbers): CircuitMessage {
+/** Throws CIRCUIT_FAILED for what is no such message. */
+export function decodeCircuit(kind: 'hop' | 'stop', bytes: Uint8Array): CircuitMessage {
+  const numbers = fieldNumbers[kind]
   const message: CircuitMessage = { type: undefined }
   try {
     for (const { number, value, bytes: inner } of fields(bytes)) {

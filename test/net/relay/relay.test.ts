@@ -13,7 +13,7 @@ import { openCalls } from '../../../src/core/calls/calls.ts'
 import type { Channel } from '../../../src/core/ports.ts'
 import type { Host } from '../../../src/net/host.ts'
 import { newIdentity, peerIdOf } from '../../../src/net/identity.ts'
-import { type CircuitMessage, encodeHop, hopProtocol } from '../../../src/net/relay/messages.ts'
+import { type CircuitMessage, encodeCircuit, hopProtocol } from '../../../src/net/relay/messages.ts'
 import { until } from '../../twins/until.ts'
 import { addressOf, freePort, testHost } from '../hosts.ts'
 
@@ -161,10 +161,10 @@ test('a peer with one dead relay among its addresses is reached over the other',
 })
 
 const bad: [what: string, answer: (nowSeconds: number) => Uint8Array | undefined, told: RegExp][] = [
-  ['refuses', () => encodeHop({ type: 2, status: 200 }), /takes no more reservations/],
+  ['refuses', () => encodeCircuit('hop', { type: 2, status: 200 }), /takes no more reservations/],
   ['answers with nonsense', () => new Uint8Array(20).fill(0xff), /no message of a relay/],
-  ['gives a place that has ended', (now) => encodeHop(placeUntil(now - 10)), /ended already/],
-  ['gives no place though it says so', () => encodeHop({ type: 2, status: 100 }), /without saying which/],
+  ['gives a place that has ended', (now) => encodeCircuit('hop', placeUntil(now - 10)), /ended already/],
+  ['gives no place though it says so', () => encodeCircuit('hop', { type: 2, status: 100 }), /without saying which/],
   ['hangs up', () => undefined, /relay/],
 ]
 
@@ -185,7 +185,8 @@ test('of what a relay claims of its addresses only its own count, and few', asyn
   const nowSeconds = Math.floor(systemClock.nowMs() / 1000)
   const stranger = peerIdOf(newIdentity())
   await using liar = await scriptedRelay(() =>
-    encodeHop(
+    encodeCircuit(
+      'hop',
       placeUntil(nowSeconds + 3_000, [
         `/ip4/8.8.8.8/tcp/1/p2p/${stranger}`,
         `/ip4/9.9.9.9/tcp/1/p2p/${stranger}/p2p-circuit`,
