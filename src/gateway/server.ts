@@ -8,9 +8,8 @@ import { BaseError } from '../base/errors.ts'
 import { lazy } from '../base/lazy.ts'
 import { limits } from '../core/limits.ts'
 import { times } from '../core/times.ts'
-import { NodeError } from '../home/errors.ts'
 import { listen } from '../http/listen.ts'
-import { drained, taken } from '../http/replies.ts'
+import { abortOnDisconnect, drained, taken } from '../http/replies.ts'
 import { shareConnections } from '../http/request-rate.ts'
 import type { Listen, Listening } from '../operations/links/home-listener.ts'
 import { showsContent } from './access.ts'
@@ -198,10 +197,7 @@ async function respond(
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
-  const gone = new AbortController()
-  response.once('close', () => {
-    if (!response.writableFinished) gone.abort(new NodeError('CLIENT_GONE', 'the reader went away'))
-  })
+  const gone = abortOnDisconnect(response, 'the reader went away')
   const late = () => new BaseError('TIMED_OUT', `this was not found within ${times.gatewayMs / 1000} seconds`)
   const begun = deps.clock.timer(times.gatewayMs, () => gone.abort(late()))
   const isHead = request.method === 'HEAD'

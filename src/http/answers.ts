@@ -15,7 +15,7 @@ import { settingWarning } from '../home/config-warnings.ts'
 import { describeError, NodeError } from '../home/errors.ts'
 import { faultOf } from './check.ts'
 import type { Route } from './legacy.ts'
-import { accepts, drained, dropBody } from './replies.ts'
+import { abortOnDisconnect, accepts, drained, dropBody } from './replies.ts'
 import { readQuantities } from './typed-arguments.ts'
 
 type Args = Record<string, unknown>
@@ -58,10 +58,7 @@ export function serveOperations(
     if (!asked) return reply.callNotFound()
     const { named, read } = asked
     const { operation } = named
-    const gone = new AbortController()
-    reply.raw.on('close', () => {
-      if (!reply.raw.writableFinished) gone.abort(new NodeError('CLIENT_GONE', 'the caller went away'))
-    })
+    const gone = abortOnDisconnect(reply.raw, 'the caller went away')
     try {
       if (named.isLegacyStream && !(request.body instanceof Readable))
         throw new NodeError('REQUEST_INVALID', `the content goes into the body, as ${octets}`)

@@ -9,7 +9,7 @@ import { thumbnailSizeOf } from '../operations/thumbnails/sizes.ts'
 import { called, isKnown } from './content-headers.ts'
 import { isActive, leaksAddress, refineType, typeByName } from './media-type.ts'
 import { rangeOf } from './ranges.ts'
-import { drained } from './replies.ts'
+import { abortOnDisconnect, drained } from './replies.ts'
 
 export interface FilePeer {
   readonly folders: Pick<PeerFolders, 'stat' | 'read' | 'thumbnail' | 'zip'>
@@ -46,11 +46,7 @@ export function serveFiles(
     method: ['GET', 'HEAD'],
     url: route,
     handler: async (request, reply) => {
-      const gone = new AbortController()
-      reply.raw.on('close', () => {
-        if (!reply.raw.writableFinished) gone.abort(new NodeError('CLIENT_GONE', 'the reader went away'))
-      })
-      const { signal } = gone
+      const { signal } = abortOnDisconnect(reply.raw, 'the reader went away')
       const { folders } = await peerFor(request)
       const asked = { ...parseAddress(request.url), folders, headers: request.headers, signal }
       const { query } = asked

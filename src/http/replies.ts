@@ -38,6 +38,15 @@ export function drained(raw: FastifyReply['raw'], signal: AbortSignal): Promise<
   })
 }
 
+/** Aborts with CLIENT_GONE and this sentence if the connection closes before the whole answer is sent. */
+export function abortOnDisconnect(response: ServerResponse, sentence: string): AbortController {
+  const gone = new AbortController()
+  response.once('close', () => {
+    if (!response.writableFinished) gone.abort(new NodeError('CLIENT_GONE', sentence))
+  })
+  return gone
+}
+
 /** Drops the rest of a request's body. An abandoned iterator still listens for `readable`, which would keep the stream paused. */
 export function dropBody(request: IncomingMessage): IncomingMessage {
   return request.removeAllListeners('readable').resume()

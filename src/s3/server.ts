@@ -4,9 +4,8 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { type Clock, systemClock } from '../base/clock.ts'
 import { type Log, silentLog } from '../base/log.ts'
 import { systemRandom } from '../base/random.ts'
-import { NodeError } from '../home/errors.ts'
 import { type Exposed, FailedLogins, openExposed } from '../http/exposed.ts'
-import { dropBody } from '../http/replies.ts'
+import { abortOnDisconnect, dropBody } from '../http/replies.ts'
 import type { LocalPeer } from '../operations/local-peer.ts'
 import { Addressing } from './addressing.ts'
 import { authenticate, claimOf } from './authenticate.ts'
@@ -62,10 +61,7 @@ export function openS3(
 
 async function respond(deps: ServerDeps, incoming: IncomingMessage, response: ServerResponse): Promise<void> {
   const wire = wireOf(incoming, response)
-  const gone = new AbortController()
-  response.once('close', () => {
-    if (!response.writableFinished) gone.abort(new NodeError('CLIENT_GONE', 'the client closed the connection'))
-  })
+  const gone = abortOnDisconnect(response, 'the client closed the connection')
   try {
     await answer(deps, { incoming, response, wire }, gone)
   } catch (error) {
