@@ -10,13 +10,12 @@ import { limits } from '../core/limits.ts'
 import { times } from '../core/times.ts'
 import { listen } from '../http/listen.ts'
 import { abortOnDisconnect, drained, taken } from '../http/replies.ts'
-import { shareConnections } from '../http/request-rate.ts'
+import { shareConnections, UnderWay } from '../http/request-rate.ts'
 import type { Listen, Listening } from '../operations/links/home-listener.ts'
 import { showsContent } from './access.ts'
 import { type AnswerDeps, type AnswerOptions, answer, type Remembered, sentenceFor } from './answer.ts'
 import type { LinkPages, LinkPagesDeps } from './links/serve.ts'
 import { Refused, type Reply } from './reply.ts'
-import { UnderWay } from './under-way.ts'
 import { Ways } from './ways.ts'
 
 export interface Gateway extends AsyncDisposable {
@@ -55,7 +54,7 @@ const shared = {
 export async function openGateway(deps: GatewayDeps, options: GatewayOptions): Promise<Gateway> {
   const { host, port, network } = options
   const server = limitedServer(network === 'open' ? shared : always)
-  const underWay = new UnderWay()
+  const underWay = new UnderWay({ perClient: limits.gatewayRequestsPerClient, total: limits.gatewayRequestsMax })
   const pages = lazy(async () => new (await import('./links/serve.ts')).LinkPages(deps))
   const all = { ...deps, pages, ways: new Ways() }
   const serve = (request: IncomingMessage, response: ServerResponse) => {

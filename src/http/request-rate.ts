@@ -20,25 +20,43 @@ export class RequestRate {
   }
 }
 
+/** Counts open requests or connections, in all and for each client. This machine and its proxies are bounded only by the total. */
+export class UnderWay {
+  readonly #most: { perClient: number; total: number }
+  readonly #clients = new Map<string, number>()
+  #all = 0
+
+  constructor(most: { perClient: number; total: number }) {
+    this.#most = most
+  }
+
+  /** Counts one until the returned function is called; undefined if there are too many already. */
+  begin(address: string): (() => void) | undefined {
+    const client = clientOf(address)
+    const count = this.#clients.get(client) ?? 0
+    const isTooMuch = !isHere(address) && count >= this.#most.perClient
+    if (isTooMuch || this.#all >= this.#most.total) return undefined
+    this.#clients.set(client, count + 1)
+    this.#all++
+    return () => {
+      this.#all--
+      const left = this.#clients.get(client)! - 1
+      if (left === 0) this.#clients.delete(client)
+      else this.#clients.set(client, left)
+    }
+  }
+}
+
 /** Drops connections of a client that has too many. */
 export function shareConnections(server: Pick<Server, 'on'>): void {
-  // As many as the server lets be open.
-  const open = new Map<string, number>()
+  // The server limits the total itself.
+  const open = new UnderWay({ perClient: limits.routingConnectionsPerClient, total: Number.POSITIVE_INFINITY })
   server.on('connection', (socket: Socket) => {
     const { remoteAddress = '' } = socket
     if (isHere(remoteAddress)) return
-    const client = clientOf(remoteAddress)
-    const count = open.get(client) ?? 0
-    if (count >= limits.routingConnectionsPerClient) {
-      socket.destroy()
-      return
-    }
-    open.set(client, count + 1)
-    socket.once('close', () => {
-      const left = open.get(client)! - 1
-      if (left === 0) open.delete(client)
-      else open.set(client, left)
-    })
+    const end = open.begin(remoteAddress)
+    if (end) socket.once('close', end)
+    else socket.destroy()
   })
 }
 

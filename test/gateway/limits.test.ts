@@ -14,8 +14,8 @@ import { tarOf } from '../../src/files/read/tar.ts'
 import { Room, zipOf } from '../../src/files/read/zip.ts'
 import { type Asker, refusalOf } from '../../src/gateway/access.ts'
 import { dataPage } from '../../src/gateway/data-page.ts'
-import { UnderWay } from '../../src/gateway/under-way.ts'
 import { rangeOf } from '../../src/http/ranges.ts'
+import { UnderWay } from '../../src/http/request-rate.ts'
 import { blocks, entry, fileIn, folder, gatewayAt, leaf, state } from '../twins/gateway.ts'
 import { settled } from '../twins/until.ts'
 
@@ -124,7 +124,7 @@ test('headers are short, and a request that is none is refused', async () => {
 })
 
 test('one client has a part of all requests, and this machine all of them', () => {
-  const underWay = new UnderWay()
+  const underWay = new UnderWay({ perClient: limits.gatewayRequestsPerClient, total: limits.gatewayRequestsMax })
   const begun = (address: string, count: number) =>
     Array.from({ length: count }, () => underWay.begin(address)).filter((end) => end !== undefined)
   const ends = begun('192.0.2.1', limits.gatewayRequestsMax)
