@@ -5,23 +5,13 @@ import { join } from 'node:path'
 import { Home } from '../home/home.ts'
 import { openPeer } from '../operations/open.ts'
 import { run as runProgram, secondsOf } from './others/program.ts'
-import type { BenchOptions, BenchResult, Figure } from './report.ts'
+import { type BenchOptions, type BenchResult, type Figure, figure, figureBeside } from './report.ts'
 import { copySeconds, largeFile, smallFiles } from './workload.ts'
 
 export async function benchAdd({ directory, runs, sizeBytes, files, signal, say }: BenchOptions): Promise<BenchResult> {
-  const large: Figure = {
-    what: 'add one file, durable',
-    unit: 'MB/s',
-    values: [],
-    ceiling: { what: 'cp + sync', values: [] },
-  }
-  const small: Figure = {
-    what: 'add 4 KiB files, durable',
-    unit: 'files/s',
-    values: [],
-    ceiling: { what: 'cp + sync', values: [] },
-  }
-  const running: Figure = { what: 'add 4 KiB files by a running peer, durable', unit: 'files/s', values: [] }
+  const large = figureBeside('add one file, durable', 'MB/s', 'cp + sync')
+  const small = figureBeside('add 4 KiB files, durable', 'files/s', 'cp + sync')
+  const running = figure('add 4 KiB files by a running peer, durable', 'files/s')
   const hasOpenssl = await runProgram('openssl', ['version']).then(
     () => true,
     () => false,
@@ -39,9 +29,9 @@ export async function benchAdd({ directory, runs, sizeBytes, files, signal, say 
     signal.throwIfAborted()
     say(`run ${run + 1} of ${runs}`)
     const at = (name: string) => join(directory, `${name}-${run}`)
-    large.ceiling?.values.push(sizeBytes / 1e6 / (await copySeconds(file, at('copied-large'))))
+    large.ceiling.values.push(sizeBytes / 1e6 / (await copySeconds(file, at('copied-large'))))
     large.values.push(sizeBytes / 1e6 / (await addSeconds(file, at('home-large'), signal)))
-    small.ceiling?.values.push(files / (await copySeconds(folder, at('copied-small'))))
+    small.ceiling.values.push(files / (await copySeconds(folder, at('copied-small'))))
     small.values.push(files / (await addSeconds(folder, at('home-small'), signal)))
     running.values.push(files / (await addSeconds(folder, at('home-running'), signal, { online: true })))
     if (hasOpenssl)

@@ -2,7 +2,7 @@
 // fetcher's store, beside a bare stream between the same two processes that stores nothing.
 import { join } from 'node:path'
 import type { FetchCommand, RoleAnswer } from './fetch-role.ts'
-import type { BenchOptions, BenchResult, Figure } from './report.ts'
+import { type BenchOptions, type BenchResult, type Figure, figure, figureBeside } from './report.ts'
 import { Role } from './role.ts'
 import { largeFile, smallFiles } from './workload.ts'
 
@@ -14,9 +14,8 @@ export async function benchFetch({
   signal,
   say,
 }: BenchOptions): Promise<BenchResult> {
-  const raw = { what: 'bare libp2p stream, nothing stored', values: [] as number[] }
-  const large: Figure = { what: 'fetch one file, verified and durable', unit: 'MB/s', values: [], ceiling: raw }
-  const small: Figure = { what: 'fetch 4 KiB files, verified and durable', unit: 'files/s', values: [] }
+  const large = figureBeside('fetch one file, verified and durable', 'MB/s', 'bare libp2p stream, nothing stored')
+  const small = figure('fetch 4 KiB files, verified and durable', 'files/s')
   const paths = [await largeFile(directory, sizeBytes), await smallFiles(directory, files)]
   using server = new Role<FetchCommand, RoleAnswer>('fetch-role', signal)
   using fetcher = new Role<FetchCommand, RoleAnswer>('fetch-role', signal)
@@ -27,7 +26,7 @@ export async function benchFetch({
     say(`run ${run + 1} of ${runs}`)
     const home = (name: string) => join(directory, `fetcher-${name}-${run}`)
     const rawRun = await fetcher.ask({ ...common, home: home('raw'), rawBytes: sizeBytes })
-    raw.values.push(sizeBytes / 1e6 / rawRun.seconds)
+    large.ceiling.values.push(sizeBytes / 1e6 / rawRun.seconds)
     const largeRun = await fetcher.ask({ ...common, home: home('large'), cid: largeCid })
     large.values.push(sizeBytes / 1e6 / largeRun.seconds)
     const smallRun = await fetcher.ask({ ...common, home: home('small'), cid: smallCid })

@@ -8,7 +8,7 @@ import { formatSize } from '../core/units.ts'
 import type { FolderAnswer, FolderCommand } from './folder-role.ts'
 import { findProgram } from './others/program.ts'
 import { startPair, syncthingName } from './others/syncthing.ts'
-import { type BenchOptions, type BenchResult, type Figure, median } from './report.ts'
+import { type BenchOptions, type BenchResult, type Figure, figure, figureBeside, median } from './report.ts'
 import { Role } from './role.ts'
 
 /** Two machines that keep folders the same. */
@@ -31,18 +31,14 @@ export async function benchFolder(options: BenchOptions): Promise<BenchResult> {
   const isBeside = command !== undefined
   if (!isBeside) say('Syncthing is not installed: there is nothing beside it')
   const other = isBeside ? await syncthingName(command) : ''
-  const beside = (what: string, unit: Figure['unit']): Figure & { ceiling?: { what: string; values: number[] } } => ({
-    what,
-    unit,
-    values: [],
-    ...(isBeside && { ceiling: { what: other, values: [] } }),
-  })
+  const beside = (what: string, unit: Figure['unit']): Figure =>
+    isBeside ? figureBeside(what, unit, other) : figure(what, unit)
   const figures = {
     many: beside(`first copy of ${files} files of 4 KiB`, 's'),
     large: beside(`first copy of ${formatSize(sizeBytes)}`, 's'),
     lean: beside(`first copy of ${formatSize(sizeBytes)}, lean on both machines`, 's'),
     change: beside('a small change is on the other machine after, median of some', 'ms'),
-    moved: { what: `moved for one byte overwritten in ${formatSize(sizeBytes)}`, unit: 'MB', values: [] } as Figure,
+    moved: figure(`moved for one byte overwritten in ${formatSize(sizeBytes)}`, 'MB'),
   }
   for (let run = 0; run < runs; run++) {
     say(`run ${run + 1} of ${runs}`)

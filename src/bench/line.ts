@@ -6,7 +6,7 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { FetchCommand, RoleAnswer } from './fetch-role.ts'
 import { freePort } from './others/program.ts'
-import type { BenchOptions, BenchResult, Figure } from './report.ts'
+import { type BenchOptions, type BenchResult, figureBeside } from './report.ts'
 import { Role } from './role.ts'
 import { type LineOptions, SlowLine } from './slow-line.ts'
 import { largeFile } from './workload.ts'
@@ -27,13 +27,13 @@ export async function benchLine(options: BenchOptions): Promise<BenchResult> {
   const files = Math.min(options.files, filesInDeep)
   const large = await largeFile(directory, sizeBytes)
   const [flat, deep] = [await folder(directory, 'flat', files, 1), await folder(directory, 'deep', files, levels)]
-  const beside = (what: string, unit: Figure['unit'], ceiling: string) => {
-    const values: number[] = []
-    return { what, unit, values: [] as number[], ceiling: { what: ceiling, values } }
-  }
-  const delayed = beside(`get one file over a line of 100 Mbit/s, ${delayMs} ms there and back`, 'MB/s', 'no delay')
-  const deeper = beside(`get ${files} files ${levels} levels deep over that line`, 'files/s', 'all in one folder')
-  const three = beside('get one file from three machines with such a line each', 'MB/s', 'from one')
+  const delayed = figureBeside(
+    `get one file over a line of 100 Mbit/s, ${delayMs} ms there and back`,
+    'MB/s',
+    'no delay',
+  )
+  const deeper = figureBeside(`get ${files} files ${levels} levels deep over that line`, 'files/s', 'all in one folder')
+  const three = figureBeside('get one file from three machines with such a line each', 'MB/s', 'from one')
   for (let run = 0; run < runs; run++) {
     say(`a line with a delay: run ${run + 1} of ${runs}`)
     const length = { roundTripMs: 0, bytesPerSecond }

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { sleep, systemClock } from '../base/clock.ts'
 import { freePort } from './others/program.ts'
 import type { ReachAnswer, ReachCommand } from './reach-role.ts'
-import type { BenchOptions, BenchResult, Figure } from './report.ts'
+import { type BenchOptions, type BenchResult, figure, figureBeside } from './report.ts'
 import { Role } from './role.ts'
 import { SlowLine } from './slow-line.ts'
 
@@ -19,12 +19,10 @@ type Peer = Role<ReachCommand, ReachAnswer>
 
 export async function benchReach(options: BenchOptions): Promise<BenchResult> {
   const { runs, say } = options
-  const figure = (what: string, unit: Figure['unit']): Figure => ({ what, unit, values: [] })
   const warm = figure('first block of a peer met before, through a connected relay', 'round trips')
   const cold = figure('the same through a relay that is not connected yet', 'round trips')
   const loopback = figure('connection to first block on loopback', 'ms')
-  const direct = { what: 'direct', values: [] as number[] }
-  const relayed: Figure = { what: 'transfer through a relay', unit: 'MB/s', values: [], ceiling: direct }
+  const relayed = figureBeside('transfer through a relay', 'MB/s', 'direct')
   const again = figure('its only relay killed and started again, to first block', 's')
   for (let run = 0; run < runs; run++) {
     say(`run ${run + 1} of ${runs}`)
@@ -34,7 +32,7 @@ export async function benchReach(options: BenchOptions): Promise<BenchResult> {
     cold.values.push(far.cold)
     const near = await onLoopback({ ...options, directory })
     loopback.values.push(near.firstBlockMs)
-    direct.values.push(near.direct)
+    relayed.ceiling.values.push(near.direct)
     relayed.values.push(near.relayed)
     again.values.push(near.againSeconds)
   }

@@ -8,7 +8,7 @@ import type { PeerId } from '../core/peer.ts'
 import { newSecret } from '../net/secrets/keys.ts'
 import { p99 } from './load.ts'
 import type { RecordsAnswer, RecordsCommand, Work } from './records-role.ts'
-import type { BenchOptions, BenchResult, Figure } from './report.ts'
+import { type BenchOptions, type BenchResult, figure, figureBeside } from './report.ts'
 import { Role } from './role.ts'
 
 const inFlight = 64
@@ -44,18 +44,13 @@ export async function benchRecords({ directory, runs, signal, say }: BenchOption
 }
 
 function emptyFigures() {
-  const figure = (what: string, unit: Figure['unit']): Figure => ({ what, unit, values: [] })
-  const beside = (what: string, unit: Figure['unit'], ceiling: string) => ({
-    ...figure(what, unit),
-    ceiling: { what: ceiling, values: [] as number[] },
-  })
   return {
-    writes: beside(`quorum writes, ${inFlight} in flight`, 'writes/s', 'durable writes to one catalog'),
-    reads: beside(`quorum reads, ${inFlight} in flight`, 'reads/s', 'bare requests and answers'),
+    writes: figureBeside(`quorum writes, ${inFlight} in flight`, 'writes/s', 'durable writes to one catalog'),
+    reads: figureBeside(`quorum reads, ${inFlight} in flight`, 'reads/s', 'bare requests and answers'),
     writesSlowest: figure('quorum writes at half that load, p99', 'ms'),
     readsSlowest: figure('quorum reads at half that load, p99', 'ms'),
-    writesAlone: beside('quorum writes, one at a time', 'writes/s', 'durable writes to one catalog'),
-    readsAlone: beside('quorum reads, one at a time', 'reads/s', 'bare requests and answers'),
+    writesAlone: figureBeside('quorum writes, one at a time', 'writes/s', 'durable writes to one catalog'),
+    readsAlone: figureBeside('quorum reads, one at a time', 'reads/s', 'bare requests and answers'),
     newsAtOwners: figure('until watchers at owners hear of a write, p99', 'ms'),
     newsAtOthers: figure('until a watcher at a member that holds nothing hears of a write, p99', 'ms'),
     noticed: figure('until a killed member is shown dead by all', 's'),

@@ -8,7 +8,7 @@ import { sleep, systemClock } from '../base/clock.ts'
 import { formatSize } from '../core/units.ts'
 import type { PlanningAnswer, PlanningCommand } from './planning-role.ts'
 import type { Look, RepairAnswer, RepairCommand } from './repair-role.ts'
-import { type BenchOptions, type BenchResult, type Figure, median } from './report.ts'
+import { type BenchOptions, type BenchResult, type Figure, figure, figureBeside, median } from './report.ts'
 import { Role } from './role.ts'
 
 export interface RepairOptions extends BenchOptions {
@@ -52,24 +52,19 @@ export async function benchRepair(options: RepairOptions): Promise<BenchResult> 
 }
 
 function emptyFigures({ pins, pinnedBytes, sizeBytes, budget }: RepairOptions) {
-  const figure = (what: string, unit: Figure['unit']): Figure => ({ what, unit, values: [] })
-  const beside = (what: string, unit: Figure['unit'], ceiling: string) => ({
-    ...figure(what, unit),
-    ceiling: { what: ceiling, values: [] as number[] },
-  })
   const size = formatSize(sizeBytes)
   const get = `get of ${size} from one peer while others repair at ${formatSize(budget)}/s`
   return {
-    rate: beside('repair, durable', 'MB/s', `fetch of ${size} from one peer, durable`),
+    rate: figureBeside('repair, durable', 'MB/s', `fetch of ${size} from one peer, durable`),
     replacing: figure(
       `until ${pins} pins of ${formatSize(pinnedBytes)} have ${copies} copies again, from the first given away`,
       's',
     ),
     killed: figure('the same from the kill', 's'),
-    copied: beside('copied for that', 'MB', 'what the killed member held'),
-    serving: beside(`${get}, by one that serves them`, 's', 'without'),
+    copied: figureBeside('copied for that', 'MB', 'what the killed member held'),
+    serving: figureBeside(`${get}, by one that serves them`, 's', 'without'),
     servingLoss: figure('speed that it loses', '%'),
-    repairing: beside(`${get}, by one that repairs`, 's', 'without'),
+    repairing: figureBeside(`${get}, by one that repairs`, 's', 'without'),
     repairingLoss: figure('speed that it loses', '%'),
   }
 }

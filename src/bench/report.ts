@@ -37,6 +37,16 @@ export interface BenchOptions {
   say: (sentence: string) => void
 }
 
+/** A figure that has no runs yet. */
+export function figure(what: string, unit: Figure['unit']): Figure {
+  return { what, unit, values: [] }
+}
+
+/** The same with a ceiling. */
+export function figureBeside(what: string, unit: Figure['unit'], ceiling: string): Figure & { ceiling: Beside } {
+  return { ...figure(what, unit), ceiling: { what: ceiling, values: [] } }
+}
+
 export function median(values: number[]): number {
   const sorted = values.toSorted((a, b) => a - b)
   const middle = sorted.length >> 1

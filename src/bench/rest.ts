@@ -10,7 +10,7 @@ import { sleep, systemClock } from '../base/clock.ts'
 import { platform } from '../base/platform.ts'
 import { heapFlags } from '../node/heap.ts'
 import { run, secondsOf } from './others/program.ts'
-import type { BenchOptions, BenchResult, Figure } from './report.ts'
+import { type BenchOptions, type BenchResult, figure } from './report.ts'
 
 const launcher = fileURLToPath(new URL('../../src/cli/launch.js', import.meta.url))
 const quiet = ['--listen', '/ip4/127.0.0.1/tcp/0', '--api', '127.0.0.1:0', '--no-mdns', '--no-upnp']
@@ -20,7 +20,6 @@ const restMs = 5_000
 const tickSeconds = 0.01
 
 export async function benchRest({ directory, runs, signal, say }: BenchOptions): Promise<BenchResult> {
-  const figure = (what: string, unit: Figure['unit']): Figure => ({ what, unit, values: [] })
   const ready = figure('from the command to a ready peer', 's')
   const memory = figure('memory of a peer at rest', 'MB')
   const processor = figure('processor time of a peer at rest', '%')
