@@ -11,6 +11,7 @@ import { newIdentity } from '../net/identity.ts'
 import { countBuffersAsHeap } from '../node/heap.ts'
 import { openPeer } from '../operations/open.ts'
 import { openStore } from '../store/open.ts'
+import { secondsOf } from './others/program.ts'
 import { answerParent } from './role.ts'
 
 /** Where it listens, and where others are told that it does; a free port of loopback if left out. */
@@ -37,8 +38,6 @@ export type FetchCommand =
 
 export interface RoleAnswer {
   seconds: number
-  /** Of this process since it started, the system's work for it included. */
-  cpuSeconds: number
   peakRssBytes: number
   line?: string
   rawAddress?: string
@@ -56,8 +55,7 @@ countBuffersAsHeap()
 
 answerParent<FetchCommand, RoleAnswer>(async (command) => {
   const answer = await { serve, hold, fetch }[command.role](command as never)
-  const { userCPUTime, systemCPUTime, maxRSS } = process.resourceUsage()
-  return { seconds: 0, cpuSeconds: (userCPUTime + systemCPUTime) / 1e6, peakRssBytes: maxRSS * 1024, ...answer }
+  return { seconds: 0, peakRssBytes: process.resourceUsage().maxRSS * 1024, ...answer }
 })
 
 async function serve(command: FetchCommand & { role: 'serve' }): Promise<Partial<RoleAnswer>> {
@@ -93,20 +91,13 @@ async function sendRaw(channel: Channel): Promise<void> {
 
 async function fetch(command: FetchCommand & { role: 'fetch' }): Promise<Partial<RoleAnswer>> {
   const { cid, output, rawBytes } = command
-  if (rawBytes !== undefined) return await timed(() => readRaw(command.home, command.rawAddress, rawBytes))
+  if (rawBytes !== undefined)
+    return { seconds: await secondsOf(() => readRaw(command.home, command.rawAddress, rawBytes)) }
   if (cid === undefined) return {}
   await using peer = await online(command.home, givesNothing)
   await peer.join(command.line)
   await sleep(systemClock, command.settleMs ?? 0)
-  return await timed(() => (output === undefined ? peer.pinAdd(cid) : peer.get(cid, { output })))
-}
-
-async function timed(work: () => Promise<unknown>): Promise<Pick<RoleAnswer, 'seconds' | 'cpuSeconds'>> {
-  const startedMs = systemClock.monotonicMs()
-  const before = process.cpuUsage()
-  await work()
-  const { user, system } = process.cpuUsage(before)
-  return { seconds: (systemClock.monotonicMs() - startedMs) / 1000, cpuSeconds: (user + system) / 1e6 }
+  return { seconds: await secondsOf(() => (output === undefined ? peer.pinAdd(cid) : peer.get(cid, { output }))) }
 }
 
 async function readRaw(home: string, address: string, sizeBytes: number): Promise<void> {

@@ -15,8 +15,6 @@ export interface FolderAnswer {
   line?: string
   isInStep?: boolean
   receivedBytes?: number
-  rssBytes?: number
-  cpuSeconds?: number
 }
 
 const quiet = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
@@ -36,9 +34,7 @@ answerParent<FolderCommand, FolderAnswer>(async (command) => {
   if (command.do === 'open') await peer.folders.open(command.name, command.path, { lean: command.lean })
   if (command.do !== 'look') return {}
   const { bytesReceived = 0 } = (await peer.status()) as Status
-  const { userCPUTime, systemCPUTime } = process.resourceUsage()
-  const figures = { rssBytes: process.memoryUsage.rss(), cpuSeconds: (userCPUTime + systemCPUTime) / 1e6 }
   for await (const { state, files } of peer.folders.status(command.name))
-    return { isInStep: state === 'in step' && files > 0, receivedBytes: bytesReceived, ...figures }
+    return { isInStep: state === 'in step' && files > 0, receivedBytes: bytesReceived }
   return {}
 })

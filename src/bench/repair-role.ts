@@ -10,6 +10,7 @@ import { Home } from '../home/home.ts'
 import { countBuffersAsHeap } from '../node/heap.ts'
 import type { LocalPeer } from '../operations/local-peer.ts'
 import { openPeer } from '../operations/open.ts'
+import { secondsOf } from './others/program.ts'
 import { answerParent } from './role.ts'
 
 export type RepairCommand =
@@ -74,9 +75,9 @@ async function answer(command: RepairCommand): Promise<RepairAnswer> {
       return { cids }
     }
     case 'fetch':
-      return { seconds: await timed(() => fetched(own, command.cid)) }
+      return { seconds: await secondsOf(() => fetched(own, command.cid)) }
     case 'get':
-      return { seconds: await timed(() => own.get(command.cid, { output: command.output })) }
+      return { seconds: await secondsOf(() => own.get(command.cid, { output: command.output })) }
     case 'look':
       return { look: lookAt(await statusOf(own)) }
     case 'list': {
@@ -115,12 +116,6 @@ async function give(own: LocalPeer, { pins, pinBytes, copies }: RepairCommand & 
 /** What is exported is first brought here whole. */
 async function fetched(own: LocalPeer, cid: string): Promise<void> {
   for await (const _bytes of own.exportCar(cid)) return
-}
-
-async function timed(work: () => Promise<unknown>): Promise<number> {
-  const startedMs = systemClock.monotonicMs()
-  await work()
-  return (systemClock.monotonicMs() - startedMs) / 1_000
 }
 
 async function* randomBytes(sizeBytes: number): AsyncGenerator<Uint8Array> {
