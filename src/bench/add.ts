@@ -4,7 +4,7 @@
 import { join } from 'node:path'
 import { Home } from '../home/home.ts'
 import { openPeer } from '../operations/open.ts'
-import { run as runProgram, secondsOf } from './others/program.ts'
+import { run as runProgram, secondsOf, succeeds } from './others/program.ts'
 import { type BenchOptions, type BenchResult, type Figure, figure, figureBeside } from './report.ts'
 import { copySeconds, largeFile, smallFiles } from './workload.ts'
 
@@ -12,10 +12,7 @@ export async function benchAdd({ directory, runs, sizeBytes, files, signal, say 
   const large = figureBeside('add one file, durable', 'MB/s', 'cp + sync')
   const small = figureBeside('add 4 KiB files, durable', 'files/s', 'cp + sync')
   const running = figure('add 4 KiB files by a running peer, durable', 'files/s')
-  const hasOpenssl = await runProgram('openssl', ['version']).then(
-    () => true,
-    () => false,
-  )
+  const hasOpenssl = await succeeds('openssl', ['version'])
   const hashed = { what: 'openssl dgst -sha256', values: [] as number[] }
   const referenced: Figure = {
     what: 'add one file by reference',

@@ -1,18 +1,11 @@
 // nginx, which gives plain files from a folder as fast as the system can send them.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { freePort, Program, run, until } from './program.ts'
+import { freePort, Program, succeeds, until } from './program.ts'
 
 /** Its command, if it is installed. */
 export async function findNginx(): Promise<string | undefined> {
-  for (const command of ['nginx', '/usr/sbin/nginx'])
-    if (
-      await run(command, ['-v']).then(
-        () => true,
-        () => false,
-      )
-    )
-      return command
+  for (const command of ['nginx', '/usr/sbin/nginx']) if (await succeeds(command, ['-v'])) return command
   return undefined
 }
 

@@ -19,16 +19,15 @@ export const run = promisify(execFile)
 
 /** The first of these commands that there is. */
 export async function findProgram(...commands: (string | undefined)[]): Promise<string | undefined> {
-  for (const command of commands)
-    if (
-      command &&
-      (await run(command, ['--version']).then(
-        () => true,
-        () => false,
-      ))
-    )
-      return command
+  for (const command of commands) if (command && (await succeeds(command, ['--version']))) return command
   return undefined
+}
+
+export function succeeds(command: string, args: string[]): Promise<boolean> {
+  return run(command, args).then(
+    () => true,
+    () => false,
+  )
 }
 
 export class Program implements AsyncDisposable {
