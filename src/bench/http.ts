@@ -1,32 +1,19 @@
 // How fast the gateway of a peer gives files to whoever reads over HTTP, beside nginx with the same files from the same disk, and how
 // much later a reader gets the first byte of a file that another machine has than the fetch itself.
-import { spawn } from 'node:child_process'
 import { randomFillSync } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { Agent, type IncomingMessage, request } from 'node:http'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { fileURLToPath } from 'node:url'
 import { systemClock } from '../base/clock.ts'
-import { heapFlags } from '../node/heap.ts'
+import { launch, potluck, quiet } from './launcher.ts'
 import { closedLoop } from './load.ts'
 import { findNginx, startNginx } from './others/nginx.ts'
-import { run, secondsOf } from './others/program.ts'
+import { secondsOf } from './others/program.ts'
 import type { BenchOptions, BenchResult, Figure } from './report.ts'
 import { largeFile } from './workload.ts'
 
-const launcher = fileURLToPath(new URL('../../src/cli/launch.js', import.meta.url))
-const quiet = [
-  '--listen',
-  '/ip4/127.0.0.1/tcp/0',
-  '--api',
-  '127.0.0.1:0',
-  '--gateway',
-  '127.0.0.1:0',
-  '--no-mdns',
-  '--no-upnp',
-]
 const connections = 32
 const smallBytes = 4_096
 /** As many as a web page has, and not so many that a folder of them is one more thing to measure. */
@@ -82,29 +69,19 @@ interface RunningPeer extends AsyncDisposable {
 }
 
 async function startPeer(home: string, signal: AbortSignal): Promise<RunningPeer> {
-  const child = spawn(process.execPath, [...heapFlags, launcher, '--home', home, '--json', 'start', ...quiet], {
-    stdio: ['ignore', 'pipe', 'ignore'],
-  })
+  const child = launch('--home', home, '--json', 'start', ...quiet, '--gateway', '127.0.0.1:0')
   const [line] = await once(createInterface(child.stdout), 'line', { signal })
   const { api, gateway } = JSON.parse(String(line)) as { api: string; gateway: string }
   const { token } = JSON.parse(await readFile(join(home, 'api.json'), 'utf8')) as { token: string }
-  const stop = async () => {
-    const ended = once(child, 'exit')
-    if (child.exitCode === null && child.kill()) await ended
-  }
-  return { api, gateway, token, [Symbol.asyncDispose]: stop }
-}
-
-async function potluck(home: string, ...args: string[]): Promise<string> {
-  return (await run(process.execPath, [launcher, '--home', home, ...args])).stdout
+  return { ...child, api, gateway, token }
 }
 
 async function add(home: string, path: string): Promise<string> {
-  return (JSON.parse(await potluck(home, '--json', 'add', '--no-pin', path)) as { cid: string }).cid
+  return (JSON.parse(await potluck(home, 'add', '--no-pin', path)) as { cid: string }).cid
 }
 
 async function joinCluster(server: string, reader: string): Promise<void> {
-  const { line } = JSON.parse(await potluck(server, '--json', 'invite')) as { line: string }
+  const { line } = JSON.parse(await potluck(server, 'invite')) as { line: string }
   await potluck(reader, 'join', line)
 }
 

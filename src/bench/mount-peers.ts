@@ -1,8 +1,9 @@
 // The processes of `bench mount`: a server that holds a folder, and a laptop that stores none of it and mounts it.
 import { mkdir, readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { potluck } from './launcher.ts'
 import { freePort, Program, run, until } from './others/program.ts'
-import { benchBucket, potluck, startPeer } from './s3-clusters.ts'
+import { benchBucket, startPeer } from './s3-clusters.ts'
 
 export interface Pair {
   scope: AsyncDisposableStack

@@ -5,10 +5,11 @@ import { join } from 'node:path'
 import type { FolderEntry } from '../api/folder-files.ts'
 import { sleep, systemClock } from '../base/clock.ts'
 import { formatSize } from '../core/units.ts'
+import { potluck } from './launcher.ts'
 import { call, megabytesOf, type Pair, sharedMegabytesOf } from './mount-peers.ts'
 import { run, secondsOf, until } from './others/program.ts'
 import type { BenchOptions, Figure } from './report.ts'
-import { benchBucket as name, potluck } from './s3-clusters.ts'
+import { benchBucket as name } from './s3-clusters.ts'
 
 const seekBytes = 1 << 20
 const smallBytes = 4_096

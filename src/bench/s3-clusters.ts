@@ -2,23 +2,18 @@
 import { randomBytes } from 'node:crypto'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { heapFlags } from '../node/heap.ts'
+import { launcher, potluck } from './launcher.ts'
 import { freePort, Program, run, until } from './others/program.ts'
 import { benchRegion, type S3Endpoint } from './s3-client.ts'
 
 export const benchBucket = 'bench'
 const nodeNames = ['a', 'b', 'c']
-const launcher = fileURLToPath(new URL('../../src/cli/launch.js', import.meta.url))
 
 /** Its processes end with the scope that it was started in. */
 export interface S3Cluster {
   endpoint: S3Endpoint
   programs: Program[]
-}
-
-export async function potluck(home: string, ...args: string[]): Promise<string> {
-  return (await run(process.execPath, [launcher, '--home', home, '--json', ...args])).stdout
 }
 
 /** Starts one peer, and makes a key for it. */

@@ -2,19 +2,14 @@
 // becomes a pin, so the result differs between one peer and a cluster that replicates every pin.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { heapFlags } from '../../node/heap.ts'
+import { cpuMsOf, launcher, quiet } from '../launcher.ts'
 import { run, secondsOf } from '../others/program.ts'
 import { type Measurement, pathOf, type RowOptions, writeTree } from './rows.ts'
 
-const launcher = fileURLToPath(new URL('../../../src/cli/launch.js', import.meta.url))
-const quiet = ['--listen', '/ip4/127.0.0.1/tcp/0', '--api', '127.0.0.1:0', '--no-mdns', '--no-upnp']
 /** One path for this many files of the other rows: 10,000 at the default size. */
 const filesPerPath = 10
-/** Linux counts CPU time in hundredths of a second. */
-const msPerTick = 10
 
 export async function measureAdd(options: RowOptions): Promise<Measurement[]> {
   return [...(await measureOn(1, options)), ...(await measureOn(3, options))]
@@ -48,10 +43,10 @@ async function measureOn(peers: number, options: RowOptions): Promise<Measuremen
   const rateOf = async (paths: string[]) => files / (await secondsOf(() => potluck(0, ['add', ...paths])))
   const folder = await rateOf(['folder'])
   await potluck(0, ['wait'])
-  const beforeMs = await cpuMsOf(pids)
+  const beforeMs = await totalCpuMs(pids)
   const separate = await rateOf(Array.from({ length: files }, (_, index) => `paths/${pathOf(index)}`))
   await potluck(0, ['wait'])
-  const cpuMs = ((await cpuMsOf(pids)) - beforeMs) / peers / files
+  const cpuMs = ((await totalCpuMs(pids)) - beforeMs) / peers / files
   return [
     { what: `${name}: files`, unit: '', value: files },
     { what: `${name}: as one folder`, unit: 'files/s', value: folder },
@@ -61,14 +56,10 @@ async function measureOn(peers: number, options: RowOptions): Promise<Measuremen
   ]
 }
 
-async function cpuMsOf(pids: number[]): Promise<number> {
-  let ticks = 0
-  for (const pid of pids) {
-    const stat = await readFile(`/proc/${pid}/stat`, 'utf8')
-    const [user, system] = stat.slice(stat.lastIndexOf(')')).split(' ').slice(12)
-    ticks += Number(user) + Number(system)
-  }
-  return ticks * msPerTick
+async function totalCpuMs(pids: number[]): Promise<number> {
+  let cpuMs = 0
+  for (const pid of pids) cpuMs += await cpuMsOf(pid)
+  return cpuMs
 }
 
 /** Returns its process ID. */
