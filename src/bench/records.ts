@@ -101,25 +101,22 @@ async function measureNotice({ members }: Cluster, figures: Figures): Promise<vo
 }
 
 export function startCluster(directory: string, signal: AbortSignal): Cluster {
-  const roles: MemberRole[] = []
+  const stack = new DisposableStack()
   const members: Member[] = []
   const secret = Buffer.from(newSecret(systemRandom)).toString('base64')
   const bootstrap: string[] = []
   return {
     members,
     async join(name, capacity) {
-      const role: MemberRole = new Role('records-role', signal)
-      roles.push(role)
+      const role: MemberRole = stack.use(new Role('records-role', signal))
       const place = { home: join(directory, name), secret, bootstrap, zone: name, capacity }
       const { peer, address } = await role.ask({ do: 'open', ...place })
       const member = { role, peer: peer! }
       members.push(member)
       bootstrap.push(address!)
-      await Promise.all(roles.map((each) => each.ask({ do: 'gather', members: members.length })))
+      await Promise.all(members.map((each) => each.role.ask({ do: 'gather', members: members.length })))
       return member
     },
-    [Symbol.dispose]() {
-      for (const role of roles) role[Symbol.dispose]()
-    },
+    [Symbol.dispose]: () => stack.dispose(),
   }
 }

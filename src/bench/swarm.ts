@@ -54,7 +54,11 @@ const contentsMost = 50
 
 export async function runSwarm(options: SwarmOptions): Promise<SwarmResult> {
   const { nodes, processes, seed, churnPerMinute } = options
-  using swarm = await Swarm.open(options)
+  // The peers end with their processes.
+  using stack = new DisposableStack()
+  const roles = Array.from({ length: processes }, (): SwarmRole => stack.use(new Role('swarm-role', options.signal)))
+  const swarm = new Swarm(options, roles)
+  await swarm.open()
   const phases = [await swarm.grow(), await swarm.phase('still', options.restMs, 0)]
   if (options.churnMs > 0) {
     phases.push(await swarm.phase('churn', options.churnMs, churnPerMinute))
@@ -65,7 +69,7 @@ export async function runSwarm(options: SwarmOptions): Promise<SwarmResult> {
 
 type SwarmRole = Role<SwarmCommand, SwarmAnswer>
 
-class Swarm implements Disposable {
+class Swarm {
   readonly #options: SwarmOptions
   readonly #roles: SwarmRole[]
   readonly #random: Random
@@ -76,26 +80,16 @@ class Swarm implements Disposable {
   /** The part of a kill that rounds have been too short for. */
   #killsOwed = 0
 
-  private constructor(options: SwarmOptions, roles: SwarmRole[]) {
+  constructor(options: SwarmOptions, roles: SwarmRole[]) {
     this.#options = options
     this.#roles = roles
     this.#random = seededRandom(options.seed)
   }
 
-  static async open(options: SwarmOptions): Promise<Swarm> {
-    const { processes, seed, signal } = options
-    const roles: SwarmRole[] = []
-    const swarm = new Swarm(options, roles)
-    try {
-      const secret = Buffer.from(newSecret(systemRandom)).toString('base64')
-      for (let index = 0; index < processes; index++) roles.push(new Role('swarm-role', signal))
-      await Promise.all(roles.map((role) => role.ask({ do: 'open', secret, seed })))
-      swarm.#gauges = await swarm.#gauge()
-      return swarm
-    } catch (error) {
-      swarm[Symbol.dispose]()
-      throw error
-    }
+  async open(): Promise<void> {
+    const secret = Buffer.from(newSecret(systemRandom)).toString('base64')
+    await Promise.all(this.#roles.map((role) => role.ask({ do: 'open', secret, seed: this.#options.seed })))
+    this.#gauges = await this.#gauge()
   }
 
   /** Starts all peers, each knowing a few that were there, waits until they have met, and has some announce contents. */
@@ -136,11 +130,6 @@ class Swarm implements Disposable {
       say(`${name}: ${Math.round((this.#clock.monotonicMs() - startedMs) / 1_000)} s, ${outcomes.length} steps`)
     }
     return await this.#close(name, startedMs, outcomes)
-  }
-
-  /** The peers end with their processes. */
-  [Symbol.dispose](): void {
-    for (const role of this.#roles) role[Symbol.dispose]()
   }
 
   async #round(round: Round): Promise<Judged[]> {
