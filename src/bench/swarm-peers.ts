@@ -6,7 +6,7 @@ import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { withDeadline } from '../base/abort.ts'
-import { type Clock, sleep, systemClock } from '../base/clock.ts'
+import { sleep, systemClock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import { silentLog } from '../base/log.ts'
 import { systemRandom } from '../base/random.ts'
@@ -65,14 +65,12 @@ const lateResolutionMs = 10
 export class SwarmPeers implements AsyncDisposable {
   readonly #secrets: Secrets
   readonly #seed: number
-  readonly #clock: Clock
   readonly #hosts = new Map<PeerId, Host>()
   readonly #closing = new Set<Promise<unknown>>()
   readonly #emptyRssBytes = process.memoryUsage.rss()
   readonly #late = monitorEventLoopDelay({ resolution: lateResolutionMs })
 
-  constructor({ clock = systemClock }: { clock?: Clock }, { secrets, seed }: { secrets: Secrets; seed: number }) {
-    this.#clock = clock
+  constructor({ secrets, seed }: { secrets: Secrets; seed: number }) {
     this.#secrets = secrets
     this.#seed = seed
     this.#late.enable()
@@ -80,11 +78,11 @@ export class SwarmPeers implements AsyncDisposable {
 
   /** Does each step when it is due, whatever becomes of the others; resolves when all are done. */
   async run(steps: readonly Step[]): Promise<Outcome[]> {
-    const startedMs = this.#clock.monotonicMs()
+    const startedMs = systemClock.monotonicMs()
     const running: Promise<Outcome>[] = []
     for (const step of steps) {
-      const waitMs = startedMs + step.atMs - this.#clock.monotonicMs()
-      if (waitMs > 0) await sleep(this.#clock, waitMs)
+      const waitMs = startedMs + step.atMs - systemClock.monotonicMs()
+      if (waitMs > 0) await sleep(systemClock, waitMs)
       const one = this.#do(step)
       one.catch(() => {})
       running.push(one)
@@ -125,19 +123,19 @@ export class SwarmPeers implements AsyncDisposable {
       return { do: 'kill', peer: step.peer }
     }
     const path = new LookupPath()
-    const startedMs = this.#clock.monotonicMs()
+    const startedMs = systemClock.monotonicMs()
     const { peer, content } = step
     const host = this.#hosts.get(peer)
     let result: Pick<AskOutcome, 'ok' | 'why' | 'found'>
     try {
       if (!host) throw new Error('this peer does not run')
-      result = await withDeadline(this.#clock, times.lookUpMs, 'the lookup', (signal) =>
+      result = await withDeadline(systemClock, times.lookUpMs, 'the lookup', (signal) =>
         this.#ask(host, step, { path, signal }),
       )
     } catch (error) {
       result = { ok: false, why: sentenceOf(error) }
     }
-    const tookMs = this.#clock.monotonicMs() - startedMs
+    const tookMs = systemClock.monotonicMs() - startedMs
     const { asked, failed, hops } = path
     return { do: step.do, peer, content, ...result, tookMs, asked, failed, ...(hops !== undefined && { hops }) }
   }
@@ -163,9 +161,9 @@ export class SwarmPeers implements AsyncDisposable {
   }
 
   async #start(bootstrap: string[]): Promise<Outcome> {
-    const startedMs = this.#clock.monotonicMs()
+    const startedMs = systemClock.monotonicMs()
     const host = await openHost(
-      { clock: this.#clock, random: systemRandom, log: silentLog, datastore: memoryTable() },
+      { clock: systemClock, random: systemRandom, log: silentLog, datastore: memoryTable() },
       {
         identity: newIdentity(),
         listen: ['/ip4/127.0.0.1/tcp/0'],
@@ -176,7 +174,7 @@ export class SwarmPeers implements AsyncDisposable {
     )
     const peer = host.network.self
     this.#hosts.set(peer, host)
-    const tookMs = this.#clock.monotonicMs() - startedMs
+    const tookMs = systemClock.monotonicMs() - startedMs
     return { do: 'start', peer, address: host.network.addresses()[0]!, tookMs }
   }
 

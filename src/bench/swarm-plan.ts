@@ -5,6 +5,7 @@ import * as Digest from 'multiformats/hashes/digest'
 import type { Random } from '../base/random.ts'
 import { sha256, sha256Code } from '../core/block.ts'
 import type { PeerId } from '../core/peer.ts'
+import { pick } from '../sim/random.ts'
 
 /** Who is there: by PeerId, the process that it runs in and its address. */
 export type Roll = ReadonlyMap<PeerId, { process: number; address: string }>
@@ -49,7 +50,7 @@ export function planRound(
   const staying = order.slice(kills)
   const stayingSet = new Set(staying)
   const sought = [...contents].filter(([, announcer]) => stayingSet.has(announcer))
-  const anyone = () => pick(staying, random)
+  const anyone = () => pick(random, staying)
   spread(killed.length, (atMs) => {
     const peer = killed.pop()!
     put(peer, { atMs, do: 'kill', peer })
@@ -66,11 +67,9 @@ export function planRound(
   })
   if (sought.length > 0)
     spread(asks.find, (atMs) => {
-      const [found, announcer] = pick(sought, random)
-      const peer = pick(
-        staying.filter((other) => other !== announcer),
-        random,
-      )
+      const [found, announcer] = pick(random, sought)
+      const others = staying.filter((other) => other !== announcer)
+      const peer = pick(random, others)
       put(peer, { atMs, do: 'find', peer, content: found, announcer })
     })
   spread(asks.closest, (atMs) => {
@@ -83,10 +82,6 @@ export function planRound(
 /** The multihash of a content: its key in the DHT. */
 export function contentKey(seed: number, content: number): Uint8Array {
   return Digest.create(sha256Code, sha256(new TextEncoder().encode(`swarm ${seed} content ${content}`))).bytes
-}
-
-function pick<T>(list: readonly T[], random: Random): T {
-  return list[Math.floor(random.unit() * list.length)]!
 }
 
 function shuffled<T>(list: readonly T[], random: Random): T[] {

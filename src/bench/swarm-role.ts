@@ -23,7 +23,7 @@ answerParent<SwarmCommand, SwarmAnswer>(async (command) => {
   switch (command.do) {
     case 'open': {
       const secrets = secretsOf({ kind: 'member', bytes: Buffer.from(command.secret, 'base64') })
-      peers = new SwarmPeers({}, { secrets, seed: command.seed })
+      peers = new SwarmPeers({ secrets, seed: command.seed })
       return {}
     }
     case 'run':

@@ -1,7 +1,7 @@
 // `sim network`: hundreds of real peers in a few processes on this machine, over loopback, while some are killed and others
 // come. It starts them, lets them rest, churns, lets them rest again, and measures lookups and what a peer costs in each of
 // these phases. Who does what is planned from the seed; PeerIds and timing are real, so no two runs are alike.
-import { type Clock, sleep, systemClock } from '../base/clock.ts'
+import { sleep, systemClock } from '../base/clock.ts'
 import { type Random, seededRandom, systemRandom } from '../base/random.ts'
 import type { PeerId } from '../core/peer.ts'
 import { newSecret } from '../net/secrets/keys.ts'
@@ -73,7 +73,6 @@ class Swarm {
   readonly #options: SwarmOptions
   readonly #roles: SwarmRole[]
   readonly #random: Random
-  readonly #clock: Clock = systemClock
   readonly #roll = new Map<PeerId, { process: number; address: string }>()
   readonly #contents = new Map<number, PeerId>()
   #gauges: Gauge[] = []
@@ -95,7 +94,7 @@ class Swarm {
   /** Starts all peers, each knowing a few that were there, waits until they have met, and has some announce contents. */
   async grow(): Promise<Phase> {
     const { nodes, processes, settleMs, say } = this.#options
-    const startedMs = this.#clock.monotonicMs()
+    const startedMs = systemClock.monotonicMs()
     const outcomes: Judged[] = []
     const none = { announce: 0, find: 0, closest: 0 }
     while (this.#roll.size < nodes) {
@@ -105,7 +104,7 @@ class Swarm {
       await this.#calm()
       say(`${this.#roll.size} of ${nodes} peers run`)
     }
-    await sleep(this.#clock, settleMs, this.#options.signal)
+    await sleep(systemClock, settleMs, this.#options.signal)
     await this.#calm()
     const contents = Math.min(nodes, contentsMost)
     const durationMs = (contents / this.#options.asksPerSecond) * 1_000
@@ -117,7 +116,7 @@ class Swarm {
   /** Rounds of lookups, with or without churn, for so long. */
   async phase(name: string, durationMs: number, churnPerMinute: number): Promise<Phase> {
     const { asksPerSecond, say } = this.#options
-    const startedMs = this.#clock.monotonicMs()
+    const startedMs = systemClock.monotonicMs()
     const outcomes: Judged[] = []
     for (let leftMs = durationMs; leftMs > 0; leftMs -= roundMs) {
       const lengthMs = Math.min(leftMs, roundMs)
@@ -127,7 +126,7 @@ class Swarm {
       const asks = Math.max(5, (asksPerSecond * lengthMs) / 1_000)
       const round = { announce: Math.round(asks * 0.2), find: Math.round(asks * 0.6), closest: Math.round(asks * 0.2) }
       outcomes.push(...(await this.#round({ durationMs: lengthMs, kills, starts: kills, asks: round })))
-      say(`${name}: ${Math.round((this.#clock.monotonicMs() - startedMs) / 1_000)} s, ${outcomes.length} steps`)
+      say(`${name}: ${Math.round((systemClock.monotonicMs() - startedMs) / 1_000)} s, ${outcomes.length} steps`)
     }
     return await this.#close(name, startedMs, outcomes)
   }
@@ -160,7 +159,7 @@ class Swarm {
   }
 
   async #close(phase: string, startedMs: number, outcomes: Judged[]): Promise<Phase> {
-    const seconds = (this.#clock.monotonicMs() - startedMs) / 1_000
+    const seconds = (systemClock.monotonicMs() - startedMs) / 1_000
     const before = this.#gauges
     this.#gauges = await this.#gauge()
     const asks: Phase['asks'] = {}
@@ -175,12 +174,12 @@ class Swarm {
 
   // More peers than the machine carries lose the connections that they have: those who are there meet before others come.
   async #calm(): Promise<void> {
-    const limitMs = this.#clock.monotonicMs() + calmLimitMs
+    const limitMs = systemClock.monotonicMs() + calmLimitMs
     let gauges: Gauge[]
     do {
-      await sleep(this.#clock, calmEveryMs, this.#options.signal)
+      await sleep(systemClock, calmEveryMs, this.#options.signal)
       gauges = await this.#gauge()
-    } while (this.#clock.monotonicMs() < limitMs && gauges.some(({ lateMs }) => lateMs > calmLateMs))
+    } while (systemClock.monotonicMs() < limitMs && gauges.some(({ lateMs }) => lateMs > calmLateMs))
   }
 
   async #gauge(): Promise<Gauge[]> {

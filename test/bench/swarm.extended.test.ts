@@ -103,7 +103,7 @@ test('a swarm finds what it announced while some are killed and others come, and
   const sockets = () => process.getActiveResourcesInfo().filter((name) => name.startsWith('TCP')).length
   const before = sockets()
   const secrets = secretsOf({ kind: 'member', bytes: new Uint8Array(32).fill(9) })
-  await using peers = new SwarmPeers({}, { secrets, seed: 1 })
+  await using peers = new SwarmPeers({ secrets, seed: 1 })
   const roll = new Map<PeerId, { process: number; address: string }>()
   const contents = new Map<number, PeerId>()
   const random = seededRandom(1)
