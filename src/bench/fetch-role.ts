@@ -2,7 +2,6 @@
 import { sleep, systemClock } from '../base/clock.ts'
 import { silentLog } from '../base/log.ts'
 import { systemRandom } from '../base/random.ts'
-import type { Channel } from '../core/ports.ts'
 import { linksOf } from '../files/unixfs/links.ts'
 import type { Config } from '../home/config.ts'
 import { Home } from '../home/home.ts'
@@ -12,6 +11,7 @@ import { countBuffersAsHeap } from '../node/heap.ts'
 import { openPeer } from '../operations/open.ts'
 import { openStore } from '../store/open.ts'
 import { secondsOf } from './others/program.ts'
+import { rawProtocol, receiveRaw, sendRaw } from './raw-stream.ts'
 import { answerParent } from './role.ts'
 
 /** Where it listens, and where others are told that it does; a free port of loopback if left out. */
@@ -44,8 +44,6 @@ export interface RoleAnswer {
   cids?: string[]
 }
 
-const rawProtocol = '/potluck/bench-raw/1.0.0'
-const pieceBytes = 1 << 20
 const quiet = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
 /** Or the cluster would copy to the fetcher of its own accord what it is about to fetch. */
 const givesNothing = { capacity: 0 }
@@ -65,7 +63,9 @@ async function serve(command: FetchCommand & { role: 'serve' }): Promise<Partial
   for (const path of paths) cids.push((await peer.add(path)).cid)
   const { line } = await peer.invite()
   rawHost = await bareHost(home)
-  await rawHost.network.handle(rawProtocol, { streamsMax: 4 }, sendRaw)
+  await rawHost.network.handle(rawProtocol, { streamsMax: 4 }, (channel) =>
+    sendRaw(channel, (length) => new Uint8Array(length)),
+  )
   return { line, rawAddress: rawHost.network.addresses()[0] ?? '', cids }
 }
 
@@ -78,15 +78,6 @@ async function hold(command: FetchCommand & { role: 'hold' }): Promise<Partial<R
 
 function at({ listen, announce }: Place): Partial<Config> {
   return { ...(listen !== undefined && { listen: [listen] }), ...(announce !== undefined && { announce: [announce] }) }
-}
-
-// The request is the number of bytes, as text.
-async function sendRaw(channel: Channel): Promise<void> {
-  const asked = await channel.read()
-  const piece = new Uint8Array(pieceBytes)
-  for (let left = Number(Buffer.concat(asked ?? []).toString()); left > 0; left -= pieceBytes)
-    await channel.write([piece])
-  await channel.close()
 }
 
 async function fetch(command: FetchCommand & { role: 'fetch' }): Promise<Partial<RoleAnswer>> {
@@ -103,13 +94,7 @@ async function fetch(command: FetchCommand & { role: 'fetch' }): Promise<Partial
 async function readRaw(home: string, address: string, sizeBytes: number): Promise<void> {
   rawHost ??= await bareHost(home)
   const server = await rawHost.network.connect(address)
-  const channel = await rawHost.network.open(server, [rawProtocol])
-  await channel.write([Buffer.from(String(sizeBytes))])
-  let received = 0
-  for (let pieces = await channel.read(); pieces; pieces = await channel.read())
-    for (const piece of pieces) received += piece.byteLength
-  if (received < sizeBytes) throw new Error(`the bare stream ended after ${received} of ${sizeBytes} bytes`)
-  await channel.close()
+  await receiveRaw(await rawHost.network.open(server, [rawProtocol]), sizeBytes, 'the bare stream')
 }
 
 const online = (home: string, flags: Partial<Config> = {}) =>

@@ -9,7 +9,6 @@ import { systemRandom } from '../base/random.ts'
 import { withoutPeerId } from '../core/address.ts'
 import { Block, codecs } from '../core/block.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
-import type { Channel } from '../core/ports.ts'
 import { BlocksSupplier } from '../exchange/blocks-client.ts'
 import { blocksProtocol } from '../exchange/blocks-protocol.ts'
 import { serveBlocks } from '../exchange/blocks-server.ts'
@@ -19,6 +18,7 @@ import { type Host, openHost } from '../net/host.ts'
 import { newIdentity } from '../net/identity.ts'
 import { secretsOf } from '../net/secrets/secrets.ts'
 import { openStore, type Store } from '../store/open.ts'
+import { rawProtocol, receiveRaw, sendRaw } from './raw-stream.ts'
 import { answerParent } from './role.ts'
 
 export type ReachCommand =
@@ -42,8 +42,6 @@ export interface ReachAnswer {
 }
 
 const clock: Clock = systemClock
-const rawProtocol = '/potluck/bench-raw/1.0.0'
-const pieceBytes = 1 << 20
 const pollMs = 5
 const block = Block.of(codecs.raw, new Uint8Array(64 * 1024).fill(7))
 let host: Host | undefined
@@ -97,7 +95,7 @@ async function open(command: ReachCommand & { do: 'open' }): Promise<ReachAnswer
     onSent: () => {},
   }
   await host.network.handle(blocksProtocol, { streamsMax: 8 }, (channel) => serveBlocks(channel, serving))
-  await host.network.handle(rawProtocol, { streamsMax: 4 }, sendRaw)
+  await host.network.handle(rawProtocol, { streamsMax: 4 }, (channel) => sendRaw(channel, randomBytes))
   const addresses = host.network.addresses().map(withoutPeerId)
   return { peer: host.network.self, addresses, identity: Buffer.from(own).toString('base64') }
 }
@@ -115,21 +113,6 @@ async function firstBlock(own: Host, { peer, addresses }: PeerInfo): Promise<voi
   supplier.close()
 }
 
-// The request is the number of bytes, as text.
-async function sendRaw(channel: Channel): Promise<void> {
-  const asked = await channel.read()
-  const piece = randomBytes(pieceBytes)
-  for (let left = Number(Buffer.concat(asked ?? []).toString()); left > 0; left -= pieceBytes)
-    await channel.write([piece])
-  await channel.close()
-}
-
 async function transfer(own: Host, { peer, addresses }: PeerInfo, bytes: number): Promise<void> {
-  const channel = await own.network.open({ peer, addresses }, [rawProtocol])
-  await channel.write([Buffer.from(String(bytes))])
-  let received = 0
-  for (let pieces = await channel.read(); pieces; pieces = await channel.read())
-    for (const piece of pieces) received += piece.byteLength
-  if (received < bytes) throw new Error(`the transfer ended after ${received} of ${bytes} bytes`)
-  await channel.close()
+  await receiveRaw(await own.network.open({ peer, addresses }, [rawProtocol]), bytes, 'the transfer')
 }
