@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 import type { Added, AddOptions } from '../../api/content.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import { parseRef } from '../../core/ref.ts'
-import { formatSize } from '../../core/units.ts'
+import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { addEach } from '../../operations/add-each.ts'
 import { requireName } from '../../records/names.ts'
@@ -93,7 +93,7 @@ export const registerAdd: Register = (parent) =>
 
 function* leftOut({ hidden, skipped }: Added, path: string): Iterable<string> {
   if (hidden > 0)
-    yield `${counted(hidden, 'hidden entry', 'hidden entries')} left out of ${path}; --hidden includes them`
+    yield `${counted(hidden, 'hidden entry is', 'hidden entries are')} left out of ${path}; --hidden includes them`
   if (skipped > 0) yield `${skipped} entries of ${path} were left out: pipes, sockets, devices or the home of this peer`
 }
 
@@ -104,8 +104,6 @@ function isCid(text: string): boolean {
     return false
   }
 }
-
-const counted = (count: number, one: string, more: string) => (count === 1 ? `1 ${one} is` : `${count} ${more} are`)
 
 function isPinned(added: Added): added is Added & { copies: number; held: number } {
   return added.copies !== undefined && added.held !== undefined

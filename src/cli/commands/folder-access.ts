@@ -3,13 +3,12 @@
 import { resolve } from 'node:path'
 import type { FolderInfo } from '../../api/folders.ts'
 import { shellWord } from '../../base/shell-word.ts'
-import { formatSize } from '../../core/units.ts'
+import { counted, formatSize } from '../../core/units.ts'
 import { FilesError } from '../../files/errors.ts'
 import { NodeError } from '../../home/errors.ts'
 import { lossReasons } from '../../operations/folders/recovered-text.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { pastFlag } from '../typed-flags.ts'
-import { count } from './folder-versions.ts'
 
 export const keyAdvice = (name: string): string =>
   `run 'potluck folder key ${shellWord(name)}' and keep the recovery key away from this machine: without a reader or that key, nobody can decrypt the folder ('potluck kit create' prints one key for all private folders)`
@@ -95,7 +94,7 @@ const registerRecover: Register = (folder) =>
       const changed = got.changed ? `, last changed ${got.changed.slice(0, 16).replace('T', ' ')} UTC` : ''
       await output.result(
         got,
-        `${got.name}  ${got.path}  ${count(got.files, 'file')}, ${formatSize(got.size)}${changed}`,
+        `${got.name}  ${got.path}  ${counted(got.files, 'file')}, ${formatSize(got.size)}${changed}`,
       )
       output.say(`it is a new private folder of this machine's cluster, with a new key; ${keyAdvice(got.name)}`)
       const unwritten = `not all files are in ${got.path} yet: ${got.unwritten}. The peer has them and keeps trying; see 'potluck folder status'`
@@ -103,7 +102,7 @@ const registerRecover: Register = (folder) =>
       if (got.unwritten !== undefined && lost.length === 0) throw new FilesError('DISK_FAILED', unwritten)
       if (got.unwritten !== undefined) output.say(`warning: ${unwritten}`)
       if (lost.length === 0) return
-      const altered = got.altered > 0 ? ` (${count(got.altered, 'block')} arrived altered)` : ''
+      const altered = got.altered > 0 ? ` (${counted(got.altered, 'block')} arrived altered)` : ''
       throw new NodeError(
         'FILE_MISSING',
         `${lost.join(' and ')} from this holder${altered}; 'potluck folder status' names lost files. To try another holder, recover again into the same directory`,

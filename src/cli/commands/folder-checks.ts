@@ -2,10 +2,10 @@
 import type { ExistingFiles } from '../../api/folder-held.ts'
 import type { FolderInfo } from '../../api/folders.ts'
 import { shellWord } from '../../base/shell-word.ts'
+import { counted } from '../../core/units.ts'
 import { FilesError } from '../../files/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { type Output, oneLine } from '../output.ts'
-import { count } from './folder-versions.ts'
 
 /** Lines of one kind in a status; `--json` has more. */
 const linesMost = 20
@@ -29,7 +29,7 @@ export function registerFolderChecks(folder: Parameters<Register>[0], statusText
     examples: ['potluck folder accept photos', 'potluck folder accept photos 2026/beach.jpg'],
     action: onPeer(async ({ peer, output, signal }, [name = '', ...paths]) => {
       const accepted = await peer.folders.accept(name, { ...(paths.length > 0 && { paths }), signal })
-      await output.result(accepted, `${accepted.name}  ${count(accepted.files, 'held file')} accepted`)
+      await output.result(accepted, `${accepted.name}  ${counted(accepted.files, 'held file')} accepted`)
     }),
   })
   define(folder, {
@@ -39,12 +39,12 @@ export function registerFolderChecks(folder: Parameters<Register>[0], statusText
     examples: ['potluck folder revert photos', 'potluck folder revert photos 2026/beach.jpg'],
     action: onPeer(async ({ peer, output, signal }, [name = '', ...paths]) => {
       const reverted = await peer.folders.revert(name, { ...(paths.length > 0 && { paths }), signal })
-      await output.result(reverted, `${reverted.name}  ${count(reverted.files, 'local change')} reverted`)
+      await output.result(reverted, `${reverted.name}  ${counted(reverted.files, 'local change')} reverted`)
       for (const directory of reverted.savedIn) output.say(`the local files are kept in ${directory}`)
       for (const { path, why } of reverted.skipped.slice(0, linesMost))
         output.say(oneLine(`not reverted: ${path}: ${why}`))
       if (reverted.skipped.length > 0)
-        throw new FilesError('DISK_FAILED', `${count(reverted.skipped.length, 'local change')} could not be reverted`)
+        throw new FilesError('DISK_FAILED', `${counted(reverted.skipped.length, 'local change')} could not be reverted`)
     }),
   })
 }
@@ -76,7 +76,7 @@ export function sayExisting(
 ): void {
   const folder = shellWord(name)
   if (conflictCopies)
-    output.say(`${count(conflictCopies, 'file')} differed from the folder; each is kept as a conflict copy`)
+    output.say(`${counted(conflictCopies, 'file')} differed from the folder; each is kept as a conflict copy`)
   for (const line of heldLines(held)) output.say(oneLine(line))
   if (held)
     output.say(

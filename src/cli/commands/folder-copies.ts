@@ -1,8 +1,7 @@
 // The lines of `potluck folder status` about a folder's copies and about what this machine keeps of it.
 import type { FolderInfo } from '../../api/folders.ts'
 import type { Replication } from '../../api/pins.ts'
-import { formatSize } from '../../core/units.ts'
-import { count } from './folder-versions.ts'
+import { counted, formatSize } from '../../core/units.ts'
 
 /** Paths in one list; `--json` has more. */
 const pathsMost = 20
@@ -19,7 +18,7 @@ export function copyLines({ replication, only, lean, referenced, deselecting, hi
   const lines = [
     ...(shortage ? [`${shortage.why}; ${shortage.mend}`] : []),
     ...(history?.largest ?? []).map(
-      ({ path, size, versions }) => `history: ${path}  ${formatSize(size)} in ${count(versions, 'version')}`,
+      ({ path, size, versions }) => `history: ${path}  ${formatSize(size)} in ${counted(versions, 'version')}`,
     ),
     ...(replication ? replicationLines(replication) : []),
     ...(lean || referenced
@@ -28,7 +27,7 @@ export function copyLines({ replication, only, lean, referenced, deselecting, hi
     ...(only ? [`selected: ${only.slice(0, pathsMost).join(', ')}${more(only.length - pathsMost)}`] : []),
     ...(deselecting
       ? [
-          `deselected: ${count(deselecting.files, 'file')}, ${formatSize(deselecting.bytes)}; ${deselectingText[deselecting.waitingFor]}`,
+          `deselected: ${counted(deselecting.files, 'file')}, ${formatSize(deselecting.bytes)}; ${deselectingText[deselecting.waitingFor]}`,
         ]
       : []),
   ]
@@ -47,10 +46,10 @@ function replicationLines({ state, wanted, copies, copiesWithAway, groups, why, 
   if (!lost || lost.files + lost.versions === 0) return lines
   const paths = lost.paths.slice(0, pathsMost)
   const word = lost.away.length > 0 ? 'unavailable' : 'lost'
-  const hope = lost.away.length > 0 ? `; ${count(lost.away.length, 'absent machine')} may still have them` : ''
+  const hope = lost.away.length > 0 ? `; ${counted(lost.away.length, 'absent machine')} may still have them` : ''
   return [
     ...lines,
-    `unreadable: ${count(lost.files, 'file')} and ${count(lost.versions, 'earlier version')}${hope}`,
+    `unreadable: ${counted(lost.files, 'file')} and ${counted(lost.versions, 'earlier version')}${hope}`,
     ...paths.map((path) => `${word}: ${path}`),
     ...(lost.files > paths.length ? [`${word}:${more(lost.files - paths.length)}`] : []),
   ]

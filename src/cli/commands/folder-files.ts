@@ -2,13 +2,12 @@
 // folder is open on a disk, the tools for files do the same.
 import { basename } from 'node:path'
 import type { FileFailure } from '../../api/folder-files.ts'
-import { formatSize } from '../../core/units.ts'
+import { counted, formatSize } from '../../core/units.ts'
 import { NodeError, type NodeErrorCode } from '../../home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { type Output, oneLine } from '../output.ts'
 import { sourceAt } from '../source.ts'
 import { uploadFile } from '../upload.ts'
-import { count } from './folder-versions.ts'
 
 const outcomes = {
   added: 'added',
@@ -47,7 +46,7 @@ export const registerFolderFiles: Register = (folder) => {
       }
       const content = await sourceAt(source)
       const put = await peer.folders.put(name, file, content, { wait, signal, onProgress: output.progress })
-      const copies = put.copies === undefined ? '' : `  ${put.copies} ${put.copies === 1 ? 'copy' : 'copies'}`
+      const copies = put.copies === undefined ? '' : `  ${counted(put.copies, 'copy', 'copies')}`
       await output.result(put, `${put.name}/${put.file}  ${formatSize(put.size)}${copies}`)
     }),
   })
@@ -82,7 +81,7 @@ const registerPaths: Register = (folder) => {
       if (files.length > 1)
         return await report(output, name, await peer.folders.deleteMany(name, files, { signal }), 'deleted')
       const deleted = await peer.folders.delete(name, files[0]!, { signal })
-      await output.result(deleted, `${deleted.file}  ${count(deleted.files, 'file')} deleted`)
+      await output.result(deleted, `${deleted.file}  ${counted(deleted.files, 'file')} deleted`)
     }),
   })
   define(folder, {
@@ -94,7 +93,7 @@ const registerPaths: Register = (folder) => {
       const { done, failed, remaining } = await peer.folders.undelete(name, files, { signal })
       for (const file of done) {
         const left = remaining.find((one) => one.file === file)?.files ?? 0
-        const note = left > 0 ? `; ${count(left, 'file')} deleted earlier not restored: ${restoreHint}` : ''
+        const note = left > 0 ? `; ${counted(left, 'file')} deleted earlier not restored: ${restoreHint}` : ''
         await output.result({ name, file, remaining: left }, `${oneLine(file)}  restored${note}`)
       }
       reportFailures(output, failed)
@@ -114,7 +113,7 @@ const registerPaths: Register = (folder) => {
         return await report(output, name, await peer.folders.moveMany(name, paths, String(into), { signal }), 'moved')
       if (paths.length !== 2) throw new NodeError('REQUEST_INVALID', 'give the old and the new path, or use --into')
       const moved = await peer.folders.move(name, paths[0]!, paths[1]!, { signal })
-      await output.result(moved, `${oneLine(moved.to)}  ${count(moved.files, 'file')} moved`)
+      await output.result(moved, `${oneLine(moved.to)}  ${counted(moved.files, 'file')} moved`)
     }),
   })
   define(folder, {

@@ -3,13 +3,13 @@
 import type { LockedData, LockedFolderInfo, SnapshotInfo } from '../../api/folder-snapshots.ts'
 import type { FolderInfo } from '../../api/folders.ts'
 import { shellWord } from '../../base/shell-word.ts'
-import { formatSize } from '../../core/units.ts'
+import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { massChangeText } from '../../operations/folders/mass-change-text.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { futureFlag } from '../typed-flags.ts'
-import { count, shownTime } from './folder-versions.ts'
+import { shownTime } from './folder-versions.ts'
 
 export const registerFolderSnapshots: Register = (folder) => {
   define(folder, {
@@ -85,7 +85,7 @@ const registerLocks: Register = (folder) =>
         const head = oneLine(`${one.name ?? '(private)'}  ${one.id}  ${lockedText(one)}`)
         await output.result(one, [head, ...details].join('\n  '))
         if (states.length > statesShown)
-          output.say(`and ${count(states.length - statesShown, 'earlier state')}; --json lists them`)
+          output.say(`and ${counted(states.length - statesShown, 'earlier state')}; --json lists them`)
       }
       if (all.length === 0)
         output.say(`nothing ${name === undefined ? '' : 'of that folder '}is locked on this machine`)
@@ -93,7 +93,7 @@ const registerLocks: Register = (folder) =>
   })
 
 function stateLine({ label, at, files, size = 0 }: NonNullable<LockedFolderInfo['states']>[number]): string {
-  return `${label}  ${shownTime(Date.parse(at))}${files === undefined ? '' : `  ${count(files, 'file')}, ${formatSize(size)}`}`
+  return `${label}  ${shownTime(Date.parse(at))}${files === undefined ? '' : `  ${counted(files, 'file')}, ${formatSize(size)}`}`
 }
 
 function lockedText({ size, until, hold, capped, incomplete }: LockedData): string {
@@ -107,8 +107,8 @@ export function lockedLines(locked: readonly LockedFolderInfo[] = []): string[] 
 }
 
 function snapshotLine({ label, at, machine, files, size, local, lockedUntil, lostFiles }: SnapshotInfo): string {
-  const content = `${count(files, 'file')}, ${formatSize(size)}${local ? '  (only on this machine)' : ''}`
-  const lost = lostFiles ? `  INCOMPLETE: no machine that is here has ${count(lostFiles, 'file')}` : ''
+  const content = `${counted(files, 'file')}, ${formatSize(size)}${local ? '  (only on this machine)' : ''}`
+  const lost = lostFiles ? `  INCOMPLETE: no machine that is here has ${counted(lostFiles, 'file')}` : ''
   const lock = lockedUntil ? `  locked until ${shownTime(Date.parse(lockedUntil))}` : ''
   return oneLine(`${label}  ${shownTime(Date.parse(at))}  ${machine}  ${content}${lock}${lost}`)
 }
@@ -127,7 +127,7 @@ export function snapshotLines(
 ): string[] {
   const isScheduled = status.keepMonthly || status.keepYearly
   const parts = [
-    ...(status.snapshots ? [count(status.snapshots, 'snapshot')] : []),
+    ...(status.snapshots ? [counted(status.snapshots, 'snapshot')] : []),
     ...(isScheduled ? [scheduleText(status)] : []),
     ...(status.locked ? [lockedText(status.locked)] : []),
   ]

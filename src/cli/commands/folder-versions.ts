@@ -9,7 +9,7 @@ import { systemClock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { times } from '../../core/times.ts'
-import { formatSize } from '../../core/units.ts'
+import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
@@ -63,7 +63,7 @@ export const registerVersions: Register = (folder) => {
     examples: ['rm ~/Documents/secret.txt; potluck folder purge Documents secret.txt'],
     action: onPeer(async ({ peer, output, signal }, [name = '', file = '']) => {
       const purged = await peer.folders.purge(name, file, { signal })
-      await output.result(purged, `${purged.file}  ${count(purged.versions, 'version')} purged`)
+      await output.result(purged, `${purged.file}  ${counted(purged.versions, 'version')} purged`)
       for (const label of purged.snapshots ?? [])
         output.say(
           purged.lockedSnapshots?.includes(label)
@@ -133,7 +133,7 @@ const registerRestore: Register = (folder) =>
       })
       const changes = (restored.changes ?? []).map(({ change, path }) => `${change}  ${oneLine(path)}\n`)
       const point = snapshot === undefined ? shownTime(atMs) : `snapshot ${snapshot}`
-      const summary = `${restored.path}  ${count(restored.files, 'file')} as of ${point}`
+      const summary = `${restored.path}  ${counted(restored.files, 'file')} as of ${point}`
       await out.result(restored, changes.join('') + summary)
       for (const note of notesOn(restored)) out.say(note)
       if (dryRun) out.say('this was a dry run: nothing was changed')
@@ -160,7 +160,7 @@ function notesOn({ note, lockedAt, gaps, unavailable, kept }: RestoredFolder): s
   const more = (gaps?.files ?? 0) + (unavailable?.files ?? 0) + (kept?.files ?? 0) - shown.length
   return [
     ...shown,
-    ...(more > 0 ? [`and ${count(more, 'more file')}; --json lists them`] : []),
+    ...(more > 0 ? [`and ${counted(more, 'more file')}; --json lists them`] : []),
     ...(lockedAt ? [`it comes from what was locked on this machine at ${shownTime(Date.parse(lockedAt))}`] : []),
     ...(note ? [note] : []),
   ]
@@ -245,8 +245,4 @@ export function line({ at, machine, change, path, size, renamedFrom, suspect }: 
 /** As the clock on the wall of whoever reads it says. */
 export function shownTime(atMs: number): string {
   return new Date(atMs).toLocaleString('sv')
-}
-
-export function count(number: number, what: string): string {
-  return `${number} ${what}${number === 1 ? '' : 's'}`
 }

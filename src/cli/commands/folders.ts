@@ -5,7 +5,7 @@ import { basename, resolve } from 'node:path'
 import type { FolderEntry } from '../../api/folder-files.ts'
 import type { FolderInfo, ListedFolder } from '../../api/folders.ts'
 import { shellWord } from '../../base/shell-word.ts'
-import { formatSize } from '../../core/units.ts'
+import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { mountLine } from '../../operations/mounts/text.ts'
 import { define, onPeer, type Register } from '../define.ts'
@@ -20,7 +20,7 @@ import { convertingLines } from './folder-private.ts'
 import { leanFlag, readsText, registerFolderMerge, registerFolderSet, retentionText } from './folder-set.ts'
 import { massChangeLines, registerFolderSnapshots, snapshotLines } from './folder-snapshots.ts'
 import { registerFolderThumbnail } from './folder-thumbnail.ts'
-import { count, line, registerVersions } from './folder-versions.ts'
+import { line, registerVersions } from './folder-versions.ts'
 
 interface Flags {
   name?: string
@@ -134,7 +134,7 @@ const registerOpenings: Register = (folder) => {
 
 function entryLine({ name, type, size, files }: FolderEntry): string {
   return oneLine(
-    type === 'folder' ? `${name}/  ${count(files, 'file')}, ${formatSize(size)}` : `${name}  ${formatSize(size)}`,
+    type === 'folder' ? `${name}/  ${counted(files, 'file')}, ${formatSize(size)}` : `${name}  ${formatSize(size)}`,
   )
 }
 
@@ -236,7 +236,7 @@ function text({
   ...checks
 }: FolderInfo): string {
   const lines = [
-    `${name}  ${state}${why === undefined ? '' : `: ${why}`}  ${count(files, 'file')}, ${formatSize(size)}${machines > 0 ? `, on ${count(machines, 'machine')}` : ''}  ${path || (checks.mounts?.length ? '(mount only)' : `(${noDirectory})`)}`,
+    `${name}  ${state}${why === undefined ? '' : `: ${why}`}  ${counted(files, 'file')}, ${formatSize(size)}${machines > 0 ? `, on ${counted(machines, 'machine')}` : ''}  ${path || (checks.mounts?.length ? '(mount only)' : `(${noDirectory})`)}`,
     ...massChangeLines(name, checks),
     ...modeLines[mode],
     ...readerLines({ name, ...checks }),
@@ -246,7 +246,7 @@ function text({
     ...(disk && disk.shared + disk.besides > 0 ? [`  ${costs(disk)}`] : []),
     ...behind.map(({ machine, files, bytes, why }) => {
       // What was deleted is lacked too.
-      const amount = bytes ? `${count(files ?? 0, 'file')}, ${formatSize(bytes)}` : count(files ?? 0, 'change')
+      const amount = bytes ? `${counted(files ?? 0, 'file')}, ${formatSize(bytes)}` : counted(files ?? 0, 'change')
       const lacks = files === null ? 'may lack something' : `lacks ${amount}`
       return `  ${machine} ${lacks}: ${why}`
     }),

@@ -3,14 +3,13 @@
 
 import type { Joined, Visible } from '../../api/cluster.ts'
 import { shellWord } from '../../base/shell-word.ts'
-import { givenSize } from '../../core/units.ts'
+import { counted, givenSize } from '../../core/units.ts'
 import { adviceOn, suggestPresence } from '../../operations/presence/advice.ts'
 import { hasBattery } from '../../operations/presence/battery.ts'
 import { agrees } from '../agree.ts'
 import { define, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { readInvite } from '../read-invite.ts'
-import { count } from './folder-versions.ts'
 
 export const registerJoin: Register = (parent) =>
   define(parent, {
@@ -62,9 +61,9 @@ function visibleLines({ folders, pins, names, keys }: Visible, members: readonly
   const things = [
     folders.length > 0 &&
       `the ${folders.length === 1 ? 'folder' : 'folders'} ${folders.join(', ')} with all earlier versions`,
-    pins > 0 && count(pins, 'pin'),
-    names > 0 && count(names, 'name'),
-    keys > 0 && count(keys, 'access key'),
+    pins > 0 && counted(pins, 'pin'),
+    names > 0 && counted(names, 'name'),
+    keys > 0 && counted(keys, 'access key'),
   ].filter(Boolean)
   return [
     ...(things.length > 0 ? [`${whom} can read and change: ${things.join('; ')}`] : []),

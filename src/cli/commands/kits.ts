@@ -6,7 +6,7 @@ import { renderUnicodeCompact } from 'uqr'
 import type { KitChecked, KitCreated, KitInfo } from '../../api/kits.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { disclosureOf, isRendezvous, nodesIn } from '../../core/rendezvous.ts'
-import { formatSize } from '../../core/units.ts'
+import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { expandPath } from '../../home/local-path.ts'
 import { recoveredText, trashText } from '../../operations/folders/recovered-text.ts'
@@ -15,7 +15,6 @@ import { agrees } from '../agree.ts'
 import { define, type OnPeer, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { pastFlag } from '../typed-flags.ts'
-import { count } from './folder-versions.ts'
 
 const fromFlag: [string, string] = [
   '--from <address>',
@@ -96,7 +95,7 @@ const registerCheck: Register = (kit) =>
           ? `  ${name}  complete on ${holders.join(', ')}`
           : `  ${name}  needs several holders at once`,
       )
-      await output.result(checked, [`the kit ${id} restores ${count(folders.length, 'folder')}`, ...lines].join('\n'))
+      await output.result(checked, [`the kit ${id} restores ${counted(folders.length, 'folder')}`, ...lines].join('\n'))
       if (state === 'unconfirmed')
         output.say(`warning: it gets no new keys until a remaining reader runs 'potluck kit confirm ${id}'`)
       if (folders.length === 0) output.say('warning: the holders have no private folder yet')
@@ -174,7 +173,7 @@ function sayRest(
   const silent = silentAddresses(holders)
   if (silent.length > 0)
     output.say(`no answer for this kit at ${silent.join(', ')}; what only those machines have is not included`)
-  if (others > 0) output.say(`the cluster has ${count(others, 'private folder')} that this kit was not made for`)
+  if (others > 0) output.say(`the cluster has ${counted(others, 'private folder')} that this kit was not made for`)
 }
 
 function lineOf({ id, state, maker, machine, created, confirmedBy, folders }: KitInfo): string {

@@ -2,9 +2,9 @@
 // elsewhere. The peer applies `--timeout` itself, so that it can answer with the reasons.
 
 import { resolve } from 'node:path'
+import { counted } from '../../core/units.ts'
 import { define, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
-import { count } from './folder-versions.ts'
 
 export const registerWait: Register = (parent) =>
   define(parent, {
@@ -21,9 +21,9 @@ export const registerWait: Register = (parent) =>
       const settled = await peer.wait({ folder, timeoutMs, signal, onProgress: output.progress })
       const lines = settled.folders.map(
         ({ name, path, files, copies }) =>
-          `${name}${path === null ? ' (no directory here)' : ''}: ${count(files, 'file')}${files + copies > 0 ? `, ${copies} proven ${copies === 1 ? 'copy' : 'copies'}` : ''}`,
+          `${name}${path === null ? ' (no directory here)' : ''}: ${counted(files, 'file')}${files + copies > 0 ? `, ${counted(copies, 'proven copy', 'proven copies')}` : ''}`,
       )
-      if (settled.pins > 0) lines.push(`${count(settled.pins, 'pin')} with all possible copies`)
+      if (settled.pins > 0) lines.push(`${counted(settled.pins, 'pin')} with all possible copies`)
       await output.result(settled, ['done', ...lines].join('\n  '))
       const [unsafe] = settled.findings ?? []
       if (unsafe) output.say(oneLine(`NOT SAFE all the same: ${unsafe.message}; ${unsafe.mend}`))
