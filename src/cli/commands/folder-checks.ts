@@ -6,6 +6,7 @@ import { counted } from '../../core/units.ts'
 import { FilesError } from '../../files/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { type Output, oneLine } from '../output.ts'
+import { shownTime } from './folder-versions.ts'
 
 /** Lines of one kind in a status; `--json` has more. */
 const linesMost = 20
@@ -57,7 +58,9 @@ export function checkLines(
 ): string[] {
   const lines = [
     ...(lastScan
-      ? [`last full scan: ${localTime(lastScan)}; last rehash: ${lastRehash ? localTime(lastRehash) : 'not yet'}`]
+      ? [
+          `last full scan: ${shownTime(Date.parse(lastScan))}; last rehash: ${lastRehash ? shownTime(Date.parse(lastRehash)) : 'not yet'}`,
+        ]
       : []),
     ...fileSystems.flatMap(limitLine),
     ...heldLines(held),
@@ -105,8 +108,4 @@ function limitLine({ path, probed, modes, symlinks, foldsCase }: NonNullable<Che
 
 function first(lines: string[]): string[] {
   return lines.length <= linesMost ? lines : [...lines.slice(0, linesMost), 'and more; --json lists up to 1,000']
-}
-
-function localTime(iso: string): string {
-  return new Date(iso).toLocaleString('sv')
 }

@@ -61,8 +61,5 @@ function spaceLine({ at, used, free }: SpaceSample): string {
 
 /** Day and time as the clock of this machine shows them. */
 function momentOf(iso: string): string {
-  const at = new Date(iso)
-  const two = (value: number) => String(value).padStart(2, '0')
-  const day = [at.getFullYear(), two(at.getMonth() + 1), two(at.getDate())].join('-')
-  return `${day} ${two(at.getHours())}:${two(at.getMinutes())}`
+  return new Date(iso).toLocaleString('sv').slice(0, -':00'.length)
 }
