@@ -49,14 +49,9 @@ export class SimulatedTime {
     return this.#fired
   }
 
-  /** A digest of every event so far, and of what was noted: equal for two runs of one seed. */
+  /** A digest of every event so far: equal for two runs of one seed. */
   get digest(): string {
     return (this.#digest >>> 0).toString(16).padStart(8, '0')
-  }
-
-  /** Adds to the digest what is not an event. */
-  note(word: string): void {
-    for (let at = 0; at < word.length; at++) this.#mix(word.charCodeAt(at))
   }
 
   /** Calls `fire` once after `delayMs` of simulated time; the returned function cancels. */

@@ -70,8 +70,6 @@ export interface SimulatedPeer<P> {
   readonly book: Map<PeerId, string[]>
   invitedBy: string[]
   skewMs: number
-  /** How often it has been started. */
-  starts: number
   run: Run<P> | undefined
 }
 
@@ -142,7 +140,6 @@ export class Cluster<P extends AsyncDisposable> {
       book: new Map(),
       invitedBy: this.running().map((other) => `${other.machine.address}/p2p/${other.peer}`),
       skewMs: this.skippedMs,
-      starts: 0,
       run: undefined,
     }
     if (this.#disksLie) Object.assign(added.disk.faults, lies)
@@ -166,7 +163,6 @@ export class Cluster<P extends AsyncDisposable> {
   /** Starts the program with what its disk kept. Resolves when it is up; never, if it crashes before. */
   async start(peer: SimulatedPeer<P>): Promise<P> {
     if (peer.run) throw new Error(`${peer.name} runs already`)
-    peer.starts++
     peer.machine.isOn = true
     const clock = new PeerClock(this.time, { skewMs: peer.skewMs })
     const { machine, book } = peer
