@@ -3,7 +3,17 @@
 
 import type { CID } from 'multiformats/cid'
 import type { Joined, Left, MemberInfo, PeerConnection, Rotated, RotateOptions } from '../api/cluster.ts'
-import type { Added, AddOptions, Imported, ImportOptions } from '../api/content.ts'
+import type {
+  Added,
+  AddOptions,
+  CatOptions,
+  Entry,
+  Found,
+  GetOptions,
+  Got,
+  Imported,
+  ImportOptions,
+} from '../api/content.ts'
 import type { LongOptions } from '../api/operation.ts'
 import type { Peer, PeerFolders, PeerNames } from '../api/operations.ts'
 import type { CheckResult, PreviewOptions, Status } from '../api/peer.ts'
@@ -14,7 +24,12 @@ import { Scope } from '../base/scope.ts'
 import { runWorkers } from '../base/worker.ts'
 import { Activities } from '../core/activities.ts'
 import type { PeerId } from '../core/peer.ts'
+import { fetchingAndWriting } from '../core/progress.ts'
+import { lastName } from '../core/ref.ts'
 import { times } from '../core/times.ts'
+import { exportCar } from '../files/read/car.ts'
+import { listDirectory } from '../files/read/list.ts'
+import { readFile } from '../files/read/read.ts'
 import { resolvePath } from '../files/read/resolve.ts'
 import type { AllFolders } from '../folders/all-folders.ts'
 import type { Config } from '../home/config.ts'
@@ -28,12 +43,11 @@ import { forgetMember, memberInfos, requireMember } from '../node/membership.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { add } from './adding.ts'
 import { peerService } from './autostart/autostart.ts'
-import { importContent } from './content.ts'
-import { ContentReads } from './content-reads.ts'
+import { importContent, writeContent } from './content.ts'
 import { Devices, wantsPairing } from './devices/devices.ts'
 import { peerDisks } from './disks.ts'
 import { findingInfos } from './findings/verdict.ts'
-import { peerFolders, withPlaces } from './folders/folders.ts'
+import { attributesOfRef, peerFolders, withPlaces } from './folders/folders.ts'
 import { invitation } from './invited.ts'
 import { AccessKeys } from './keys/access-keys.ts'
 import { peerKits } from './kits/kits.ts'
@@ -99,7 +113,6 @@ export class LocalPeer implements Peer {
   /** Whoever serves the page says here where it is. */
   readonly page: PageLinks
   readonly #live: Live
-  readonly #reads: ContentReads
   readonly #trash: ReturnType<typeof peerTrash>
 
   /** `opened` is what must be closed after this peer: the store and the lock. */
@@ -121,7 +134,6 @@ export class LocalPeer implements Peer {
     const settings = { config: () => this.#config, online: () => this.#online }
     const ofMounts = { ...parts, ...settings, reading: this.reading, onNews: () => this.#monitor.folderChanged() }
     this.mounts = new Mounts(ofMounts)
-    this.#reads = new ContentReads({ ...parts, reading: this.reading, online: () => this.#online })
     this.thumbnails = new Thumbnails({ ...deps, reading: this.reading })
     const uploading = () => ({ served: this.served, uploads: this.uploads })
     this.keys = new AccessKeys(parts)
@@ -238,11 +250,61 @@ export class LocalPeer implements Peer {
     return this.#operations.run(options, (signal) => verifyStore(this.#own, { ...options, signal }))
   }
 
-  readonly get: ContentReads['get'] = (ref, options = {}) => this.#reads.get(ref, options)
-  readonly cat: ContentReads['cat'] = (ref, options = {}) => this.#reads.cat(ref, options)
-  readonly ls: ContentReads['ls'] = (ref, options = {}) => this.#reads.ls(ref, options)
-  readonly find: ContentReads['find'] = (ref, options = {}) => this.#reads.find(ref, options)
-  readonly exportCar: ContentReads['exportCar'] = (ref, options = {}) => this.#reads.exportCar(ref, options)
+  get(ref: string, given: GetOptions = {}): Promise<Got> {
+    const options = { ...given, onProgress: fetchingAndWriting(given.onProgress) }
+    const deps = { ...this.#deps, table: this.#deps.store.table('written') }
+    return this.reading.run(ref, 'get', options, async (content, resolved, signal) => {
+      const folders = options.preserveMode || options.preserveMtime ? this.#online?.folders : undefined
+      const attributesAt = await attributesOfRef(folders, content, { ref, path: resolved.path, signal })
+      // Recorded pieces are served to other machines.
+      const writing = resolved.space ? { ...deps, pieces: undefined } : deps
+      const requirePlace = (path: string): Promise<void> =>
+        requireNoMount(deps, path, 'write it elsewhere and copy it in')
+      return await writeContent(content, resolved, writing, {
+        ...options,
+        name: lastName(ref),
+        requirePlace,
+        attributesAt,
+        signal,
+      })
+    })
+  }
+
+  async *cat(ref: string, options: CatOptions = {}): AsyncGenerator<Uint8Array> {
+    const { offset, length } = options
+    yield* this.reading.stream(ref, 'cat', options, async function* (content, resolved, signal) {
+      const target = await resolvePath(content, resolved, { signal })
+      yield* readFile(content, target.cid, { offset, length, signal })
+    })
+  }
+
+  async *ls(ref: string, options: LongOptions & { recursive?: boolean | undefined } = {}): AsyncGenerator<Entry> {
+    const { recursive = false } = options
+    yield* this.reading.stream(ref, 'ls', options, async function* (content, resolved, signal) {
+      const target = await resolvePath(content, resolved, { signal })
+      for await (const { name, cid, sizeBytes, type } of listDirectory(content, target.cid, { recursive, signal }))
+        yield { name, cid: cid.toString(), size: sizeBytes ?? null, type }
+    })
+  }
+
+  async *find(ref: string, options: LongOptions = {}): AsyncGenerator<Found> {
+    const { findProviders } = this.#needOnline().components
+    const resolve = (signal: AbortSignal) => this.reading.resolve(ref, { signal })
+    yield* this.#operations.stream(options, async function* (signal) {
+      const { root, space } = await resolve(signal)
+      if (space) return
+      for await (const { peer, addresses, via } of findProviders(root, { signal }))
+        yield { peerId: peer, addresses, via }
+    })
+  }
+
+  async *exportCar(ref: string, options: LongOptions = {}): AsyncGenerator<Uint8Array> {
+    yield* this.reading.stream(ref, 'export', options, async function* (content, resolved, signal) {
+      const target = await resolvePath(content, resolved, { signal })
+      await content.bring(target.cid, { signal })
+      yield* exportCar(content, [target.cid], { signal })
+    })
+  }
 
   importCar(car: AsyncIterable<Uint8Array>, { pin = true, ...options }: ImportOptions = {}): Promise<Imported[]> {
     return this.#operations.run(options, (signal) => {
