@@ -43,7 +43,7 @@ import { forgetMember, memberInfos, requireMember } from '../node/membership.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { add } from './adding.ts'
 import { peerService } from './autostart/autostart.ts'
-import { importContent, writeContent } from './content.ts'
+import { importContent, rootOf, writeContent } from './content.ts'
 import { Devices, wantsPairing } from './devices/devices.ts'
 import { peerDisks } from './disks.ts'
 import { findingInfos } from './findings/verdict.ts'
@@ -61,7 +61,8 @@ import { Operations } from './operations.ts'
 import { manageOrphans } from './orphans.ts'
 import { Overview } from './overview/overview.ts'
 import { PageLinks } from './page-links.ts'
-import { calledBy, listPins, type PinningDeps, pinContent, requireWish, waitForCopies } from './pins.ts'
+import { calledBy, listPins, type PinningDeps, pinContent, pinStatus, requireWish, waitForCopies } from './pins.ts'
+import { previewChange } from './preview.ts'
 import { Monitor } from './problems/monitor.ts'
 import { Reading } from './reading.ts'
 import { guardOperations } from './role-guard.ts'
@@ -70,8 +71,7 @@ import { Rpc } from './rpc/rpc.ts'
 import { ServedFolders } from './served/folders.ts'
 import { Lifecycle } from './served/lifecycle.ts'
 import { Uploads } from './served/uploads.ts'
-import { checkup, connectionsOf, type OwnFacts } from './status.ts'
-import { statusFor } from './status-for.ts'
+import { checkup, connectionsOf, type OwnFacts, wholeStatus } from './status.ts'
 import { Thumbnails, type ThumbnailsDeps } from './thumbnails/thumbnails.ts'
 import { peerTrash } from './trash.ts'
 import { verifyStore } from './verify.ts'
@@ -375,10 +375,27 @@ export class LocalPeer implements Peer {
   status(options: PreviewOptions): Promise<PreviewInfo>
   status(ref: string | undefined, options?: Abortable): Promise<Status | PinInfo>
   status(options: Abortable): Promise<Status>
-  status(asked?: string | Partial<PreviewOptions>, options: Partial<PreviewOptions> = {}): Promise<never> {
-    const [ref, given] = typeof asked === 'object' ? [undefined, asked] : [asked, options]
-    const parts = { operations: this.#operations, reading: this.reading, pinning: this.#pinning }
-    return statusFor({ ...this.#own, ...parts, needOnline: () => this.#needOnline() }, ref, given) as Promise<never>
+  async status(
+    asked?: string | Partial<PreviewOptions>,
+    given: Partial<PreviewOptions> = {},
+  ): Promise<Status | PinInfo | PreviewInfo> {
+    const ref = typeof asked === 'object' ? undefined : asked
+    const { preview, ...options } = typeof asked === 'object' ? asked : given
+    if (preview !== undefined) {
+      if (ref !== undefined) throw new NodeError('REQUEST_INVALID', 'a preview is of all pins, not of one')
+      const { clock } = this.#deps
+      const online = this.#needOnline()
+      const components = requireMember(online.components)
+      return await this.#operations.run(options, async (signal) => {
+        await learnMachines(online, /^forget=(.+)$/su.exec(preview)?.slice(1) ?? [], { clock, signal })
+        return await previewChange(components, online.machines.names, preview, { signal })
+      })
+    }
+    if (ref === undefined) return await this.#operations.run(options, (signal) => wholeStatus(this.#own, { signal }))
+    const pinning = this.#pinning
+    return await this.reading.run(ref, 'status', options, async (content, resolved, signal) =>
+      pinStatus(pinning, await rootOf(content, resolved, signal), { signal }),
+    )
   }
 
   async *doctor(options: Abortable = {}): AsyncGenerator<CheckResult> {
