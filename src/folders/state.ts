@@ -14,9 +14,9 @@ import { Bringing } from './bringing.ts'
 import { type Cost, costOf } from './cost.ts'
 import { DiskProgress } from './disk-progress.ts'
 import { type Draft, type DraftPut, makeDraft, type OnMade } from './draft.ts'
-import { admitEarlyDates, withStorableDates } from './early-dates.ts'
 import { FoldersError, nothingThen } from './errors.ts'
 import { type ChangeOptions, requirePermitted, requireSameRules } from './ignore/protection.ts'
+import { hasEarlyDate } from './map/dates.ts'
 import type { Author } from './map/edits.ts'
 import { decodeState, encodeState } from './map/encoding.ts'
 import { unknownForgottenMs } from './map/entries.ts'
@@ -58,7 +58,6 @@ export class SharedState implements FolderState {
   followsRenames = true
   /** The retention period. */
   keepMs: () => number = () => 0
-  readonly admitEarlyDates = (options: Abortable): Promise<boolean> => admitEarlyDates(this, options)
   /** Absent where this machine's state decides nothing for others. */
   expiry: ExpiryChecks | undefined
   /** Gives what is merged of another machine's state. */
@@ -155,12 +154,30 @@ export class SharedState implements FolderState {
   /** Somebody changes the folder without a disk; what was there becomes a version. Content and result as for `edit`. */
   async put(given: readonly Put[], options: ChangeOptions & PutOptions = {}): Promise<(string | undefined)[]> {
     await this.#deps.requireContent?.(given, options)
-    const puts = await withStorableDates(this, given, options)
+    const puts = await this.#withStorableDates(given, options)
     return await this.#change(options, async (deps) => {
       requirePermitted(puts, options)
       const base = await this.#upgraded(deps, puts.length)
       return await putTagged(deps, base, puts, { ...this.#writing('r'), isExact: options.isExact })
     })
+  }
+
+  /** Dates that the state cannot store become 1970. */
+  async #withStorableDates(puts: readonly Put[], options: Abortable): Promise<readonly Put[]> {
+    if (!puts.some(({ item }) => hasEarlyDate(item)) || (await this.admitEarlyDates(options))) return puts
+    return puts.map((put) => (hasEarlyDate(put.item) ? { ...put, item: { ...put.item, mtimeMs: 0 } } : put))
+  }
+
+  /**
+   * A date before 1970 is stored in an extension, so it needs form 2 of the map, which release 0.1 cannot read.
+   * Upgrades the state if every member can read it then. False if it cannot store such dates.
+   */
+  async admitEarlyDates({ signal }: Abortable): Promise<boolean> {
+    if (this.#state.form > 1) return true
+    // This asks the members whose release is not known yet.
+    if (!this.mayUpgrade()) await this.requireUpgraded('a date before 1970', { signal }).catch(() => {})
+    await this.adapt({ signal }, Number.POSITIVE_INFINITY)
+    return this.#state.form > 1
   }
 
   /** Keeps content that the state lists already as if it had been written here. The caller must hold a lease on it. */
