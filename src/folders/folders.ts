@@ -2,7 +2,7 @@
 // again with the peer.
 
 import type { CID } from 'multiformats/cid'
-import type { Abortable } from '../base/abort.ts'
+import { type Abortable, withDeadline } from '../base/abort.ts'
 import { Scope } from '../base/scope.ts'
 import { Turns, TurnsByKey } from '../base/turns.ts'
 import { runWorkers, WorkerLoop } from '../base/worker.ts'
@@ -16,6 +16,8 @@ import type { FoldersDeps, ShareOptions } from './folders-deps.ts'
 import { FolderGuard } from './guard.ts'
 import { FolderHistory } from './history.ts'
 import { LeftFolders, notLeft, nowLeft } from './left.ts'
+import { folderLimits } from './limits.ts'
+import { includes } from './map/join.ts'
 import type { State } from './map/types.ts'
 import { MapRepair } from './map-repair.ts'
 import { OpenFolder } from './open-folder.ts'
@@ -29,7 +31,7 @@ import {
   type Wish,
 } from './open-options.ts'
 import { deleteOpenRow, newWriter, openRows, putOpenRow } from './open-rows.ts'
-import { currentRoot, currentTop } from './published.ts'
+import { publishedStates, storeEmptyDirectory } from './published.ts'
 import type { RetentionSetting } from './records.ts'
 import { type RetentionChange, retentionKey } from './retention.ts'
 import { SpaceWatch } from './space/watch.ts'
@@ -176,13 +178,37 @@ export class Folders implements AsyncDisposable {
   }
 
   /** The UnixFS directory of a folder as it is now, open here or not; undefined if there is none. Throws FOLDER_PAUSED. */
-  picture(name: string, options: Abortable = {}): Promise<CID | undefined> {
-    return currentRoot(this.#deps, this, name, options)
+  async picture(name: string, options: Abortable = {}): Promise<CID | undefined> {
+    const open = this.get(name)
+    if (open && open.options.path === undefined && !open.state.cid) {
+      await open.catchUp(options.signal ?? new AbortController().signal)
+      // It was created, and nothing has been written yet.
+      if (!open.state.cid) return await storeEmptyDirectory(this.#deps.store, options)
+    }
+    return (await this.top(name, options))?.picture
   }
 
   /** The same with its map. */
-  top(name: string, options: Abortable = {}): Promise<State['top']> {
-    return currentTop(this.#deps, this, name, options)
+  async top(name: string, { signal = new AbortController().signal }: Abortable = {}): Promise<State['top']> {
+    const { clock, records } = this.#deps
+    const open = this.get(name)
+    // Right after `folder share`, a small folder is read within moments.
+    if (open?.arrival.isComplete && !open.state.state.top && open.disk.status().state === 'scanning') {
+      const scan = (signal: AbortSignal): Promise<void> => open.disk.scan({ signal })
+      await withDeadline(clock, folderLimits.firstScanMs, 'reading the folder', scan, { signal }).catch(() => {})
+    }
+    const known = open ? undefined : await records.get(name, { signal })
+    if (!open && (!known || known.isEnded)) return undefined
+    const [first, ...others] = known ? await publishedStates(this.#deps, known.ids, { signal }) : []
+    let top = first?.top
+    // Concurrent states that no machine has merged yet are merged here.
+    if (open || (first && !others.every((other) => includes(first, other)))) {
+      using handle = await this.read(name, signal).catch(() => void signal.throwIfAborted())
+      top = handle?.folder.state.state.top ?? top
+    }
+    if (top) return top
+    const why = `nothing of the folder '${name}' is known yet: it is empty, is being read for the first time, or its machines are away`
+    throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
   }
 
   known(options: Abortable = {}): AsyncIterable<Definition> {
