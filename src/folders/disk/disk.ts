@@ -12,7 +12,6 @@ import { ruleFileNames } from '../ignore/patterns.ts'
 import type { Choice, DiskOptions, DiskStatus, FolderDisk, Reverted } from '../types.ts'
 import { Asides, revertedName } from './asides.ts'
 import { Baseline } from './baseline.ts'
-import { rehashSlice, repairStorage } from './checks.ts'
 import { Deselection, recordSelection } from './deselection.ts'
 import { Finding } from './finding.ts'
 import { pathsWithin } from './held.ts'
@@ -24,6 +23,7 @@ import { Placing } from './placing.ts'
 import { Rehash } from './rehash.ts'
 import type { Root } from './root.ts'
 import { Scanning } from './scanning.ts'
+import { rehashPauseMs } from './schedule.ts'
 import { Selection } from './selection.ts'
 import { isLean } from './storage.ts'
 import { Watching } from './watching.ts'
@@ -166,7 +166,7 @@ export class Disk implements FolderDisk {
     const rehasher: Worker = {
       name: `rehashing ${options.path}`,
       status: () => this.#paused ?? 'compares files with their hashes from time to time',
-      step: (signal) => this.#pausing(() => rehashSlice(this.#deps.clock, this.#rehash, this.#scanning, signal)),
+      step: (signal) => this.#pausing(() => this.#rehashSlice(signal)),
     }
     const deselector: Worker = {
       name: `deselecting in ${options.path}`,
@@ -176,7 +176,7 @@ export class Disk implements FolderDisk {
     const storer: Worker = {
       name: `storing ${options.path}`,
       status: () => this.#paused ?? 'records where the blocks of files are, and copies those that the store lacks',
-      step: (signal) => this.#pausing(() => repairStorage(this.#deps.storage, this.#scanning, signal)),
+      step: (signal) => this.#pausing(() => this.#repairStorage(signal)),
     }
     const all = options.mode === 'send' ? [finder, rehasher, storer] : [finder, writer, rehasher, storer]
     return this.#leftOut.isDeselecting ? [...all, deselector] : all
@@ -372,6 +372,20 @@ export class Disk implements FolderDisk {
     return whileActive(Math.min(delayMs ?? times.folderRetryMostMs, tidyInMs), {
       unless: delayMs !== undefined || Number.isFinite(tidyInMs) || this.#asides.bytes > 0,
     })
+  }
+
+  async #rehashSlice(signal: AbortSignal): Promise<StepResult> {
+    const { clock } = this.#deps
+    const beganMs = clock.monotonicMs()
+    if (this.#scanning.isScanned) await this.#rehash.slice({ signal })
+    return whileActive(rehashPauseMs(clock.monotonicMs() - beganMs), { unless: this.#rehash.isOverdue })
+  }
+
+  async #repairStorage(signal: AbortSignal): Promise<StepResult> {
+    const { storage } = this.#deps
+    if (!this.#scanning.mayWrite) return { next: 'later', delayMs: times.folderBusyMs }
+    if (storage.needsRepair) await storage.repair({ signal })
+    return whileActive(times.folderRootMs, { unless: storage.needsRepair })
   }
 
   /** A folder whose root is not there waits for it. */
