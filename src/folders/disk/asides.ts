@@ -6,49 +6,26 @@ import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
-import type { Turns } from '../../base/turns.ts'
 import { limits } from '../../core/limits.ts'
-import type { BlockStore } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { discardingWriter } from '../../files/add/add.ts'
 import { AddRun } from '../../files/add/add-file.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import { conflictName, timeInName } from '../map/conflict-names.ts'
 import { machineOf } from '../map/entries.ts'
-import type { Deselecting, DiskOptions, FolderState, Wanted } from '../types.ts'
-import type { AsidePlaces } from './aside-places.ts'
-import type { Damage } from './damage.ts'
+import type { Deselecting, DiskOptions, Wanted } from '../types.ts'
 import { hasSameBytes, isUntouched, itemOf } from './decide.ts'
-import { type Aside, type Change, folderOf, type Memory, nameOf } from './known.ts'
-import type { LeftOut } from './left-out.ts'
+import { type Aside, type Change, folderOf, nameOf } from './known.ts'
 import { diskLimits } from './limits.ts'
 import { pathIn } from './looking.ts'
+import type { Shared } from './parts.ts'
 import { contentOf } from './reading.ts'
-import type { Root } from './root.ts'
-import { type Storage, storedAside, storedNothing } from './storage.ts'
-import type { Seen, UserFiles } from './user-files.ts'
-import type { Volumes } from './volumes.ts'
+import { storedAside, storedNothing } from './storage.ts'
+import type { Seen } from './user-files.ts'
 import { groupsOf } from './walk.ts'
 
-export interface AsidesDeps {
-  files: UserFiles
-  memory: Memory
-  root: Root
-  state: FolderState
-  store: BlockStore
-  places: AsidePlaces
-  volumes: Volumes
-  damage: Damage
-  leftOut: LeftOut
-  storage: Storage
-  turns: Turns
-  /** The writer ID of this disk. */
-  writer: string
-  clock: Clock
-}
-
 export class Asides {
-  readonly #deps: AsidesDeps
+  readonly #deps: Shared
   readonly #mode: DiskOptions['mode']
   readonly #passed: DiskOptions['passed']
   /** By name. */
@@ -64,7 +41,7 @@ export class Asides {
   #bytes = 0
   #tidyAtMs = Number.NEGATIVE_INFINITY
 
-  constructor(deps: AsidesDeps, { mode, passed }: Pick<DiskOptions, 'mode' | 'passed'>) {
+  constructor(deps: Shared, { mode, passed }: Pick<DiskOptions, 'mode' | 'passed'>) {
     this.#deps = deps
     this.#mode = mode
     this.#passed = passed

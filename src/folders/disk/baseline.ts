@@ -3,9 +3,6 @@
 // existing.ts decides. It deletes nothing, and can be repeated after a crash.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
-import type { Clock } from '../../base/clock.ts'
-import type { Turns } from '../../base/turns.ts'
-import type { Table } from '../../core/ports.ts'
 import { discardingWriter } from '../../files/add/add.ts'
 import { AddRun } from '../../files/add/add-file.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
@@ -16,31 +13,16 @@ import { machineOf } from '../map/entries.ts'
 import { parseTag } from '../map/tags.ts'
 import type { Comparison, DiskOptions, HoldReason, PathVersion, SharedLookup } from '../types.ts'
 import { baselineOver, closedIndex, pendingKey, type Relocation, relocationOf, saveIndex } from './closed-index.ts'
-import type { Damage } from './damage.ts'
 import { isUntouched } from './decide.ts'
 import { type Existing, fateOf, needsHash } from './existing.ts'
-import { type HeldFiles, unseen } from './held.ts'
+import { unseen } from './held.ts'
 import { type Change, folderOf, type Known, type Memory, nameOf } from './known.ts'
-import type { LeftOut } from './left-out.ts'
 import { diskLimits } from './limits.ts'
-import { isHidden, type Looked, type Looking, looksAtOnce, pathIn } from './looking.ts'
-import type { Root } from './root.ts'
+import { isHidden, type Looked, looksAtOnce, pathIn } from './looking.ts'
+import type { Shared } from './parts.ts'
 import { toBeRead } from './suspects.ts'
-import type { Seen, UserFiles } from './user-files.ts'
+import type { Seen } from './user-files.ts'
 import { groupsOf } from './walk.ts'
-
-export interface BaselineDeps {
-  files: UserFiles
-  table: Table
-  memory: Memory
-  root: Root
-  looking: Looking
-  leftOut: LeftOut
-  damage: Damage
-  held: HeldFiles
-  turns: Turns
-  clock: Clock
-}
 
 interface Walk extends Abortable {
   shared: SharedLookup
@@ -55,19 +37,19 @@ interface Walk extends Abortable {
 type Found = Looked & Existing & { cid: CID | undefined }
 
 export class Baseline {
-  readonly #deps: BaselineDeps
+  readonly #deps: Shared
   readonly #options: DiskOptions
   #conflictCopies = 0
   /** Directories with renames that are not durable yet. */
   readonly #unsynced = new Set<string>()
 
-  constructor(deps: BaselineDeps, options: DiskOptions) {
+  constructor(deps: Shared, options: DiskOptions) {
     this.#deps = deps
     this.#options = options
   }
 
   /** Records durably that a newly opened disk needs a baseline. */
-  static async request({ table, files }: Pick<BaselineDeps, 'table' | 'files'>, options: DiskOptions): Promise<void> {
+  static async request({ table, files }: Pick<Shared, 'table' | 'files'>, options: DiskOptions): Promise<void> {
     if (!options.shared) return
     const isEmpty = (await files.list(options.path).catch(() => undefined))?.names.length === 0
     await table.write([{ put: pendingKey(options.id), value: Uint8Array.of(isEmpty ? 2 : 1) }])

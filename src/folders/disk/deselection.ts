@@ -2,20 +2,14 @@
 // machines have proven copies. Then the writer removes their files as it removes deleted ones: checked, set aside and forgotten
 // before they are unlinked. Only when no file is left does the disk stop tracking those paths.
 import { Breaks } from '../../base/breaks.ts'
-import type { Clock } from '../../base/clock.ts'
-import type { Turns } from '../../base/turns.ts'
 import type { StepResult } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
-import type { Deselecting, FolderMode, FolderState } from '../types.ts'
+import type { Deselecting } from '../types.ts'
 import { folderOf, type Known, type Memory } from './known.ts'
-import type { LeftOut } from './left-out.ts'
-import { isHidden, type Looking } from './looking.ts'
-import type { ReadOnlyDirectories } from './read-only.ts'
-import type { Reports } from './reports.ts'
-import type { Root } from './root.ts'
+import { isHidden } from './looking.ts'
+import type { Shared } from './parts.ts'
 import { Selection, type Subpaths } from './selection.ts'
-import type { UserFiles } from './user-files.ts'
 import { groupsOf } from './walk.ts'
 
 /** Records the selection that a disk is opened with, before anything else uses its index. */
@@ -41,18 +35,7 @@ async function forgetUntracked(memory: Memory, tracked: Selection): Promise<stri
   return directories
 }
 
-interface DeselectionDeps {
-  files: UserFiles
-  memory: Memory
-  root: Root
-  state: Pick<FolderState, 'root' | 'isSafe'>
-  mode: FolderMode
-  leftOut: LeftOut
-  looking: Looking
-  readOnly: ReadOnlyDirectories
-  reports: Reports
-  turns: Turns
-  clock: Clock
+interface DeselectionDeps extends Shared {
   /** True once a full scan has ended and no noticed change at such a path is unread. */
   hasReported: (isRelevant: (path: string) => boolean) => boolean
   /** Called when there is something new to remove, or to scan. */

@@ -3,35 +3,17 @@
 // as it does for a directory that is not moved here.
 
 import { platform } from '../../base/platform.ts'
-import type { Turns } from '../../base/turns.ts'
 import { requirePath } from '../../files/write/names.ts'
-import type { FolderMode } from '../types.ts'
-import type { Damage } from './damage.ts'
 import { isSameItem } from './decide.ts'
-import type { HeldFiles } from './held.ts'
-import { type Change, folderOf, type Known, type Memory } from './known.ts'
-import type { LeftOut } from './left-out.ts'
+import { type Change, folderOf, type Known } from './known.ts'
 import { diskLimits } from './limits.ts'
-import { isHidden, type Looking } from './looking.ts'
+import { isHidden } from './looking.ts'
 import type { Parents } from './parents.ts'
-import type { ReadOnlyDirectories } from './read-only.ts'
-import type { Root } from './root.ts'
+import type { Shared } from './parts.ts'
 import type { DirectoryMove } from './rows.ts'
-import { type Storage, storedNothing } from './storage.ts'
-import type { UserFiles } from './user-files.ts'
+import { storedNothing } from './storage.ts'
 
-export interface DirectoryMovesDeps {
-  files: UserFiles
-  memory: Memory
-  root: Root
-  looking: Looking
-  leftOut: LeftOut
-  held: HeldFiles
-  readOnly: ReadOnlyDirectories
-  storage: Storage
-  damage: Damage
-  turns: Turns
-  mode: FolderMode
+export interface DirectoryMovesDeps extends Shared {
   /** A directory has been moved, and that could not be recorded. Nothing may be scanned before `finish` succeeds. */
   onUnrecorded: () => void
 }

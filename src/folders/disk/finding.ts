@@ -3,48 +3,33 @@
 // can be read and nothing else hides it.
 
 import type { Abortable } from '../../base/abort.ts'
-import { type Clock, sleep } from '../../base/clock.ts'
-import type { Turns } from '../../base/turns.ts'
+import { sleep } from '../../base/clock.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import { discardingWriter } from '../../files/add/add.ts'
 import { Lanes } from '../../files/lanes.ts'
-import { type Edit, type FolderMode, type FolderState, type SharedLookup, unappliedKinds } from '../types.ts'
-import type { Damage } from './damage.ts'
+import { type Edit, unappliedKinds } from '../types.ts'
 import { isRacy, isSameContent, isSameItem, isSameLook, isUntouched } from './decide.ts'
 import { isOwnConflictCopy } from './existing.ts'
 import { Growing } from './growing.ts'
-import { type HeldFiles, isStillHeld } from './held.ts'
+import { isStillHeld } from './held.ts'
 import { type Change, folderOf, type Known } from './known.ts'
-import type { LocalChanges } from './local-changes.ts'
 import { isHidden, type Looked } from './looking.ts'
-import { type Read, type ReadingDeps, readChanged } from './reading.ts'
+import type { Origins } from './origins.ts'
+import type { Shared } from './parts.ts'
+import { type Read, readChanged } from './reading.ts'
 import { inRenameOrder } from './rename-order.ts'
 import type { Origin } from './renames.ts'
-import type { RolledBack } from './rolled-back.ts'
 import type { ScanCost } from './schedule.ts'
-import type { SelectionMoves } from './selection-moves.ts'
 import { databaseOf, inTransactionText } from './sqlite-journals.ts'
-import type { DiskStore, Stored } from './storage.ts'
+import type { Stored } from './storage.ts'
 import { StoredJournals } from './stored-journals.ts'
 import { asBefore, marked, mayChangeUnseen, suspectEdit, suspectHold, suspectsAmong } from './suspects.ts'
 import type { Seen, UserFiles } from './user-files.ts'
-import { hasOtherInode, Walk, type WalkDeps, type WalkOptions } from './walk.ts'
+import { hasOtherInode, Walk, type WalkOptions } from './walk.ts'
 
-export interface FindingDeps extends WalkDeps, ReadingDeps {
-  state: FolderState
-  shared?: SharedLookup | undefined
-  store: DiskStore
-  mode: FolderMode
-  writer: string
-  damage: Damage
-  localChanges: LocalChanges
-  held: HeldFiles
-  rolledBack: RolledBack
-  selectionMoves: SelectionMoves
-  /** Looking and writing take turns. */
-  turns: Turns
-  clock: Clock
+export interface FindingDeps extends Shared {
+  origins: Origins
   /** Is told when a damaged file has to be written again. */
   onDamaged: (path: string) => void
 }

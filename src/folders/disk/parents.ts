@@ -15,7 +15,7 @@ import type { ReadOnlyDirectories } from './read-only.ts'
 import type { Root } from './root.ts'
 import type { Seen, UserFiles } from './user-files.ts'
 
-export interface ParentsDeps {
+interface ParentsDeps {
   files: UserFiles
   memory: Memory
   root: Root

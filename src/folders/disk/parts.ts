@@ -40,9 +40,11 @@ export interface PartsDeps extends DiskDeps {
 
 /** The parts that finding and writing share. */
 export interface Shared extends PartsDeps, Pick<DiskOptions, 'mode' | 'shared'> {
+  /** The writer ID of this disk. */
   writer: string
   memory: Memory
   root: Root
+  /** Looking and writing take turns. */
   turns: Turns
   volumes: Volumes
   databases: Databases

@@ -2,29 +2,22 @@
 // never overwritten: it is exchanged with the new file, or moved aside first, looked at once more there, and put back if somebody has just changed it. Before that
 // the disk remembers it, so that a crash between the two cannot make it seem deleted by somebody.
 import { sleep } from '../../base/clock.ts'
-import type { Turns } from '../../base/turns.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import { FilesError } from '../../files/errors.ts'
 import { Lanes } from '../../files/lanes.ts'
 import { FoldersError } from '../errors.ts'
-import type { FolderState, Wanted } from '../types.ts'
-import type { Damage } from './damage.ts'
+import type { Wanted } from '../types.ts'
 import { stepTo } from './decide.ts'
-import { type HeldFiles, heldHere } from './held.ts'
+import { heldHere } from './held.ts'
 import { type Aside, type Change, folderOf } from './known.ts'
-import { inUse, isHidden, type Looked, type Looking } from './looking.ts'
+import { inUse, isHidden, type Looked } from './looking.ts'
+import type { Shared } from './parts.ts'
 import { databaseOf, hasDatabaseSize } from './sqlite-journals.ts'
-import { changedHere, type Placement, Steps, type StepsDeps, seenOfGone, type Temporary } from './steps.ts'
-import { type Storage, type Stored, storedAside, storedNothing } from './storage.ts'
+import { changedHere, type Placement, Steps, seenOfGone, type Temporary } from './steps.ts'
+import { type Stored, storedAside, storedNothing } from './storage.ts'
 
-export interface PlacingDeps extends StepsDeps {
-  looking: Looking
-  held: HeldFiles
-  damage: Damage
-  storage: Storage
-  state: Pick<FolderState, 'root'>
-  turns: Turns
+export interface PlacingDeps extends Shared {
   /** Files that are on their way here. */
   underWay: () => number
   /** Is told when files have taken their places and that could not be recorded, as with a full home. */

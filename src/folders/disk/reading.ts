@@ -23,7 +23,7 @@ import type { Storage } from './storage.ts'
 import type { Seen, UserFiles } from './user-files.ts'
 import { groupsOf } from './walk.ts'
 
-export interface ReadingDeps {
+interface ReadingDeps {
   files: UserFiles
   root: Root
   storage: Storage

@@ -10,18 +10,12 @@ import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import type { FolderState, Item, Wanted } from '../types.ts'
 import { ownersMode } from './decide.ts'
 import { placeOnce } from './once.ts'
+import type { Shared } from './parts.ts'
 import type { Placing } from './placing.ts'
-import type { Root } from './root.ts'
-import type { DiskStore, Storage } from './storage.ts'
-import type { UserFiles } from './user-files.ts'
+import type { DiskStore } from './storage.ts'
 
-export interface ReceivingDeps {
-  files: UserFiles
-  root: Root
+export interface ReceivingDeps extends Shared {
   placing: Placing
-  state: FolderState
-  store: DiskStore
-  storage: Storage
 }
 
 type FileItem = Extract<Item, { type: 'file' }>

@@ -2,31 +2,20 @@
 // It works in slices with long pauses, so that disks can sleep, and continues after a restart where it stopped.
 import { relative, sep } from 'node:path'
 import type { Abortable } from '../../base/abort.ts'
-import type { Clock } from '../../base/clock.ts'
-import type { Turns } from '../../base/turns.ts'
 import { batchAt } from '../../core/activities.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import { discardingWriter } from '../../files/add/add.ts'
 import { AddRun } from '../../files/add/add-file.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
-import type { Databases } from './databases.ts'
 import { isSameLook, isUntouched } from './decide.ts'
-import type { Known, Memory } from './known.ts'
-import { type Hidden, isHidden, type Looked, type Looking } from './looking.ts'
-import type { Root } from './root.ts'
+import type { Known } from './known.ts'
+import { type Hidden, isHidden, type Looked } from './looking.ts'
+import type { Shared } from './parts.ts'
 import { mayChangeUnseen, unverified } from './suspects.ts'
-import type { UserFiles } from './user-files.ts'
 import { groupsOf } from './walk.ts'
 
-interface RehashDeps {
-  files: UserFiles
-  memory: Memory
-  root: Root
-  looking: Looking
-  databases: Databases
-  turns: Turns
-  clock: Clock
+interface RehashDeps extends Shared {
   /** Is told of each file that has to be taken in again. */
   onChanged: (path: string) => void
 }

@@ -1,25 +1,17 @@
 // Decides what is checked for local changes: the paths that the watcher names, and everything when a scan is due. A scan of a large
 // folder takes minutes, so it regularly makes way for watched changes and does not hold up the writer.
-import { type Clock, sleep } from '../../base/clock.ts'
-import type { Turns } from '../../base/turns.ts'
+import { sleep } from '../../base/clock.ts'
 import { times } from '../../core/times.ts'
-import type { Damage } from './damage.ts'
 import type { Finding } from './finding.ts'
-import type { LeftOut } from './left-out.ts'
 import { diskLimits } from './limits.ts'
+import type { Shared } from './parts.ts'
 import { type ScanCost, scanPauseMs, type WatcherCoverage } from './schedule.ts'
-import type { Volumes } from './volumes.ts'
 import type { Watching } from './watching.ts'
 
-interface ScanningDeps {
+interface ScanningDeps extends Shared {
   finding: Finding
   watching: Watching
-  leftOut: LeftOut
-  volumes: Volumes
-  damage: Damage
-  turns: Turns
   scansAlways: boolean | undefined
-  clock: Clock
   /** These paths have been checked. Without paths: the writer may have something to do anywhere. */
   onChecked: (paths?: ReadonlySet<string>) => void
 }

@@ -1,38 +1,18 @@
 // Carries out the step that brings one path to what is wanted there. The caller has its turn, and makes the result durable.
 import type { CID } from 'multiformats/cid'
-import type { Clock } from '../../base/clock.ts'
-import type { Random } from '../../base/random.ts'
-import type { BlockReader } from '../../core/ports.ts'
 import { FilesError } from '../../files/errors.ts'
 import { unixfsOf } from '../../files/unixfs/unixfs.ts'
 import { isTemporary } from '../../files/write/temporary.ts'
 import { nameBeside, timeInName } from '../map/conflict-names.ts'
-import type { FolderMode, Item, Loss, Wanted } from '../types.ts'
-import type { AsidePlaces } from './aside-places.ts'
-import { type Databases, noJournals, withJournal } from './databases.ts'
+import type { Item, Loss, Wanted } from '../types.ts'
+import { noJournals, withJournal } from './databases.ts'
 import { hasSameBytes, isRacy, ownersMode, stepTo, unappliedOf } from './decide.ts'
-import { type Aside, type Change, folderOf, type Known, type Memory, nameOf } from './known.ts'
-import type { LocalChanges } from './local-changes.ts'
+import { type Aside, type Change, folderOf, type Known, nameOf } from './known.ts'
 import { isDeep, type Looked, pathIn } from './looking.ts'
-import type { ReadOnlyDirectories } from './read-only.ts'
-import type { Root } from './root.ts'
+import type { Shared } from './parts.ts'
 import { hasDatabaseSize } from './sqlite-journals.ts'
 import { unverified } from './suspects.ts'
-import type { Seen, UserFiles } from './user-files.ts'
-
-export interface StepsDeps {
-  files: UserFiles
-  memory: Memory
-  root: Root
-  store: BlockReader
-  mode: FolderMode
-  places: AsidePlaces
-  databases: Databases
-  readOnly: ReadOnlyDirectories
-  localChanges: LocalChanges
-  clock: Clock
-  random: Random
-}
+import type { Seen } from './user-files.ts'
 
 export interface Temporary {
   path: string
@@ -55,9 +35,9 @@ export interface Placement extends Looked {
 }
 
 export class Steps {
-  readonly #deps: StepsDeps
+  readonly #deps: Shared
 
-  constructor(deps: StepsDeps) {
+  constructor(deps: Shared) {
     this.#deps = deps
   }
 

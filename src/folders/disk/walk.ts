@@ -17,7 +17,7 @@ import type { Storage } from './storage.ts'
 import type { Seen, UserFiles } from './user-files.ts'
 import type { Volumes } from './volumes.ts'
 
-export interface WalkDeps {
+interface WalkDeps {
   files: UserFiles
   memory: Memory
   root: Root

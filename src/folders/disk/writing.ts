@@ -5,43 +5,32 @@
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
-import type { Log } from '../../base/log.ts'
 import { platform } from '../../base/platform.ts'
 import { limits } from '../../core/limits.ts'
 import { discardingWriter } from '../../files/add/add.ts'
 import { AddRun } from '../../files/add/add-file.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import { requirePath } from '../../files/write/names.ts'
-import type { Changes, DiskStatus, FolderMode, Wanted } from '../types.ts'
+import type { Changes, DiskStatus, Wanted } from '../types.ts'
 import type { Asides } from './asides.ts'
 import { ownersMode, stepTo } from './decide.ts'
 import { DirectoryMoves, type DirectoryMovesDeps } from './directory-moves.ts'
-import type { HeldFiles } from './held.ts'
 import { type Change, folderOf, versionOf } from './known.ts'
-import type { LeftOut } from './left-out.ts'
 import { inUse, isHidden } from './looking.ts'
-import { Parents, type ParentsDeps } from './parents.ts'
+import { Parents } from './parents.ts'
 import { PathSet } from './path-set.ts'
 import { Postponed } from './postponed.ts'
 import { Receiving, type ReceivingDeps } from './receiving.ts'
-import type { RolledBack } from './rolled-back.ts'
-import type { SelectionMoves } from './selection-moves.ts'
 import { bringTogether, isSmall, type SmallWanted } from './together.ts'
 import type { Seen } from './user-files.ts'
 import { groupsOf } from './walk.ts'
 
-export interface WritingDeps extends ParentsDeps, ReceivingDeps, DirectoryMovesDeps {
+export interface WritingDeps extends ReceivingDeps, DirectoryMovesDeps {
   setAside: Asides
-  held: HeldFiles
-  leftOut: LeftOut
-  rolledBack: RolledBack
-  selectionMoves: SelectionMoves
-  mode: FolderMode
   /** Is told of paths that somebody has changed, which must be looked at before anything can be written there. */
   onChanged: (path: string) => void
   /** Is told when there may be something to do again. */
   onFree: () => void
-  log: Log
 }
 
 interface UnderWay {
