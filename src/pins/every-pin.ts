@@ -4,20 +4,15 @@ import type { PinInfo } from '../api/pins.ts'
 import type { Abortable } from '../base/abort.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
-import type { Membership } from '../core/ports.ts'
 import { groupPrefix } from './group-keys.ts'
+import type { Parts } from './parts.ts'
 import { copiesOf, isTrash, isWanted, offloadersOf, type Pin, pinOf, pinPrefix, placeOf } from './pin.ts'
 import type { Change, PinRecords, Preview } from './ports.ts'
 import { changedMembers, previewOf } from './preview.ts'
 import { infoOf } from './status.ts'
 
-interface EveryPinDeps {
-  records: PinRecords
-  membership: Membership
-}
-
 /** See `Pins.called`. What is in the trash counts only where nothing else is called like this. */
-export async function pinsCalled(deps: EveryPinDeps, label: string, options: Abortable): Promise<PinInfo[]> {
+export async function pinsCalled(deps: Parts, label: string, options: Abortable): Promise<PinInfo[]> {
   let [kept, removed]: [Pin[], Pin[]] = [[], []]
   for await (const { pins } of pagesOf(deps, options)) {
     const called = pins.map(([, pin]) => pin).filter((pin) => pin.label?.name === label)
@@ -32,7 +27,7 @@ function newest(pins: Pin[]): Pin[] {
 }
 
 /** See `Pins.preview`. */
-export async function previewAll(deps: EveryPinDeps, change: Change, options: Abortable): Promise<Preview> {
+export async function previewAll(deps: Parts, change: Change, options: Abortable): Promise<Preview> {
   const previewed = []
   const unreached = new Set<PeerId>()
   for (const prefix of [pinPrefix, groupPrefix])
@@ -59,7 +54,7 @@ export async function previewAll(deps: EveryPinDeps, change: Change, options: Ab
 }
 
 async function* pagesOf(
-  { records }: EveryPinDeps,
+  { records }: Parts,
   { signal }: Abortable,
   prefix: string = pinPrefix,
 ): AsyncGenerator<{ pins: [key: string, pin: Pin][]; unreached: PeerId[] }> {

@@ -2,29 +2,23 @@
 // new pin are given a moment to say so; where there is plenty nobody waits.
 import type { PinInfo } from '../api/pins.ts'
 import { type Abortable, withDeadline } from '../base/abort.ts'
-import { type Clock, sleep } from '../base/clock.ts'
+import { sleep } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
-import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { chooseHolders } from './choose.ts'
-import type { ReportDeps } from './coordinator/reports.ts'
 import { walkOfPin } from './coordinator/situation.ts'
 import type { TrackedPin } from './coordinator/tracked-pin.ts'
+import type { Parts } from './parts.ts'
 import { copiesOf, offloadersOf, type Pin } from './pin.ts'
-
-export interface OutlookDeps extends ReportDeps {
-  membership: Membership
-  clock: Clock
-}
 
 /** Who had room for so many of a size has room for one, whatever has come since. */
 const plenty = 10
 
 /** True if those that are asked first to hold a pin are there, and have room for all of it. */
 export async function isPlenty(
-  { membership, presence, peers, clock, log }: OutlookDeps,
+  { membership, presence, peers, clock, log }: Parts,
   { pin, key }: Pick<TrackedPin, 'pin' | 'key'>,
   { signal }: Abortable,
 ): Promise<boolean> {
@@ -51,17 +45,14 @@ export async function isPlenty(
 }
 
 /** False where too few members are here for the copies of a pin: however long one waits, the others say nothing. */
-export function isWaitingWorthIt(
-  { membership, presence }: Pick<OutlookDeps, 'membership' | 'presence'>,
-  pin: Pin,
-): boolean {
+export function isWaitingWorthIt({ membership, presence }: Pick<Parts, 'membership' | 'presence'>, pin: Pin): boolean {
   const isHere = (peer: PeerId) => peer === membership.self || presence.seesPeer(peer)
   return membership.view().members.filter(({ peer, capacity }) => capacity > 0 && isHere(peer)).length >= copiesOf(pin)
 }
 
 /** Looks until it is known whether a pin gets its copies, and no longer than a moment. */
 export async function lookAhead(
-  { clock }: Pick<OutlookDeps, 'clock'>,
+  { clock }: Pick<Parts, 'clock'>,
   look: () => Promise<PinInfo | undefined>,
   { signal }: Abortable,
 ): Promise<PinInfo | undefined> {

@@ -3,34 +3,17 @@
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
-import type { Membership } from '../core/ports.ts'
-import { type Rights, requireRight } from '../core/rights.ts'
-import type { ClusterTime } from './cluster-time.ts'
-import type { History } from './custody/history.ts'
+import { requireRight } from '../core/rights.ts'
 import { PinsError } from './errors.ts'
-import type { PinSets } from './groups/pin-sets.ts'
-import type { Holdings } from './holder/holdings.ts'
+import type { Parts } from './parts.ts'
 import { encodePin, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf } from './pin.ts'
-import type { PinRecord, PinRecords, PinsSettings } from './ports.ts'
-import type { Reconciler } from './reconcile/reconciler.ts'
+import type { PinRecord } from './ports.ts'
 import { removed, removedTag, restored } from './trash.ts'
 import type { UnpinOptions } from './types.ts'
 
-export interface RemovingDeps {
-  records: PinRecords
-  time: ClusterTime
-  reconciler: Reconciler
-  holdings: Holdings
-  pinSets: Pick<PinSets, 'align'>
-  options: PinsSettings
-  membership: Pick<Membership, 'self'>
-  rights: Rights
-  history: History
-}
-
 /** See `Pins.unpin`. */
 export async function unpin(
-  deps: RemovingDeps,
+  deps: Parts,
   cid: CID,
   { signal, isFinal = false, isAutomatic = false, tag }: UnpinOptions,
 ): Promise<boolean> {
@@ -63,7 +46,7 @@ export async function unpin(
 }
 
 /** See `Pins.restore`. */
-export async function restore(deps: RemovingDeps, cid: CID, { signal }: Abortable): Promise<boolean> {
+export async function restore(deps: Parts, cid: CID, { signal }: Abortable): Promise<boolean> {
   const { record, pin } = await recordOf(deps, cid, { signal })
   if (!pin || isWanted(pin) || !isTrash(pin)) return false
   if (deps.history.mayRelease) await deps.history.retainPin(cid, pin, { signal })
@@ -74,13 +57,13 @@ export async function restore(deps: RemovingDeps, cid: CID, { signal }: Abortabl
 }
 
 /** If this fails, the pin's driver does it. */
-async function alignGroups({ pinSets }: RemovingDeps, pin: Pin, signal: AbortSignal | undefined): Promise<void> {
+async function alignGroups({ pinSets }: Parts, pin: Pin, signal: AbortSignal | undefined): Promise<void> {
   if (pin.set) await pinSets.align(pin, pin.set, { signal }).catch(() => signal?.throwIfAborted())
 }
 
 /** Throws PINS_UNREACHED. */
 async function recordOf(
-  { records }: RemovingDeps,
+  { records }: Parts,
   cid: CID,
   { signal }: Abortable,
 ): Promise<{ record: PinRecord; pin: Pin | undefined }> {
