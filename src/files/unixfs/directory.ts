@@ -1,4 +1,6 @@
 // The blocks of a directory from its entries: one block, or a HAMT once the profile's threshold is passed. Pure.
+
+import { compareByCodePoint } from '../../base/code-points.ts'
 import type { Block } from '../../core/block.ts'
 import { type PackedLink, unpacked } from './dag-pb.ts'
 import { shardBlocks } from './hamt.ts'
@@ -21,15 +23,5 @@ export function* directoryBlocks(profile: Profile, entries: PackedLink[], more?:
 
 /** The order of the names' UTF-8 bytes. JavaScript compares UTF-16 units, where surrogates come before U+E000. */
 export function byNameBytes(one: { name: string }, other: { name: string }): number {
-  const length = Math.min(one.name.length, other.name.length)
-  for (let index = 0; index < length; index++) {
-    const left = one.name.charCodeAt(index)
-    const right = other.name.charCodeAt(index)
-    if (left !== right) return codePointRank(left) - codePointRank(right)
-  }
-  return one.name.length - other.name.length
-}
-
-function codePointRank(unit: number): number {
-  return unit >= 0xd800 && unit <= 0xdfff ? unit + 0x10000 : unit
+  return compareByCodePoint(one.name, other.name)
 }
