@@ -11,8 +11,8 @@ import { FilesError } from '../errors.ts'
 import { Lanes } from '../lanes.ts'
 import { describe, readFolder, readLink, realPath } from '../system/disk.ts'
 import { addAll } from '../system/many-files.ts'
+import { putDirectory } from '../unixfs/change-directory.ts'
 import { type Link, type PackedLink, packed } from '../unixfs/dag-pb.ts'
-import { directoryBlocks } from '../unixfs/directory.ts'
 import { FileLayout } from '../unixfs/layout.ts'
 import type { Profile } from '../unixfs/profiles.ts'
 import { type Part, partOf, symlinkBlock } from '../unixfs/unixfs.ts'
@@ -140,14 +140,7 @@ function added(run: AddRun, path: string, root: Part): Added {
 async function wrapped(run: AddRun, { cid, tsize }: Part, path: string): Promise<Part> {
   const name = basename(resolve(path))
   if (name === '') throw new FilesError('NAME_INVALID', `'${path}' has no name to wrap it under`)
-  return await putDirectory(run, [packed({ name, cid, tsize })])
-}
-
-async function putDirectory(run: AddRun, entries: PackedLink[], more?: Uint8Array): Promise<Part> {
-  const blocks = directoryBlocks(run.profile, entries, more)
-  let next = blocks.next()
-  for (; !next.done; next = blocks.next()) await run.put(next.value)
-  return next.value
+  return await putDirectory({ profile: run.profile, writer: run }, [packed({ name, cid, tsize })])
 }
 
 /** A folder whose entries are not all known yet. */
@@ -285,7 +278,8 @@ class Tree {
     if (entry) folder.entries.push(packed(entry))
     folder.waiting--
     if (folder.waiting > 0) return
-    const part = await putDirectory(this.#run, folder.entries, await this.#run.attributesOf(folder.path))
+    const attributes = await this.#run.attributesOf(folder.path)
+    const part = await putDirectory({ profile: this.#run.profile, writer: this.#run }, folder.entries, attributes)
     if (folder.parent) await this.#settle(folder.parent, { name: folder.name, cid: part.cid, tsize: part.tsize })
     else this.#root = part
   }

@@ -6,8 +6,9 @@ import { inlineBytes } from '../../core/block.ts'
 import type { BlockWriter } from '../../core/ports.ts'
 import { FilesError } from '../errors.ts'
 import { attributeBytes, type KeptAttributes } from '../unixfs/attributes.ts'
+import { putDirectory } from '../unixfs/change-directory.ts'
 import { type PackedLink, packed } from '../unixfs/dag-pb.ts'
-import { byNameBytes, directoryBlocks } from '../unixfs/directory.ts'
+import { byNameBytes } from '../unixfs/directory.ts'
 import type { Profile } from '../unixfs/profiles.ts'
 import { type Part, partOf, symlinkBlock } from '../unixfs/unixfs.ts'
 import { discardingWriter } from './add.ts'
@@ -161,11 +162,9 @@ class Upload {
     }
     for (const { name, directory } of directories.sort(byNameBytes))
       links.push(packed({ name, ...(await this.#putDirectory(run, directory, path ? `${path}/${name}` : name)) }))
-    const blocks = directoryBlocks(run.profile, links, attributeBytes(attributes))
-    let next = blocks.next()
-    for (; !next.done; next = blocks.next()) await run.put(next.value)
-    this.#options.onAdded({ path, ...next.value })
-    return next.value
+    const part = await putDirectory({ profile: run.profile, writer: run }, links, attributeBytes(attributes))
+    this.#options.onAdded({ path, ...part })
+    return part
   }
 }
 

@@ -25,8 +25,9 @@ export async function changeDirectoryLinks(
 export async function putDirectory(
   { profile, writer }: Omit<ChangeHamtDeps, 'reader'>,
   links: PackedLink[],
+  more?: Uint8Array,
 ): Promise<Part> {
-  const blocks = directoryBlocks(profile, links)
+  const blocks = directoryBlocks(profile, links, more)
   let next = blocks.next()
   for (; !next.done; next = blocks.next()) await writer.put(next.value)
   return next.value
