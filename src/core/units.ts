@@ -156,6 +156,11 @@ export function formatTime(durationMs: number): string {
 /** The last moment that a Date can say, in milliseconds since 1970. */
 export const lastDateMs = 8.64e15
 
+/** A time in ISO 8601. One that is too late for a Date, as another member may have written it, becomes the last moment. */
+export function timeOf(atMs: number): string {
+  return new Date(Math.min(atMs, lastDateMs)).toISOString()
+}
+
 /** `1 pin`, `2 pins`. The forms may include a verb: `counted(n, 'pin is', 'pins are')`. */
 export function counted(count: number, one: string, many = `${one}s`): string {
   return `${count} ${count === 1 ? one : many}`

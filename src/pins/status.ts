@@ -3,7 +3,7 @@
 import type { PinInfo } from '../api/pins.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
-import { lastDateMs } from '../core/units.ts'
+import { timeOf } from '../core/units.ts'
 import type { CoordinatorReport, ReportedHolder } from './messages.ts'
 import { copiesOf, endOf, type Pin } from './pin.ts'
 import { zonesIn } from './safety/tolerance.ts'
@@ -39,13 +39,8 @@ export function infoOf(
     places,
     bytesToGo: Math.max(0, Math.max(0, copies - holders.length) * pin.sizeBytes - fetched),
     bytesPerSecond: report?.bytesPerSecond ?? 0,
-    ...(endMs !== undefined && { expires: dateOf(endMs) }),
+    ...(endMs !== undefined && { expires: timeOf(endMs) }),
     ...(pin.label?.name !== undefined && { label: pin.label.name }),
-    ...(pin.label && { by: pin.label.by, since: dateOf(pin.label.atMs) }),
+    ...(pin.label && { by: pin.label.by, since: timeOf(pin.label.atMs) }),
   }
-}
-
-/** Another member may have written any number. */
-function dateOf(timeMs: number): string {
-  return new Date(Math.min(timeMs, lastDateMs)).toISOString()
 }

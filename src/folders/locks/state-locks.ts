@@ -1,6 +1,6 @@
 // The locks in a folder's state: those of its snapshots and of its bucket's versions.
 // This is what a machine refuses by; src/pins/locks keeps the data if another machine does not refuse.
-import { lastDateMs } from '../../core/units.ts'
+import { timeOf } from '../../core/units.ts'
 import type { StateLock } from '../../pins/folder-set.ts'
 import { lockTimes } from '../../pins/locks/limits.ts'
 import type { Term } from '../../pins/locks/notices.ts'
@@ -50,5 +50,5 @@ export async function hasBrokenLock(nodes: Nodes, before: State, now: State, whe
 }
 
 export function untilText({ mode, untilMs }: Term): string {
-  return mode === 'hold' ? 'by a legal hold' : `until ${new Date(Math.min(untilMs, lastDateMs)).toISOString()}`
+  return mode === 'hold' ? 'by a legal hold' : `until ${timeOf(untilMs)}`
 }

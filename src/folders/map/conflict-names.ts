@@ -2,9 +2,9 @@
 // git refs, whose names cannot contain spaces. Pure.
 import { extname } from 'node:path'
 import { limits } from '../../core/limits.ts'
+import { timeOf } from '../../core/units.ts'
 
 const copyMark = ' (conflict of '
-const lastDateMs = 8.64e15
 const fileSuffix = / \(conflict of ([^/(),]*)[^/()]*\)(\.[^./]*)?$/
 const refSuffix = /\.conflict-([^/.]+)-[0-9a-f]{8}$/
 
@@ -30,7 +30,7 @@ export function conflictName(name: string, machine: string, atMs: number, more?:
 
 /** In UTC. */
 export function timeInName(atMs: number): string {
-  return new Date(Math.min(atMs, lastDateMs)).toISOString().slice(0, 19).replace('T', ' ').replaceAll(':', '.')
+  return timeOf(atMs).slice(0, 19).replace('T', ' ').replaceAll(':', '.')
 }
 
 /** False if no conflict copy can be given this name. */

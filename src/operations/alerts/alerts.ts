@@ -9,7 +9,7 @@ import type { Worker } from '../../base/worker.ts'
 import { sha256 } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { count, flag, list, maybe, message, row, type TypeOf, text, word } from '../../core/shapes.ts'
-import { lastDateMs } from '../../core/units.ts'
+import { timeOf } from '../../core/units.ts'
 import type { Config } from '../../home/config.ts'
 import type { MachineNames } from '../../node/machines.ts'
 import type { Alert, Delivered } from '../../node/observer.ts'
@@ -194,7 +194,7 @@ export class Alerts {
 
   #stamp(): Pick<Alert, 'id' | 'from' | 'at'> {
     const { clock, random, config } = this.#deps
-    const at = new Date(Math.min(clock.nowMs(), lastDateMs)).toISOString()
+    const at = timeOf(clock.nowMs())
     return { id: Buffer.from(random.bytes(8)).toString('hex'), from: config().name, at }
   }
 

@@ -4,6 +4,7 @@
 import type { FolderChange } from '../../api/folders.ts'
 import type { PeerFolders } from '../../api/operations.ts'
 import { limits } from '../../core/limits.ts'
+import { timeOf } from '../../core/units.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import { historyWithBucket } from '../../folders/bucket/past.ts'
 import type { Change } from '../../folders/map/changes.ts'
@@ -98,10 +99,4 @@ function namesOf(file: string | undefined): string[] {
 
 export function changeOf({ what, atMs, sizeBytes, cid, ...change }: Change): FolderChange {
   return { ...change, change: what, at: timeOf(atMs), size: sizeBytes, cid: cid?.toString() ?? null }
-}
-
-const lastDateMs = 8.64e15
-
-export function timeOf(atMs: number): string {
-  return new Date(Math.min(atMs, lastDateMs)).toISOString()
 }

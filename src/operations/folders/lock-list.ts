@@ -2,10 +2,10 @@
 // Their labels are what `folder restore` takes.
 import type { LockedFolderInfo } from '../../api/folder-snapshots.ts'
 import type { PeerFolders } from '../../api/operations.ts'
+import { timeOf } from '../../core/units.ts'
 import { folderLimits } from '../../folders/limits.ts'
 import { type LockedFolder, labelOfState } from '../../folders/locks/locked-folder.ts'
 import type { FolderFilesDeps } from './files.ts'
-import { timeOf } from './history.ts'
 import { type LockedDeps, lockedFolders, lockedHere } from './locked.ts'
 import { shownSnapshot } from './snapshots.ts'
 

@@ -5,7 +5,7 @@ import type { LockedData, LockedFolderInfo } from '../../api/folder-snapshots.ts
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
-import { lastDateMs } from '../../core/units.ts'
+import { lastDateMs, timeOf } from '../../core/units.ts'
 import { discardingWriter } from '../../files/add/add.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import { FoldersError } from '../../folders/errors.ts'
@@ -29,8 +29,6 @@ export interface LockedDeps extends Pick<OnlineDeps, 'store'> {
 
 type Request = RestoreRequest & { output: string; locked?: boolean | undefined }
 
-const dateOf = (ms: number): string => new Date(Math.min(ms, lastDateMs)).toISOString()
-
 function poolOf({ pins, vault }: Components, id: string): Pool {
   return ((isPrivateId(id) && vault()?.pins) || pins).pool
 }
@@ -42,7 +40,7 @@ export function lockedHere({ pins, vault, keys }: Components): LockedFolderInfo[
       const name = keys.nameOf(id) ?? seen
       return {
         ...{ id, ...(name !== undefined && { name }), size: sizeBytes },
-        ...(remainingMs !== undefined && { until: dateOf(locks.now.wallMs + remainingMs) }),
+        ...(remainingMs !== undefined && { until: timeOf(locks.now.wallMs + remainingMs) }),
         ...(hasHold && { hold: true }),
         ...(isCapped && { capped: true }),
         ...(pool.doubtedLocks().get(id) === 'incomplete' && { incomplete: true }),
@@ -178,5 +176,5 @@ async function restoreLocked(
     throw new FoldersError('FOLDER_PATH_UNKNOWN', `'${name}' had no files then; ${advice}`)
   }
   const { path, files } = await writeDirectory({ reader: folder, nodes: folder.nodes, random }, top, request)
-  return { name, path, files, lockedAt: dateOf(seenMs), ...gapsOf(steps) }
+  return { name, path, files, lockedAt: timeOf(seenMs), ...gapsOf(steps) }
 }

@@ -5,9 +5,9 @@ import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
+import { timeOf } from '../../core/units.ts'
 import { lockedText, type Recovered } from '../../folders/private/recovery.ts'
 import { searchLostFiles } from '../../folders/replication/lost-files.ts'
-import { timeOf } from './history.ts'
 
 export async function writtenOut(
   { folder, altered, substituted }: Recovered,

@@ -10,6 +10,7 @@ import { Breaks } from '../../base/breaks.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { shellWord } from '../../base/shell-word.ts'
+import { timeOf } from '../../core/units.ts'
 import { incompleteFiles } from '../../files/read/incomplete.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import { folderLimits } from '../../folders/limits.ts'
@@ -22,7 +23,6 @@ import type { Report } from '../../folders/snapshots/reports.ts'
 import { isMassChange, type Kept } from '../../folders/snapshots/snapshots.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { FolderFilesDeps } from './files.ts'
-import { timeOf } from './history.ts'
 
 type Schedule = Pick<FolderInfo, 'keepMonthly' | 'keepYearly'>
 

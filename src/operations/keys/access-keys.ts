@@ -12,6 +12,7 @@ import { Turns } from '../../base/turns.ts'
 import { CoreError, sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import { requireRight } from '../../core/rights.ts'
+import { timeOf } from '../../core/units.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import { isMachineName } from '../../home/config.ts'
@@ -273,7 +274,7 @@ export class AccessKeys implements PeerKeys {
     const { id, key, maker, atMs } = known
     const grant = this.#grantOf(known)
     const folders = this.#folderNames(key)
-    const made = new Date(Math.min(atMs, lastDateMs)).toISOString()
+    const made = timeOf(atMs)
     const info = {
       name: key.name,
       id,
@@ -356,8 +357,6 @@ export class AccessKeys implements PeerKeys {
     return [...found]
   }
 }
-
-const lastDateMs = 8.64e15
 
 /** A removal wins over a concurrent write. */
 function knownIn({ key, siblings }: Found): Known | undefined {

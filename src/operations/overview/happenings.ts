@@ -4,6 +4,7 @@ import type { Happening } from '../../api/overview.ts'
 import type { PinInfo } from '../../api/pins.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
+import { timeOf } from '../../core/units.ts'
 import type { Change } from '../../folders/map/changes.ts'
 import type { MachineEvent } from './machine-log.ts'
 
@@ -90,9 +91,7 @@ export function ofMachine({ peer, atMs, what }: MachineEvent, nameOf: NameOf): H
   return { at: dateOf(atMs), about: 'machine', text: `${machine} ${said[what]}`, machine, peerId: peer }
 }
 
-const lastDateMs = 8.64e15
-
 /** Clocks of other machines may say anything. */
 function dateOf(atMs: number): string {
-  return new Date(Math.min(Math.max(atMs, 0), lastDateMs)).toISOString()
+  return timeOf(Math.max(atMs, 0))
 }
