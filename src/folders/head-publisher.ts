@@ -4,7 +4,7 @@ import { withDeadline } from '../base/abort.ts'
 import type { Activity } from '../base/activity.ts'
 import type { Clock } from '../base/clock.ts'
 import { Turns } from '../base/turns.ts'
-import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../base/worker.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { folderLimits } from './limits.ts'
@@ -37,7 +37,7 @@ interface Folder {
   readonly needsDailyHead: boolean
 }
 
-export class HeadPublisher implements Worker {
+export class HeadPublisher extends WakeableWorker {
   readonly name: string
   readonly #deps: Deps
   readonly #folder: Folder
@@ -50,22 +50,14 @@ export class HeadPublisher implements Worker {
   #toldAtMs = Number.NEGATIVE_INFINITY
   /** Since when it has had something to tell that can wait. */
   #waitingSinceMs: number | undefined
-  #wake = () => {}
 
   constructor(deps: Deps, folder: Folder) {
+    super()
     this.name = `telling of folder ${folder.options.name}`
     this.#deps = deps
     this.#folder = folder
-    folder.state.onChange(() => this.#wake())
-    folder.replication.onGrouped(() => this.#wake())
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
-  }
-
-  wake(): void {
-    this.#wake()
+    folder.state.onChange(() => this.wake())
+    folder.replication.onGrouped(() => this.wake())
   }
 
   status(): string {

@@ -12,7 +12,7 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { Lru } from '../../base/lru.ts'
 import type { Random } from '../../base/random.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { normalizeRef } from '../../core/input/pasted-ref.ts'
 import { limits } from '../../core/limits.ts'
 import { lastName, parseRef, type Ref } from '../../core/ref.ts'
@@ -43,7 +43,7 @@ export interface LinksDeps extends ReceivingDeps {
 /** 128 bits, as letters and digits that no program cuts off a URL. */
 const secretBytes = 16
 
-export class Links implements PeerLinks, Worker {
+export class Links extends WakeableWorker implements PeerLinks {
   readonly name = 'links'
   readonly #deps: LinksDeps
   readonly #kept: KeptLinks
@@ -56,9 +56,9 @@ export class Links implements PeerLinks, Worker {
   readonly #making = new Set<string>()
   /** Secrets of links that are being ended: the disk may still have them. */
   readonly #ending = new Set<string>()
-  #wake = () => {}
 
   constructor(deps: LinksDeps) {
+    super()
     this.#deps = deps
     this.#kept = new KeptLinks(deps.store.table('links'))
     this.#receiving = new Receiving(deps, { find: (secret) => this.find(secret), put: (link) => this.#kept.put(link) })
@@ -101,7 +101,7 @@ export class Links implements PeerLinks, Worker {
         const inbox = await this.#receiving.inboxAt(ref, maxSize ?? inboxLimits.defaultBytes, signal)
         const made = { ...link, inbox, shown: undefined, isFolder: true, follows: false }
         await this.#kept.put(made)
-        this.#wake()
+        this.wake()
         return infoOf(made, base)
       }
       // Written down first: after a crash nothing is kept that no link needs.
@@ -113,7 +113,7 @@ export class Links implements PeerLinks, Worker {
         const called = link.name || (isPrivate ? '' : await this.#labelOf(shown.shown, { signal }))
         const made = { ...link, ...shown, name: called, follows: link.follows && !isPinned }
         await this.#kept.put(made)
-        this.#wake()
+        this.wake()
         return infoOf(made, base)
       } catch (error) {
         await this.#end(link)
@@ -215,10 +215,6 @@ export class Links implements PeerLinks, Worker {
 
   status(): string {
     return `${this.#kept.all().length} links`
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
   }
 
   /** Lets go of what has ended, and brings what names and folders hold by now. */

@@ -3,7 +3,7 @@
 import { decode, encode } from '@ipld/dag-cbor'
 import { abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
-import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership, Table } from '../../core/ports.ts'
@@ -33,16 +33,16 @@ interface Deps {
 
 const row = 'passed-time'
 
-export class ProvenTime implements PassedTime, Worker {
+export class ProvenTime extends WakeableWorker implements PassedTime {
   readonly name = 'measuring time'
   readonly #deps: Deps
   #reckoning: Reckoning
   #stored: Reckoning | undefined
   #monotonicMs: number
   #comparedAtMs = Number.NEGATIVE_INFINITY
-  #wake = (): void => {}
 
   constructor(deps: Deps) {
+    super()
     const bytes = deps.table.get(row)
     this.#deps = deps
     this.#stored = bytes && decode<Reckoning>(bytes)
@@ -64,12 +64,8 @@ export class ProvenTime implements PassedTime, Worker {
     return expiredBeforeMs(this.#advance(), periodMs, Math.min(time.nowMs(), clock.nowMs()))
   }
 
-  onWork(wake: () => void): void {
-    this.#wake = wake
-  }
-
   onMembersChanged(): void {
-    if (this.#isComparisonDue(this.#witnesses())) this.#wake()
+    if (this.#isComparisonDue(this.#witnesses())) this.wake()
   }
 
   status(): string {
