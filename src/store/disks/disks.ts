@@ -4,6 +4,7 @@ import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { Listeners } from '../../base/listeners.ts'
 import type { Log } from '../../base/log.ts'
+import { Turns } from '../../base/turns.ts'
 import { times } from '../../core/times.ts'
 import type { BlockFiles } from '../block-files.ts'
 import type { Catalog } from '../catalog.ts'
@@ -51,7 +52,7 @@ export class Disks {
   readonly #byTag = new Map<string, Disk>()
   #registry: Registry = { store: '', disks: [] }
   #checkedAtMs = Number.NEGATIVE_INFINITY
-  #changing: Promise<unknown> = Promise.resolve()
+  readonly #changing = new Turns()
 
   constructor(deps: DisksDeps, homeFiles: BlockFiles) {
     const { host, clock, log } = deps
@@ -239,15 +240,13 @@ export class Disks {
 
   /** Changes the registry durably, one change at a time. */
   change(edit: (registry: Readonly<Registry>) => Registry): Promise<void> {
-    const done = this.#changing.then(async () => {
+    return this.#changing.run(async () => {
       const registry = edit(this.#registry)
       await this.#deps.catalog.putDiskRegistry(JSON.stringify(registry), { hasDisks: registry.disks.length > 0 })
       await this.#adopt(registry)
       await this.#saveCopy()
       this.changes.tell()
     })
-    this.#changing = done.catch(() => {})
-    return done
   }
 
   async #saveCopy(): Promise<void> {
