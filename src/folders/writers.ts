@@ -2,8 +2,8 @@
 // and other machines would take a repeated dot for a write that they have replaced. So each run of the process adds a random suffix
 // to its ID, unless all members have confirmed in this run that they know of no later write.
 import type { Clock } from '../base/clock.ts'
-import { SleepWatch } from '../base/sleep.ts'
 import type { Random } from '../base/random.ts'
+import { SleepWatch } from '../base/sleep.ts'
 import { limits } from '../core/limits.ts'
 import { folderLimits } from './limits.ts'
 import type { Author } from './map/edits.ts'

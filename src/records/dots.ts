@@ -10,8 +10,8 @@
 // bounded for each key. Beyond the bound a run draws one of the key's earlier ids, and counts on from the wall clock: should a run
 // that was rolled back have drawn the same, the new write replaces that run's instead of being lost.
 import type { Clock } from '../base/clock.ts'
-import { SleepWatch } from '../base/sleep.ts'
 import type { Random } from '../base/random.ts'
+import { SleepWatch } from '../base/sleep.ts'
 import { limits } from '../core/limits.ts'
 import type { Table } from '../core/ports.ts'
 import { count, flag, message, row, type TypeOf } from '../core/shapes.ts'

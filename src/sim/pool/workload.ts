@@ -215,7 +215,8 @@ export class PoolWorkload implements Workload {
     )
   }
 
-  async #note<T extends Pick<Call, 'peer'>>(calls: NoInfer<T & Call>[],
+  async #note<T extends Pick<Call, 'peer'>>(
+    calls: NoInfer<T & Call>[],
     what: T,
     work: () => Promise<boolean>,
   ): Promise<boolean> {
