@@ -40,7 +40,7 @@ for (let round = 0; ; round++) {
   if (pinned.length <= 8) continue
   const oldest = pinned.shift()!
   say('unpinning', oldest)
-  await store.pins.remove(oldest)
+  await store.pins.remove(oldest, { kind: 'withdrawn' })
   say('unpinned', oldest)
 }
 

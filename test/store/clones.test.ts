@@ -116,11 +116,11 @@ test('what nobody needs is gone with its bytes, also where the rest of the file 
     const rest = node([...'abcde'].map((letter) => raw(piece(letter)).cid))
     await putAll(world.store, [rest])
     await world.store.pins.add(rest.cid, { recursive: true })
-    await world.store.pins.remove(root)
+    await world.store.pins.remove(root, { kind: 'withdrawn' })
     await world.store.gc()
     assert.deepEqual(world.kept, ['a', 'b', 'c', 'd', 'e'])
     await world.requireWhole('abcde')
-    await world.store.pins.remove(rest.cid)
+    await world.store.pins.remove(rest.cid, { kind: 'withdrawn' })
     await world.store.gc()
     assert.deepEqual(world.kept, [])
   }))
@@ -155,7 +155,7 @@ test('on a full disk clones go that nobody needs, whatever cannot be written', a
   const rest = node([...'abc'].map((letter) => raw(piece(letter)).cid))
   await putAll(world.store, [rest])
   await world.store.pins.add(rest.cid, { recursive: true })
-  for (const root of [first, second]) await world.store.pins.remove(root)
+  for (const root of [first, second]) await world.store.pins.remove(root, { kind: 'withdrawn' })
   files.write = () => Promise.reject(new StoreError('STORE_FULL', 'the disk is full'))
   await world.store.gc()
   assert.deepEqual(
@@ -220,7 +220,7 @@ test('whatever is added, changed, let go or interrupted: what is pinned is there
               await world.open()
             }
           } else if (step < 8 && oldest) {
-            await world.store.pins.remove(oldest)
+            await world.store.pins.remove(oldest, { kind: 'withdrawn' })
             pinned.delete(oldest)
           } else if (step < 10) await world.store.gc()
           else {
@@ -231,7 +231,7 @@ test('whatever is added, changed, let go or interrupted: what is pinned is there
           }
           for (const letters of pinned.values()) await world.requireWhole(letters)
         }
-        for (const { cid } of world.store.pins.list()) await world.store.pins.remove(cid)
+        for (const { cid } of world.store.pins.list()) await world.store.pins.remove(cid, { kind: 'withdrawn' })
         await world.store.gc()
         assert.deepEqual(world.kept, [])
       }),

@@ -114,7 +114,7 @@ test('a store that is full of what is pinned is not collected again and again', 
     }
     assert.equal(startedMs.length, 1)
     const before = startedMs.length
-    await store.pins.remove(root.cid)
+    await store.pins.remove(root.cid, { kind: 'withdrawn' })
     await clock.advance(times.collectPollMs)
     assert.deepEqual([startedMs.length, store.stats().blocks], [before + 1, 0])
   }))
@@ -134,12 +134,12 @@ test('after pins went, what only they kept goes soon, however much room there is
   collectingStore(async ({ clock, store, startedMs, collecting }) => {
     const [first, second] = [await pinned(store, [blockOf(1_000)]), await pinned(store, [blockOf(1_000)])]
     await clock.advance(hour)
-    await store.pins.remove(first.cid)
+    await store.pins.remove(first.cid, { kind: 'withdrawn' })
     collecting.soon()
     await clock.advance(times.collectSoonMs - 1)
     assert.equal(startedMs.length, 0)
     assert.match(collecting.status(), /in a moment/)
-    await store.pins.remove(second.cid)
+    await store.pins.remove(second.cid, { kind: 'withdrawn' })
     collecting.soon()
     await clock.advance(1)
     assert.deepEqual([startedMs.length, store.stats().blocks], [1, 0])

@@ -45,7 +45,7 @@ async function run(seed) {
     },
     async () => {
       const root = pick([...pinned.keys()])
-      if (pinned.delete(root)) await store.pins.remove(root)
+      if (pinned.delete(root)) await store.pins.remove(root, { kind: 'withdrawn' })
     },
     () => store.gc(),
     () => store.diskChanges.add(pick([...paths, ...paths, '/simulated/home'])),

@@ -29,7 +29,7 @@ both('two pinned roots share blocks: unpinning one keeps the other whole', ({ wi
     await store.pins.add(a.cid, { recursive: true })
     await store.pins.add(b.cid, { recursive: true })
     assert.equal((await store.gc()).blocks, 0)
-    assert.equal(await store.pins.remove(a.cid), true)
+    assert.equal(await store.pins.remove(a.cid, { kind: 'withdrawn' }), true)
     const collected = await store.gc()
     assert.equal(collected.blocks, 2)
     for (const { cid } of [b, shared, other]) await store.get(cid)
@@ -60,7 +60,7 @@ both('pinning the bytes of a node as a leaf does not let go of what is below the
     await store.pins.add(asLeaf, { recursive: true })
     await store.gc()
     assert.ok(store.has(below.cid))
-    assert.ok(await store.pins.remove(asLeaf))
+    assert.ok(await store.pins.remove(asLeaf, { kind: 'withdrawn' }))
     assert.ok(store.pins.get(top.cid))
   }),
 )
@@ -80,7 +80,7 @@ both('a root under a name is kept until another takes its place, and is no pin',
     assert.equal(store.pins.count, 1)
     await store.pins.keep('folder', other.cid)
     assert.equal((await store.gc()).blocks, 2)
-    await store.pins.remove(other.cid)
+    await store.pins.remove(other.cid, { kind: 'withdrawn' })
     assert.equal((await store.gc()).blocks, 0)
     assert.equal(text(store.pins.kept('folder')!), text(other.cid))
     await store.pins.release(['folder'], { kind: 'cache' })
@@ -236,7 +236,7 @@ both('any order of puts, pins, unpins and collections agrees with the oracle', a
             if (what === 'pin') await store.pins.add(block.cid, { recursive: true })
             if (what === 'pin') pinned.add(block)
           } else if (what === 'unpin') {
-            assert.equal(await store.pins.remove(block.cid), pinned.delete(block))
+            assert.equal(await store.pins.remove(block.cid, { kind: 'withdrawn' }), pinned.delete(block))
           } else if (what === 'gc') {
             await store.gc()
             const needed = new Set([...leased, ...[...pinned].flatMap(reachable)])

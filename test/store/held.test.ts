@@ -40,7 +40,7 @@ both('what two held pins share counts once, and what one had alone goes with it'
     await hold(store, [shared, own, a])
     await hold(store, [shared, other, b])
     assert.equal(store.heldBytes, sizeOf(shared, own, other, a, b))
-    await store.pins.remove(a.cid)
+    await store.pins.remove(a.cid, { kind: 'withdrawn' })
     held.delete(a.cid.toString())
     assert.equal(store.heldBytes, sizeOf(shared, own, other, a, b), 'it is still there')
     await store.gc()
@@ -61,7 +61,7 @@ both('what only its owner keeps does not count, whatever of it was held before',
     await store.gc()
     assert.equal(store.heldBytes, sizeOf(shared, theirs))
     held.clear()
-    await store.pins.remove(theirs.cid)
+    await store.pins.remove(theirs.cid, { kind: 'withdrawn' })
     await store.gc()
     assert.equal(store.heldBytes, 0)
     assert.ok(store.has(shared.cid))
@@ -82,7 +82,7 @@ both('what is on its way keeps its room through a collection, and loses it when 
       assert.ok(writer.touch(before.cid))
       await writer.flush()
       held.clear()
-      await store.pins.remove(old.cid)
+      await store.pins.remove(old.cid, { kind: 'withdrawn' })
       await store.gc()
       assert.equal(store.heldBytes, sizeOf(leaf, before))
     }
@@ -167,7 +167,7 @@ both('whatever is held, let go and collected in any order, the sum is that of th
           const [first] = held
           if (first) {
             held.delete(first[0])
-            await store.pins.remove(first[1].at(-1)!.cid)
+            await store.pins.remove(first[1].at(-1)!.cid, { kind: 'withdrawn' })
           }
         } else if (kind === 'reopen') {
           await store[Symbol.asyncDispose]()

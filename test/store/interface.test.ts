@@ -43,7 +43,7 @@ function adapter(store: Store, leave: () => void): Adapter {
   }
   const remove = async (cid: CID, { signal }: Abortable = {}) => {
     signal?.throwIfAborted()
-    await store.pins.remove(cid)
+    await store.pins.remove(cid, { kind: 'withdrawn' })
     await store.gc({ signal })
   }
   const methods = {
