@@ -129,7 +129,16 @@ class SimulatedHome extends Home {
     throw new Error(`a simulated home has no file ${name}`)
   }
 
-  override async readConfig(): Promise<undefined> {}
+  override async make(): Promise<void> {}
+
+  override async readConfig(): Promise<string | undefined> {
+    const bytes = await this.readSecret('config.json')
+    return bytes && Buffer.from(bytes).toString()
+  }
+
+  override writeConfig(text: string): Promise<void> {
+    return this.writeSecret('config.json', Buffer.from(text))
+  }
 
   override async space(): Promise<DiskSpace> {
     return this.#ports.space?.() ?? { freeBytes: this.#ports.isDiskFull() ? 0 : diskBytes, totalBytes: diskBytes }
