@@ -1,7 +1,7 @@
 // Recorded seeds. A change to the product shifts what a seed does, so a seed can go stale. That fails its test, and the following
 // seeds are then tried only to name a replacement.
 import assert from 'node:assert/strict'
-import { createHook } from 'node:async_hooks'
+import { AsyncLocalStorage, createHook } from 'node:async_hooks'
 import { test } from 'node:test'
 import { peerStoryOf, runPeers } from '../../src/sim/peer/run.ts'
 
@@ -17,12 +17,14 @@ export async function assertFound(seed, finds, tries = 20) {
 
 /** Simulated time goes on while a file, a socket or a thread is waited for, so one seed would give many runs. */
 async function withoutRealWaits(run) {
-  const waits = []
+  // An earlier file of the same process may have left timers.
+  const [waits, inRun] = [[], new AsyncLocalStorage()]
   const init = (_, type) => {
-    if (/^(FS|FILE|TCP|UDP|PIPE|GETADDR|WORKER|ZLIB|Timeout)/.test(type)) waits.push(new Error(type).stack)
+    if (inRun.getStore() && /^(FS|FILE|TCP|UDP|PIPE|GETADDR|WORKER|ZLIB|Timeout)/.test(type))
+      waits.push(new Error(type).stack)
   }
   const hook = createHook({ init, trackPromises: false }).enable()
-  const result = await run().finally(() => hook.disable())
+  const result = await inRun.run(true, run).finally(() => hook.disable())
   assert.deepEqual(
     waits.filter((stack) => /[/\\]src[/\\]/.test(stack)),
     [],
