@@ -1,6 +1,7 @@
 // Buckets on real peers while machines sleep or are lost: what the one that stays on does alone, and reads without a majority.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { commitTimes } from '../../src/folders/commits/limits.ts'
 import { Staging } from '../../src/folders/commits/staging.ts'
 import { HeadPublisher } from '../../src/folders/head-publisher.ts'
 import { Grouping } from '../../src/pins/groups/grouping.ts'
@@ -30,6 +31,15 @@ const restart = async (machine) => {
   await stop(machine)
   await machine.start()
   await machine.serve()
+}
+/** A write waits only a second for a sleeper's copy, which a busy machine can miss. */
+const waitForSleepers = (t) => t.mock.property(commitTimes, 'secondCopy', { leastMs: 30_000, mostMs: 30_000 })
+/** A write does not wait for a sleeper's replica of the register. */
+async function hasRegister(sleeper, { peer: { served } }) {
+  const { pins } = (await served.run({}, (signal) => served.open({}, 'bucket', 'read', { signal }))).store
+  const { bytes } = pins.kept(pins.names('staged/').at(-1))
+  const rows = () => sleeper.peer.served.table('records').range({})
+  await eventually('its records list the last commit', () => rows().some(([, row]) => Buffer.from(row).includes(bytes)))
 }
 const staged = (machine, name, folders) =>
   machine.peer.served.run({}, async (signal) => {
@@ -67,6 +77,7 @@ test('a NAS that joins three laptops serves plain and private buckets alone, and
 })
 
 test('a laptop takes over what it had staged, and goes on after a commit that only the NAS had', async (t) => {
+  waitForSleepers(t)
   await using cluster = await servedCluster([{ name: 'nas' }, sometimes('laptop')])
   const [nas, laptop] = cluster
   for (const target of ['/bucket', '/partial']) await writes(nas, 'PUT', target)
@@ -74,6 +85,7 @@ test('a laptop takes over what it had staged, and goes on after a commit that on
   await settle(cluster)
   for (const worker of [Grouping, HeadPublisher]) t.mock.method(worker.prototype, 'step', idle)
   await writes(nas, 'PUT', '/bucket/key', 'staged')
+  await hasRegister(laptop, nas)
   t.mock.method(Staging.prototype, 'stage', async () => 'no room').mock.mockImplementationOnce(async () => undefined)
   await writes(nas, 'PUT', '/partial/key', 'only on the NAS')
   await nas.stop()
@@ -90,6 +102,7 @@ test('a laptop takes over what it had staged, and goes on after a commit that on
 })
 
 test('commits that only a sleeper had staged come back after a recovery without it', async (t) => {
+  waitForSleepers(t)
   await using cluster = await servedCluster([{ name: 'nas' }, sometimes('l1'), sometimes('l2')])
   const [nas, l1, l2] = cluster
   const { id, secret } = await l1.peer.keys.create('own')
@@ -99,6 +112,7 @@ test('commits that only a sleeper had staged come back after a recovery without 
   await isAway(nas, l1)
   for (const worker of [Grouping, HeadPublisher]) t.mock.method(worker.prototype, 'step', idle)
   await writes(nas, 'PUT', '/bucket/night', 'staged on l2')
+  await hasRegister(l2, nas)
   await Promise.all([stop(nas), stop(l2)])
   t.mock.restoreAll()
   l1.settings.presence = 'always'
