@@ -33,6 +33,7 @@ testPreset('pins', { seeds: [1, 2], peers: 5, steps: 120 }, [
   'little is moved in vain',
   'an isolated peer names no new holders',
   'nobody promises more than it has',
+  'no release gives up the only copy of what is needed',
   'what is released as proven is on another disk',
   'what is released as ended was removed',
 ])

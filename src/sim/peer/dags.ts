@@ -52,10 +52,9 @@ export class Dags {
     return this.names.get(keyOfBlock(cid)) ?? `${cid.code === codecs.raw ? 'block' : 'node'} ${cid}`
   }
 
-  /** All stored blocks at and below a root, each once. */
-  blocksOf(root: CID): CID[] {
+  /** All stored blocks at and below some roots, each once. */
+  blocksOf(...waiting: CID[]): CID[] {
     const found = new Map<string, CID>()
-    const waiting = [root]
     for (let cid = waiting.pop(); cid; cid = waiting.pop()) {
       const key = keyOfBlock(cid)
       if (found.has(key) || impliedBytes(cid)) continue

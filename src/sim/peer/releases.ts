@@ -1,64 +1,133 @@
-// Compares the reason for a release with the disks and the users, at the moment at which the root goes.
+// Compares every release of a root with the disks. Whatever its reason, it must not leave the only copy of a needed block without a
+// root. A release as `proven` or `ended` must also be true at the moment at which the root goes.
 import type { CID } from 'multiformats/cid'
-import { Block } from '../../core/block.ts'
+import { Block, codecs, keyOfBlock } from '../../core/block.ts'
 import type { Guard, Reason } from '../../core/roots.ts'
+import { includes } from '../../folders/map/join.ts'
+import type { State } from '../../folders/map/types.ts'
 import { vaultPrefix } from '../../home/tables.ts'
 import { groupPrefix } from '../../pins/group-keys.ts'
 import { readManifest } from '../../pins/groups/manifest.ts'
 import { seconds } from '../history.ts'
+import type { Pinned } from '../pool/workload.ts'
 import { Dags } from './dags.ts'
 import { type Peer, programOf } from './program.ts'
 import type { World } from './world.ts'
 
 type Proven = Reason & { kind: 'proven' }
+type OnlyCopy = { cid: CID; release: string }
 
 const checkers = {
+  needed: 'no release gives up the only copy of what is needed',
   proven: 'what is released as proven is on another disk',
   ended: 'what is released as ended was removed',
 }
 
-export function checkingReleases(world: World, peer: Peer): Guard {
-  const { judged, pool } = world
-  return (name, root, reason) => {
-    const check = `${name}`.startsWith(vaultPrefix) ? checkSealed : checkPlain
-    // It fails only if the manifest is lost.
-    if (reason.kind === 'proven') void check(world, peer, reason, `${name}`).catch(() => {})
-    const dag = reason.kind === 'ended' && pool?.pinned.find((one) => one.root.equals(root))
-    if (!dag || typeof name === 'string') return undefined
-    const mayHaveEnded = dag.removals.length > 0 || dag.requests.some(({ expires, isDone }) => expires || !isDone)
-    judged.check(checkers.ended, mayHaveEnded, `${peer.name} releases ${dag.name}, which nobody has removed`)
-    return undefined
+const mayHaveEnded = ({ requests, removals }: Pinned): boolean =>
+  removals.length > 0 || requests.some(({ expires, isDone }) => expires || !isDone)
+
+export class ReleaseWatch {
+  readonly #world: World
+  readonly #dags: Dags
+  /** By machine and block, the last release of a root above a block that no other machine had. */
+  readonly #onlyCopies = new Map<Peer, Map<string, OnlyCopy>>()
+  /** By ID, the state of each plain folder as it was last seen on each machine. */
+  readonly #states = new Map<string, Map<Peer, State>>()
+
+  constructor(world: World) {
+    this.#world = world
+    this.#dags = world.pool?.dags ?? Dags.onDisks(world.cluster.peers)
   }
-}
 
-/** An audit takes a sample, so it may miss a block that a fault has destroyed. The writer of a group may be one of its holders. */
-async function checkPlain(world: World, peer: Peer, { root, provers }: Proven, name: string): Promise<void> {
-  const { cluster, ledger, judged, pool } = world
-  const dags = pool?.dags ?? Dags.onDisks(cluster.peers)
-  const get = async (cid: CID): Promise<Block> =>
-    Block.known(cid, cluster.peers.find(({ disk }) => disk.blocks.holds(cid))!.disk.blocks.read(cid)!)
-  const manifest = name.includes(groupPrefix) ? await readManifest({ get }, root) : undefined
-  const isHolder = name.startsWith('manifest/') && provers.includes(peer.peer)
-  const staying = cluster.peers.filter((other) => other !== peer || isHolder)
-  const isOnlyHere = (cid: CID): boolean =>
-    peer.disk.blocks.holds(cid) && !staying.some(({ disk }) => disk.blocks.holds(cid))
-  ledger.update()
-  const blocks = manifest?.live.map(({ cid }) => cid) ?? dags.blocksOf(root)
-  const last = blocks.find((cid) => isOnlyHere(cid) && ledger.count(cid) === 0)
-  const what = `at ${seconds(cluster.time.nowMs)}, ${peer.name} releases ${name}`
-  judged.check(checkers.proven, !last, () => `${what} with the only copy of ${dags.nameOf(last!)}`)
-}
+  /** For one run of a machine's program. */
+  guardOf(peer: Peer): Guard {
+    const [{ judged, pool, cluster }, watched] = [this.#world, new Map<string, OnlyCopy>()]
+    this.#onlyCopies.set(peer, watched)
+    return (name, root, reason) => {
+      const release = `at ${seconds(cluster.time.nowMs)}, ${peer.name} releases ${name} as '${reason.kind}'`
+      const here = this.#dags.blocksOf(root).filter((cid) => !this.#isExcused(peer, cid) && peer.disk.blocks.holds(cid))
+      const rooted = new Set(here.length > 0 ? this.#rootedOn(peer) : [])
+      for (const cid of here) if (rooted.has(keyOfBlock(cid))) watched.set(keyOfBlock(cid), { cid, release })
+      judged.add(checkers.needed)
+      const dag =
+        reason.kind === 'ended' && typeof name !== 'string' && pool?.pinned.find((one) => one.root.equals(root))
+      if (dag) judged.check(checkers.ended, mayHaveEnded(dag), `${release}, and nobody has removed ${dag.name}`)
+      // It fails only if the manifest is lost.
+      if (reason.kind === 'proven') void this.#checkProven(peer, `${name}`, reason, release).catch(() => {})
+      return undefined
+    }
+  }
 
-/** Readers store the blocks of a private folder under other names, so the catalogs of the provers are asked. */
-async function checkSealed(
-  { cluster, judged, faults }: World,
-  peer: Peer,
-  reason: Proven,
-  name: string,
-): Promise<void> {
-  const provers = cluster.peers.filter((one) => reason.provers.includes(one.peer))
-  const { live } = await readManifest(programOf(peer).components.sealed.store, reason.root)
-  if (provers.some((one) => !one.run?.program || faults.wiped.has(one.name) || programOf(one).store.hasLosses)) return
-  const last = live.find(({ cid }) => !provers.some((one) => programOf(one).components.sealed.store.has(cid)))
-  judged.check(checkers.proven, !last, `${peer.name} releases ${name}, and none of its provers has ${last?.cid}`)
+  /** Other roots may take over the blocks in the same transaction, so the result of a release is judged after the step. */
+  look(running: readonly Peer[]): void {
+    for (const peer of running)
+      for (const { options, state } of programOf(peer).online.folders?.plain.all() ?? [])
+        this.#states.set(options.id, (this.#states.get(options.id) ?? new Map()).set(peer, state.state))
+    for (const peer of running) {
+      const watched = this.#onlyCopies.get(peer)!
+      for (const [key, { cid }] of watched) if (this.#isExcused(peer, cid)) watched.delete(key)
+      const rooted = new Set(watched.size > 0 ? this.#rootedOn(peer) : [])
+      const dropped = [...watched].filter(([key]) => !rooted.has(key) && watched.delete(key))
+      const needed = new Set(dropped.length > 0 ? this.#needed() : [])
+      for (const [key, { cid, release }] of dropped)
+        this.#world.judged.check(
+          checkers.needed,
+          !needed.has(key),
+          `${release}, and only it has ${this.#dags.nameOf(cid)}`,
+        )
+    }
+  }
+
+  /** True if another machine has the block, also in a lean directory, or a fault has destroyed a copy: an audit may miss that. */
+  #isExcused(peer: Peer, cid: CID): boolean {
+    const { cluster, ledger, pool } = this.#world
+    if (cluster.peers.some((one) => one !== peer && one.disk.blocks.holds(cid)) || ledger.count(cid) > 0) return true
+    const machines = cluster.peers.flatMap(({ name }) => pool?.machines.get(name) ?? [])
+    return machines.some(({ wasLean, added }) => wasLean && added.has(keyOfBlock(cid)))
+  }
+
+  /** The keys of the blocks that a collection would keep. */
+  #rootedOn(peer: Peer): string[] {
+    const roots = [...(peer.run?.program?.store.pins.all() ?? [])]
+    const below = (isPartial: boolean): CID[] =>
+      this.#dags.blocksOf(...roots.flatMap(({ cid, metadataOnly = false }) => (metadataOnly === isPartial ? cid : [])))
+    return [...below(false), ...below(true).filter(({ code }) => code !== codecs.raw)].map(keyOfBlock)
+  }
+
+  /** The keys of the blocks of pins that stand, and of the current files. Of concurrent states, only what all have counts. */
+  #needed(): string[] {
+    const keysOf = (roots: CID[]): string[] => this.#dags.blocksOf(...roots).map(keyOfBlock)
+    const current = this.#states.values().flatMap((byPeer) => {
+      const states = [...byPeer.values()]
+      const latest = states.find((one) => states.every((other) => includes(one, other)))
+      const files = (latest ? [latest] : states).map(({ top }) => new Set(keysOf(top ? [top.picture] : [])))
+      return files.reduce((a, b) => a.intersection(b))
+    })
+    return [...keysOf(this.#world.pool?.pinned.flatMap((dag) => (mayHaveEnded(dag) ? [] : dag.root)) ?? []), ...current]
+  }
+
+  async #checkProven(peer: Peer, name: string, { root, provers }: Proven, release: string): Promise<void> {
+    const { cluster, ledger, judged, faults } = this.#world
+    const proving = cluster.peers.filter((one) => provers.includes(one.peer))
+    // Readers store the blocks of a private folder under other names, so the catalogs of the provers are asked.
+    if (name.startsWith(vaultPrefix)) {
+      const { live } = await readManifest(programOf(peer).components.sealed.store, root)
+      if (proving.some((one) => !one.run?.program || faults.wiped.has(one.name) || programOf(one).store.hasLosses))
+        return
+      const last = live.find(({ cid }) => !proving.some((one) => programOf(one).components.sealed.store.has(cid)))
+      return void judged.check(checkers.proven, !last, `${release}, and none of its provers has ${last?.cid}`)
+    }
+    const get = async (cid: CID): Promise<Block> =>
+      Block.known(cid, cluster.peers.find(({ disk }) => disk.blocks.holds(cid))!.disk.blocks.read(cid)!)
+    const manifest = name.includes(groupPrefix) ? await readManifest({ get }, root) : undefined
+    // The writer of a group may be one of its holders.
+    const staying = cluster.peers.filter(
+      (one) => one !== peer || (name.startsWith('manifest/') && proving.includes(one)),
+    )
+    const isLast = (cid: CID): boolean =>
+      peer.disk.blocks.holds(cid) && ledger.count(cid) === 0 && !staying.some(({ disk }) => disk.blocks.holds(cid))
+    ledger.update()
+    const last = (manifest?.live.map(({ cid }) => cid) ?? this.#dags.blocksOf(root)).find(isLast)
+    judged.check(checkers.proven, !last, () => `${release} with the only copy of ${this.#dags.nameOf(last!)}`)
+  }
 }

@@ -20,7 +20,7 @@ import { type BugName, bugNamed } from './injected-bugs.ts'
 import { Ledger } from './ledger.ts'
 import { type Preset, type PresetName, presets } from './presets.ts'
 import { type Peer, PeerProgram, programOf } from './program.ts'
-import { checkingReleases } from './releases.ts'
+import { ReleaseWatch } from './releases.ts'
 import { dayMs, type Shape } from './stage.ts'
 import { lineOf, type Operation, PeerHistory, Users } from './users.ts'
 import { type World, worldOf } from './world.ts'
@@ -88,6 +88,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
   readonly faults: Faults<PeerProgram>
   protected override readonly faultEverySteps: number
   readonly #world: World
+  readonly #releases: ReleaseWatch
 
   constructor(deps: ModelDeps<PeerProgram, PeerHistory>, shape: ReturnType<Preset['shapeOf']>) {
     super(deps)
@@ -100,6 +101,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
     const storage: World['storage'] = new Map()
     const ledger = new Ledger({ cluster, storage, faults: this.faults })
     this.#world = worldOf({ ...deps, shape, ledger, storage, users: this.clients, judged: this.judged }, this.faults)
+    this.#releases = new ReleaseWatch(this.#world)
   }
 
   get pins(): World['pins'] {
@@ -126,7 +128,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
         for (const workload of workloads) workload.started?.(peer, components)
       },
     })
-    program.store.pins.guard(checkingReleases(this.#world, peer))
+    program.store.pins.guard(this.#releases.guardOf(peer))
     return program
   }
 
@@ -157,6 +159,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
     this.#world.ledger.update()
     for (const workload of this.clients.workloads) workload.look?.(this.members())
     this.pins?.look(this.members())
+    this.#releases.look(this.members())
   }
 
   override async work(steps: number): Promise<void> {
