@@ -2,14 +2,13 @@
 // Content that is larger than a group is divided into groups first.
 import type { CID } from 'multiformats/cid'
 import { toString as bytesToString } from 'uint8arrays/to-string'
-import { codeOf, sentenceOf } from '../base/errors.ts'
+import { sentenceOf } from '../base/errors.ts'
 import { limits } from '../core/limits.ts'
+import type { Parts } from './context.ts'
 import { PinsError } from './errors.ts'
 import { isUneven } from './groups/placement.ts'
 import type { SetBuilder } from './groups/set-builder.ts'
-import type { Parts } from './parts.ts'
 import { encodePin, type Pin, pinKey, pinOf, type Wish, withLabel, withoutWishes, withWish } from './pin.ts'
-import type { PinRecord } from './ports.ts'
 import type { PinOptions } from './types.ts'
 
 const wishIdBytes = 12
@@ -33,10 +32,10 @@ export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promi
   if (pending) await holdings.addOwn(cid, wished(pending.before), pending)
   let built: SetBuilder | undefined
   try {
-    let record = await recordFor(parts, key, signal)
+    let record = await parts.groups.read(key, { signal })
     built = await groupsFor(parts, cid, pinOf(record), { ...options, copies, offload })
     // Building them may have taken minutes.
-    if (built) record = await recordFor(parts, key, signal)
+    if (built) record = await parts.groups.read(key, { signal })
     const known = pinOf(record)
     // Somebody has unpinned it meanwhile, this wish included, and let go of the copy here.
     if (known?.ended.some((wish) => wish.id === id)) {
@@ -86,14 +85,4 @@ async function groupsFor(
   if (streamed) return streamed
   if (!known?.set && (series || !(await pinSets.isGrouped(options, { signal })))) return undefined
   return await pinSets.build(cid, { sizeBytes, copies, offload, holders: known?.holders ?? [], signal })
-}
-
-// Who can reach nobody writes beside what others have; it is merged when they meet.
-async function recordFor({ records }: Parts, key: string, signal: AbortSignal | undefined): Promise<PinRecord> {
-  try {
-    return await records.get(key, { signal })
-  } catch (error) {
-    if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
-    return { key, siblings: [], context: 'none' }
-  }
 }

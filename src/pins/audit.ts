@@ -3,37 +3,21 @@
 // with it. Of what it does not hold it gets the block from whoever gives it, and keeps nothing: a block proves itself by its
 // CID. Who cannot prove it does not count as a holder until it does, and after some times another is named instead. The same
 // goes for one that is here and time and again does not answer.
+
 import { CID } from 'multiformats/cid'
-import type { Clock } from '../base/clock.ts'
-import type { Log } from '../base/log.ts'
 import { chunksOf } from '../base/parallel.ts'
-import type { Random } from '../base/random.ts'
 import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
 import { batchAt } from '../core/activities.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
-import type { BlockReader, Fetcher, LinksOf, Membership } from '../core/ports.ts'
+import type { BlockReader } from '../core/ports.ts'
 import { times } from '../core/times.ts'
-import type { Coordinator } from './coordinator/coordinator.ts'
+import type { Parts } from './context.ts'
 import { noteAuditBegun, noteAuditFailed, noteAuditPassed, type TrackedPin } from './coordinator/tracked-pin.ts'
 import { groupTimes } from './groups/limits.ts'
-import type { Holdings } from './holder/holdings.ts'
-import type { Peers } from './peers.ts'
-import type { Presence } from './presence.ts'
-import { anySample, askForProof, pickOf, proofOf, type Verdict } from './proof.ts'
+import { anySample, askForProof, type ProofDeps, pickOf, proofOf, type Verdict } from './proof.ts'
 
-export interface AuditDeps {
-  membership: Membership
-  fetcher: Fetcher
-  linksOf: LinksOf
-  holdings: Holdings
-  coordinator: Coordinator
-  peers: Peers
-  presence: Presence
-  clock: Clock
-  random: Random
-  log: Log
-}
+export type AuditDeps = Omit<ProofDeps, 'store'> & Pick<Parts, 'holdings' | 'coordinator' | 'presence'>
 
 interface Audited {
   driven: TrackedPin

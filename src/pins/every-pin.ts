@@ -3,12 +3,16 @@
 import type { PinInfo } from '../api/pins.ts'
 import type { Abortable } from '../base/abort.ts'
 import { limits } from '../core/limits.ts'
+import type { RingMember, View } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
-import { groupPrefix } from './group-keys.ts'
-import type { Parts } from './parts.ts'
-import { copiesOf, isTrash, isWanted, offloadersOf, type Pin, pinOf, pinPrefix, placeOf } from './pin.ts'
+import { viewOf } from '../placement/ring.ts'
+import { chooseHolders } from './choose.ts'
+import type { Parts } from './context.ts'
+import { walkOfPin } from './coordinator/situation.ts'
+import { groupPrefix, setOfKey } from './group-keys.ts'
+import { walkOfGroup } from './groups/placement.ts'
+import { copiesOf, isTrash, isWanted, offloadersOf, type Pin, pinOf, pinPrefix } from './pin.ts'
 import type { Change, PinRecords, Preview } from './ports.ts'
-import { changedMembers, previewOf } from './preview.ts'
 import { infoOf } from './status.ts'
 
 /** See `Pins.called`. What is in the trash counts only where nothing else is called like this. */
@@ -26,31 +30,44 @@ function newest(pins: Pin[]): Pin[] {
   return pins.toSorted((a, b) => b.label!.atMs - a.label!.atMs).slice(0, limits.pinsCalledMost)
 }
 
-/** See `Pins.preview`. */
+/**
+ * See `Pins.preview`. A target that is no holder yet would get a copy, or less of one: blocks that several pins share are copied once.
+ * How full the members are is ignored, but nothing goes to one that gives less than a pin needs.
+ */
 export async function previewAll(deps: Parts, change: Change, options: Abortable): Promise<Preview> {
-  const previewed = []
-  const unreached = new Set<PeerId>()
+  const view = viewOf(changedMembers(deps.membership.view().members, change))
+  const preview = { bytes: 0, byPeer: {} as Record<PeerId, number> }
+  const [moved, short, unreached] = [new Set<string>(), new Set<string>(), new Set<PeerId>()]
   for (const prefix of [pinPrefix, groupPrefix])
     for await (const page of pagesOf(deps, options, prefix)) {
       for (const peer of page.unreached) unreached.add(peer)
-      for (const [key, pin] of page.pins) {
-        if (!isWanted(pin) || pin.set) continue
-        const { sizeBytes, holders } = pin
-        const except = offloadersOf(pin)
-        previewed.push({
-          partition: placeOf(key, pin),
-          sizeBytes,
-          copies: copiesOf(pin),
-          holders,
-          except,
-          key,
-          group: pin.group,
-          isBalanced: pin.isBalanced,
-        })
+      for (const [key, pin] of page.pins.filter(([, pin]) => isWanted(pin) && !pin.set)) {
+        const target = targetIn(view, key, pin)
+        // The groups of one pin or folder count as one pin.
+        const counted = pin.group ? setOfKey(key) : key
+        if (target.length < copiesOf(pin)) short.add(counted)
+        for (const peer of target.filter((peer) => !pin.holders.includes(peer))) {
+          moved.add(counted)
+          preview.bytes += pin.sizeBytes
+          preview.byPeer[peer] = (preview.byPeer[peer] ?? 0) + pin.sizeBytes
+        }
       }
     }
-  const members = changedMembers(deps.membership.view().members, change)
-  return { ...previewOf(previewed, members), unreached: [...unreached] }
+  return { pins: moved.size, ...preview, short: short.size, unreached: [...unreached] }
+}
+
+/** The members after a change. One that is not in the ring changes nothing. */
+function changedMembers(members: readonly RingMember[], change: Change): RingMember[] {
+  if (change.kind !== 'zone') return members.filter(({ peer }) => peer !== change.peer)
+  return members.map((member) => (member.peer === change.peer ? { ...member, zone: change.zone } : member))
+}
+
+function targetIn(view: View, key: string, pin: Pin): PeerId[] {
+  const [except, copies] = [offloadersOf(pin), copiesOf(pin)]
+  const ofGroup = pin.group && walkOfGroup(view, { key, group: pin.group, copies, except })
+  if (ofGroup) return chooseHolders(ofGroup.walk, ofGroup.copies)
+  const mayHold = ({ peer, capacity }: RingMember): boolean => !except.has(peer) && capacity >= pin.sizeBytes
+  return chooseHolders(walkOfPin(view, key, pin, view.members.length).filter(mayHold), copies)
 }
 
 async function* pagesOf(

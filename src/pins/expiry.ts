@@ -1,22 +1,16 @@
 // When a driver may end a wish whose time is over, and remove the record of an ended pin. Both wait for absent members, which
 // may have written something that has not arrived yet.
+
 import { abortable } from '../base/abort.ts'
 import { sentenceOf } from '../base/errors.ts'
-import type { Log } from '../base/log.ts'
 import type { Member } from '../core/member.ts'
-import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
-import type { ClusterTime } from './cluster-time.ts'
+import type { Parts } from './context.ts'
 import { stagedWishId } from './groups/record.ts'
-import type { Peers } from './peers.ts'
 import type { Pin } from './pin.ts'
-import type { Presence } from './presence.ts'
 import { type Deadline, hasEnded } from './trash.ts'
 
-interface Deps {
-  membership: Pick<Membership, 'members'>
-  presence: Pick<Presence, 'isCaughtUp'>
-}
+type Deps = Pick<Parts, 'membership' | 'presence'>
 
 /** An add may have finished while its machine was cut off, and that machine may have deleted its own copy by then. */
 export function hasExpiredWish({ presence }: Deps, { wishes }: Pin, deadline: Deadline): boolean {
@@ -31,7 +25,7 @@ export function mayBeRemoved({ membership, presence }: Deps, { ended }: Pin, now
 
 /** True if most members are seen, and another clock has been heard unless there is none. Asks up to `most` members. */
 export async function mayEndWishes(
-  deps: { membership: Membership; presence: Presence; peers: Peers; time: ClusterTime; log: Log },
+  deps: Deps & Pick<Parts, 'peers' | 'time' | 'log'>,
   most: number,
   signal: AbortSignal,
 ): Promise<boolean> {

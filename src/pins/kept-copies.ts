@@ -3,30 +3,14 @@
 
 import { CID } from 'multiformats/cid'
 import { backOffMs } from '../base/backoff.ts'
-import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
-import type { Log } from '../base/log.ts'
 import { type StepResult, WakeableWorker } from '../base/worker.ts'
-import type { BlockStore, Fetcher, Table } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { counted } from '../core/units.ts'
-import type { Custody } from './custody/custody.ts'
+import type { Context } from './context.ts'
 import { isGroupKey, setOfKey } from './group-keys.ts'
 import { readManifest } from './groups/manifest.ts'
-import type { Holdings } from './holder/holdings.ts'
-import type { Locks } from './locks/locks.ts'
 import { cidOfKey } from './pin.ts'
-
-export interface KeptCopiesDeps {
-  holdings: Holdings
-  locks: Pick<Locks, 'groups'>
-  custody: Pick<Custody, 'entries'>
-  store: BlockStore
-  fetcher: Fetcher
-  table: Table
-  clock: Clock
-  log: Log
-}
 
 interface KeptCopy {
   reason: 'pin' | 'lock' | 'custody'
@@ -41,7 +25,7 @@ const idOf = ({ reason, key, root }: KeptCopy): string => `${reason} ${key} ${ro
 
 export class KeptCopies extends WakeableWorker {
   readonly name = 'repairing what was pinned here'
-  readonly #deps: KeptCopiesDeps
+  readonly #deps: Context
   /** `hasFailed`: a repair has been tried, and no member had the rest. */
   #doubted = new Map<string, KeptCopy & { hasFailed?: true }>()
   /** Monotonic time of the next pass; undefined if none is needed. */
@@ -49,7 +33,7 @@ export class KeptCopies extends WakeableWorker {
   #isLossNew: boolean
   #passes = 0
 
-  constructor(deps: KeptCopiesDeps) {
+  constructor(deps: Context) {
     super()
     this.#deps = deps
     this.#isLossNew = deps.table.get(doubtRow) !== undefined

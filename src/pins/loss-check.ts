@@ -1,26 +1,21 @@
 // Withdraws the copies that a lost block has broken. The store does not know which pins list a block, so every copy is compared
 // with the catalog; nothing is fetched and no file data is read. Until that has ended, this peer claims no copy.
+
 import { Breaks } from '../base/breaks.ts'
 import { sentenceOf } from '../base/errors.ts'
-import type { Log } from '../base/log.ts'
-import { hasAllBlocks, type WalkDeps } from '../core/walk.ts'
+import { hasAllBlocks } from '../core/walk.ts'
+import type { Context } from './context.ts'
 import { readManifest } from './groups/manifest.ts'
-import type { Holdings, Replica } from './holder/holdings.ts'
-
-export interface LossCheckDeps extends Omit<WalkDeps, 'readable'> {
-  store: WalkDeps['readable']
-  holdings: Pick<Holdings, 'all'>
-  log: Log
-}
+import type { Replica } from './holder/holdings.ts'
 
 export class LossCheck implements AsyncDisposable {
-  readonly #deps: LossCheckDeps
+  readonly #deps: Context
   readonly #withdraw: (broken: Replica[]) => Promise<void>
   readonly #stop = new AbortController()
   #hasNewLoss = false
   #running: Promise<void> | undefined
 
-  constructor(deps: LossCheckDeps, withdraw: (broken: Replica[]) => Promise<void>) {
+  constructor(deps: Context, withdraw: (broken: Replica[]) => Promise<void>) {
     this.#deps = deps
     this.#withdraw = withdraw
   }

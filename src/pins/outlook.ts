@@ -8,9 +8,9 @@ import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import { times } from '../core/times.ts'
 import { chooseHolders } from './choose.ts'
+import type { Parts } from './context.ts'
 import { walkOfPin } from './coordinator/situation.ts'
 import type { TrackedPin } from './coordinator/tracked-pin.ts'
-import type { Parts } from './parts.ts'
 import { copiesOf, offloadersOf, type Pin } from './pin.ts'
 
 /** Who had room for so many of a size has room for one, whatever has come since. */

@@ -3,12 +3,12 @@
 
 import type { CID } from 'multiformats/cid'
 import type { Scope } from '../base/scope.ts'
-import type { Worker } from '../base/worker.ts'
-import type { BlockStore, Calls } from '../core/ports.ts'
+import type { Calls } from '../core/ports.ts'
 import { prefixed } from '../core/prefixed.ts'
-import { equalRights, type Rights } from '../core/rights.ts'
+import { equalRights } from '../core/rights.ts'
 import { AuditWorker } from './audit.ts'
 import { ClusterTime } from './cluster-time.ts'
+import type { Parts } from './context.ts'
 import { Coordinator } from './coordinator/coordinator.ts'
 import { tellCoordinators } from './coordinator/reports.ts'
 import { Custody } from './custody/custody.ts'
@@ -37,31 +37,6 @@ import { Upgrades } from './upgrades.ts'
 
 const protocol = '/potluck/replicas/1.0.0'
 
-export interface Parts extends PinsDeps {
-  readable: BlockStore
-  rights: Rights
-  custody: Custody
-  locks: Locks
-  history: History
-  presence: Presence
-  time: ClusterTime
-  passed: ProvenTime
-  holdings: Holdings
-  room: Room
-  peers: Peers
-  upgrades: Upgrades
-  coordinator: Coordinator
-  holder: Holder
-  kept: KeptCopies
-  reconciler: Reconciler
-  groups: Groups
-  local: LocalGroups
-  pinSets: PinSets
-  pool: Pool
-  options: PinsSettings
-  workers: Worker[]
-}
-
 /** `register` writes a record for a root that is kept here already. */
 export async function openParts(
   deps: PinsDeps,
@@ -79,7 +54,7 @@ export async function openParts(
   const lockMaxMs = options.lockMaxMs ?? lockTimes.foreverMs
   const locks: Locks = await Locks.open({ table: lockTable, named, store, clock, passed: () => passed }, lockMaxMs)
   const holdings = await Holdings.open({ table, roots, named, self, custody, locks })
-  const room = new Room({ store, holdings, custody, locks, diskFreeBytes, collect: onLetGo }, options)
+  const room = new Room({ store, holdings, custody, locks, diskFreeBytes, onLetGo }, options)
   scope.defer(store.countHeld(() => room.count()))
   let calls: Calls | undefined
   const peers: Peers = new Peers({
@@ -94,21 +69,21 @@ export async function openParts(
   scope.defer(() => passed.store().catch(() => {}))
   scope.defer(() => custody.journal.storePresence().catch(() => {}))
   const shared = { self, readable, onLetGo, time, passed, presence, holdings, room, peers, upgrades, rights, custody }
-  const common = { ...deps, ...shared, locks }
+  const common = { ...deps, ...shared, locks, named, trashMs }
   const coordinator: Coordinator = new Coordinator(common, options)
   const holder = new Holder({ ...common, tell: (told) => tellCoordinators(common, coordinator, told) }, options)
   const groups = new Groups({ ...common, coordinator, release: (keys) => reconciler.release(keys) }, options)
-  const local = await LocalGroups.open({ ...common, groups, named })
+  const local = await LocalGroups.open({ ...common, groups })
   scope.defer(named.guard(protectCopies([holdings, local], custody, locks)))
   const pinSets = new PinSets({ ...common, coordinator, groups, local })
   const reconciler: Reconciler = new Reconciler({ ...common, coordinator, holder, register, pinSets })
   const serving: ServeDeps = { ...common, coordinator, holder, reconciler, pinSets }
   calls = scope.use(await deps.openCalls({ protocol, answer: answerCalls(serving) }))
-  const history = new History({ ...common, groups, trashMs })
+  const history = new History({ ...common, groups })
   const kept = new KeptCopies(common)
-  const pool = new Pool({ ...common, groups, local, named, holder, kept, pinSets, history, trashMs })
+  const pool = new Pool({ ...common, groups, local, holder, kept, pinSets, history })
   const audits = new AuditWorker({ ...common, coordinator })
-  const sweeper = scope.use(new CustodySweeper({ ...common, groups, trashMs }))
+  const sweeper = scope.use(new CustodySweeper({ ...common, groups }))
   const replicating = [coordinator, holder, holder.diskWatch, reconciler, audits]
   const workers = [...replicating, upgrades, passed, local, pinSets, kept, sweeper]
   const parts = {
@@ -122,7 +97,6 @@ export async function openParts(
     pinSets,
     pool,
     history,
-    options,
     workers,
   }
   connect(parts, scope)
@@ -161,7 +135,7 @@ function connect(parts: Parts, scope: Scope): void {
       coordinator.wake()
       upgrades.onMembersChanged()
       parts.passed.onMembersChanged()
-      local.wake()
+      local.onMembersChanged()
       pinSets.sweepSoon()
       if (membership.member(membership.self)?.state === 'leaving') reconciler.wake()
     }),

@@ -6,23 +6,22 @@ import type { Abortable } from '../base/abort.ts'
 import { chunksOf } from '../base/parallel.ts'
 import { type Block, keyOfBlock } from '../core/block.ts'
 import { BlockIndex } from '../core/block-index.ts'
-import type { Fetcher, Table } from '../core/ports.ts'
-import type { NamedRoots, Reason } from '../core/roots.ts'
+import type { Table } from '../core/ports.ts'
+import type { Reason } from '../core/roots.ts'
 import { keyIdIn } from '../core/sealed.ts'
+import type { Parts } from './context.ts'
 import type { FolderHooks, FolderSet, ReplicatedFolder, StoredSet } from './folder-set.ts'
 import { prefixOfSet } from './group-keys.ts'
 import { FolderGroups } from './groups/folder-groups.ts'
 import type { Groups } from './groups/groups.ts'
 import { groupLimits } from './groups/limits.ts'
+import type { LiveSetDeps } from './groups/live-set.ts'
 import { coveredRow, LiveSet } from './groups/live-set.ts'
 import { localRange, localRows } from './groups/local-groups.ts'
 import { readManifest } from './groups/manifest.ts'
-import type { PinSets } from './groups/pin-sets.ts'
 import { roleChange, withPlacement } from './groups/placement.ts'
 import { SealedIndex, type SealedIndexDeps } from './groups/sealed-index.ts'
 import type { SetBuilder, SetOptions } from './groups/set-builder.ts'
-import type { UpkeepDeps } from './groups/upkeep.ts'
-import type { Holder } from './holder/holder.ts'
 import type { KeptCopies } from './kept-copies.ts'
 import { announcedRow } from './locks/formats.ts'
 import type { Locks } from './locks/locks.ts'
@@ -32,15 +31,7 @@ import type { Sealing } from './sealing.ts'
 import { removed, restored } from './trash.ts'
 import type { Upgrades } from './upgrades.ts'
 
-export interface PoolDeps extends Omit<UpkeepDeps, 'hooks'> {
-  named: NamedRoots
-  locks: Locks
-  fetcher: Fetcher
-  holder: Holder
-  kept: Pick<KeptCopies, 'doubtedLocks'>
-  pinSets: PinSets
-  trashMs: number
-}
+type PoolDeps = LiveSetDeps & Pick<Parts, 'history' | 'holder' | 'kept' | 'pinSets'>
 
 export class Pool {
   /** Which members have a block or a copy, and which are here. */

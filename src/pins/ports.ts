@@ -83,7 +83,7 @@ export interface PinsDeps extends ActivityDeps {
   /** The store, and blocks that are only in the user's files. Default: the store. */
   readable?: BlockStore
   /** Free bytes on the store's disk. Default: no limit. */
-  diskFreeBytes?: () => Promise<number>
+  diskFreeBytes?: (() => Promise<number>) | undefined
   /** Announces or withdraws a root of which this peer holds groups. */
   provide?: (root: CID, isProvided: boolean) => Promise<void>
   roots: Roots

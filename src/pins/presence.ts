@@ -1,24 +1,20 @@
 // Who is there, as a driver needs to know it: how many members are seen, and who has been away for longer than the grace time.
 // Since when a member is away is remembered over restarts, by wall time: a clock that is wrong may cost a copy that was not
 // needed, and never one that was.
+
 import { decode, encode } from '@ipld/dag-cbor'
 import type { Clock } from '../base/clock.ts'
 import { type Member, sleepersOf, votersOf } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership, Table } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import type { Parts } from './context.ts'
 import type { PinsSettings } from './ports.ts'
 
 const prefix = 'away/'
 const prefixEnd = 'away0'
 
-interface PresenceDeps {
-  membership: Membership
-  table: Table
-  clock: Clock
-  /** See `PinsDeps.standby`. */
-  standby?: ((peer: PeerId) => boolean) | undefined
-}
+type PresenceDeps = Pick<Parts, 'membership' | 'clock' | 'standby'> & { table: Table }
 
 /** A member that is away for longer is replaced. */
 type Graces = Pick<PinsSettings, 'graceMs' | 'sleepMs'>

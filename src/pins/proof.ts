@@ -5,29 +5,21 @@
 import { CID } from 'multiformats/cid'
 import { equals } from 'uint8arrays/equals'
 import { type Abortable, withDeadline } from '../base/abort.ts'
-import type { Clock } from '../base/clock.ts'
 import { codeOf, sentenceOf } from '../base/errors.ts'
-import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import { type Block, codecs, sha256 } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
-import type { BlockReader, Fetcher, LinksOf, Membership } from '../core/ports.ts'
+import type { LinksOf } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import type { Parts } from './context.ts'
 import { sampleManifest } from './groups/manifest.ts'
-import type { Peers } from './peers.ts'
 import type { Pin } from './pin.ts'
 
-export interface ProofDeps {
-  membership: Pick<Membership, 'member'>
-  store: BlockReader
-  fetcher: Fetcher
-  linksOf: LinksOf
-  peers: Peers
-  clock: Clock
-  random: Random
-  log: Log
-}
+export type ProofDeps = Pick<
+  Parts,
+  'membership' | 'store' | 'fetcher' | 'linksOf' | 'peers' | 'clock' | 'random' | 'log'
+>
 
 /** A block to ask for; without its bytes if nobody gives it, and then no answer can be checked. */
 export interface Sample {

@@ -4,8 +4,8 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import { requireRight } from '../core/rights.ts'
+import type { Parts } from './context.ts'
 import { PinsError } from './errors.ts'
-import type { Parts } from './parts.ts'
 import { encodePin, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf } from './pin.ts'
 import type { PinRecord } from './ports.ts'
 import { removed, removedTag, restored } from './trash.ts'
@@ -17,13 +17,13 @@ export async function unpin(
   cid: CID,
   { signal, isFinal = false, isAutomatic = false, tag }: UnpinOptions,
 ): Promise<boolean> {
-  const { records, time, reconciler, holdings, options, history } = deps
+  const { records, time, reconciler, holdings, history } = deps
   if (isFinal && !isAutomatic) requireRight(deps.rights, deps.membership.self, 'skipTrash')
   const releases = history.mayRelease && !isAutomatic
   const key = pinKey(cid)
   const { record, pin } = await recordOf(deps, cid, { signal })
   const kept = holdings.ownPin(key)
-  const trashMs = isFinal ? 0 : (options.trashMs ?? 0)
+  const trashMs = isFinal ? 0 : deps.trashMs
   // Of a wish that this peer keeps the others may not know yet, and must not hear later.
   const known = pin && kept ? mergePins(pin, kept) : (pin ?? kept)
   if (!known || (known.wishes.length === 0 && !kept))

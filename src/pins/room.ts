@@ -5,20 +5,11 @@
 
 import type { CID } from 'multiformats/cid'
 import { textOf } from '../base/bytes.ts'
-import type { HeldBytes, HeldCount, Lease } from '../core/ports.ts'
-import type { Custody } from './custody/custody.ts'
-import type { Holdings } from './holder/holdings.ts'
+import type { HeldCount, Lease } from '../core/ports.ts'
+import type { Parts } from './context.ts'
 
-export interface RoomDeps {
-  store: HeldBytes
-  holdings: Pick<Holdings, 'all' | 'heldBytes' | 'brokenBytes' | 'isRechecking' | 'rootsOf'>
-  custody?: Pick<Custody, 'heldRoots'>
-  locks?: Pick<Custody, 'heldRoots'>
-  /** Of the disk that has the store; absent where it has no limit. */
-  diskFreeBytes?: (() => Promise<number>) | undefined
-  /** Has the store collected soon. */
-  collect: () => void
-}
+type RoomDeps = Pick<Parts, 'store' | 'holdings' | 'diskFreeBytes' | 'onLetGo'> &
+  Partial<Pick<Parts, 'custody' | 'locks'>>
 
 /** `later`: there may be room when what is on its way has come, or what was let go has gone. */
 export type Verdict = 'fits' | 'later' | 'full'
@@ -182,7 +173,7 @@ export class Room {
 
   /** What nothing needs any more shall go soon. */
   collect(): void {
-    this.#deps.collect()
+    this.#deps.onLetGo()
   }
 
   /** To be called when a collection begins. */

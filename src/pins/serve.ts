@@ -1,48 +1,25 @@
 // Answering other members about pins. Only peers that have proven that they are members are answered at all; what they say of
 // the pins that this peer drives or holds is believed as far as an audit or a look at the record cannot show it wrong.
 
-import type { Clock } from '../base/clock.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
-import type { AnswerCall, BlockReader, BlockStore, Membership } from '../core/ports.ts'
-import { type Rights, requireRight } from '../core/rights.ts'
+import type { AnswerCall } from '../core/ports.ts'
+import { requireRight } from '../core/rights.ts'
 import { answerAudit } from './audit.ts'
-import type { Coordinator } from './coordinator/coordinator.ts'
+import type { Context } from './context.ts'
 import { reportOn } from './coordinator/reports.ts'
 import { custodyOf, snapshotsAt } from './custody/answers.ts'
-import type { Custody } from './custody/custody.ts'
 import { PinsError } from './errors.ts'
-import type { PinSets } from './groups/pin-sets.ts'
-import type { Holder } from './holder/holder.ts'
 import { type Answer, answers, type Doubt, type Request, requests } from './messages.ts'
 import { onOneSiteHere } from './one-site.ts'
 import { pinKey } from './pin.ts'
-import type { PinRecords } from './ports.ts'
-import type { Presence } from './presence.ts'
-import type { Reconciler } from './reconcile/reconciler.ts'
-import type { Room } from './room.ts'
 import { waitingHere } from './shortage.ts'
 import { poolLevel } from './upgrades.ts'
 
 /** About what one place takes in a message. */
 const bytesOfPlace = 256
 
-export interface ServeDeps {
-  membership: Membership
-  records: Pick<PinRecords, 'isInformed'>
-  store: BlockReader
-  /** The store, and blocks that are only in the user's files. */
-  readable: Pick<BlockStore, 'has'>
-  clock: Clock
-  presence: Presence
-  room: Room
-  rights: Rights
-  custody: Custody
-  coordinator: Coordinator
-  holder: Holder
-  reconciler: Reconciler
-  pinSets: Pick<PinSets, 'untracked'>
-}
+export type ServeDeps = Context<'coordinator' | 'holder' | 'reconciler' | 'pinSets'>
 
 export function answerCalls(deps: ServeDeps): AnswerCall {
   return async (bytes, from) => {

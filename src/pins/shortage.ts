@@ -1,14 +1,14 @@
 // Which pins and folders of the cluster have too few copies and get no more now, and why. Each driver counts its own, and
 // the member that asks adds them up. Reasons carry their cause and copies as data; the sentence is only for people.
+
 import type { PinInfo } from '../api/pins.ts'
 import { type Abortable, withDeadline } from '../base/abort.ts'
-import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import { limits } from '../core/limits.ts'
 import { votersOf } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
-import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import type { Context } from './context.ts'
 import { askCoordinators, type ReportDeps, reportOn } from './coordinator/reports.ts'
 
 import { isOfPin, setOfKey } from './group-keys.ts'
@@ -17,14 +17,8 @@ import { joinOnOneSite } from './one-site.ts'
 import { copiesOf, decodePinOf, isWanted } from './pin.ts'
 import type { Shortage } from './ports.ts'
 import { hasPossibleCopies, untrackedText } from './safety/verdict.ts'
-import type { Upgrades } from './upgrades.ts'
 
-export interface ShortageDeps extends ReportDeps {
-  membership: Membership
-  upgrades: Pick<Upgrades, 'isOutdated'>
-  clock: Clock
-  list: () => AsyncIterable<PinInfo>
-}
+type ShortageDeps = Context<'coordinator'> & { list: () => AsyncIterable<PinInfo> }
 
 /** Of the pins and groups that this peer drives; the commonest reasons first. */
 export function waitingHere(

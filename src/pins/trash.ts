@@ -1,8 +1,10 @@
 // The trash: what somebody has unpinned, and can still bring back. Each wish for it goes on for some days as one that ends by itself,
 // under an id that tells how often it has been removed and restored. So members that know of no trash keep it just as long, and
 // merging needs nothing new.
+
 import type { Abortable } from '../base/abort.ts'
-import type { Holdings, Replica } from './holder/holdings.ts'
+import type { Context } from './context.ts'
+import type { Replica } from './holder/holdings.ts'
 import {
   endOf,
   isRemoved,
@@ -15,7 +17,6 @@ import {
   type Wish,
   withoutWishes,
 } from './pin.ts'
-import type { PinRecords } from './ports.ts'
 
 /** The pin after these of its wishes have gone to the trash, where they stay until `untilMs`. */
 function toTrash(pin: Pin, isOver: (wish: Wish) => boolean, nowMs: number, untilMs: number): Pin {
@@ -59,13 +60,8 @@ export function restored(pin: Pin, nowMs: number): Pin {
   return turned(pin, isRemoved, nowMs, undefined)
 }
 
-interface TrashDeps {
-  records: Pick<PinRecords, 'get'>
-  holdings: Pick<Holdings, 'all' | 'heard'>
-}
-
 /** What of the trash here goes for so many bytes of something else: what was removed first. */
-export async function oldestTrash(deps: TrashDeps, needBytes: number, { signal }: Abortable): Promise<Replica[]> {
+export async function oldestTrash(deps: Context, needBytes: number, { signal }: Abortable): Promise<Replica[]> {
   const trash = [...deps.holdings.all()].filter(({ pin, wasHeld }) => wasHeld && isTrash(pin))
   trash.sort((a, b) => (endOf(a.pin) ?? 0) - (endOf(b.pin) ?? 0))
   const going: Replica[] = []
@@ -80,7 +76,7 @@ export async function oldestTrash(deps: TrashDeps, needBytes: number, { signal }
 }
 
 /** Somebody may have restored it, and nobody have told yet. False while that cannot be found out. */
-async function isStillTrash({ records, holdings }: TrashDeps, held: Replica, { signal }: Abortable): Promise<boolean> {
+async function isStillTrash({ records, holdings }: Context, held: Replica, { signal }: Abortable): Promise<boolean> {
   const record = await records.get(held.key, { ownersOnly: true, signal }).catch(() => undefined)
   signal?.throwIfAborted()
   if (!record || record.stale) return false

@@ -1,17 +1,15 @@
 // Which members run a release that knows groups. A member that is here says so when asked; for one that is away, the
 // record that it wrote at its first start does. A member of which neither is known counts as not upgraded.
+
 import { type Abortable, abortable, withDeadline } from '../base/abort.ts'
 import { backOffMs } from '../base/backoff.ts'
-import { type Clock, sleep } from '../base/clock.ts'
+import { sleep } from '../base/clock.ts'
 import { type StepResult, WakeableWorker } from '../base/worker.ts'
 import type { Member } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
-import type { Membership, Table } from '../core/ports.ts'
+import type { Context } from './context.ts'
 import { PinsError } from './errors.ts'
 import { groupTimes } from './groups/limits.ts'
-import type { Peers } from './peers.ts'
-import type { PinRecords } from './ports.ts'
-import type { Presence } from './presence.ts'
 
 /** What a release understands; later releases raise it. */
 const levels = { groups: 1, roles: 2, form3: 3, conversion: 4 }
@@ -19,15 +17,7 @@ export const poolLevel = levels.conversion
 /** Of a member's record, and of the local row that remembers it. */
 const prefix = 'level/'
 
-export interface UpgradesDeps {
-  membership: Membership
-  presence: Presence
-  peers: Peers
-  records: PinRecords
-  table: Table
-  readableTable?: Table | undefined
-  clock: Clock
-}
+type UpgradesDeps = Pick<Context, 'membership' | 'presence' | 'peers' | 'records' | 'table' | 'readableTable' | 'clock'>
 
 export class Upgrades extends WakeableWorker {
   readonly name = 'releases of members'

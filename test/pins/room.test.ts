@@ -178,7 +178,7 @@ test('who waits for room for what it also keeps itself is not taken for one that
 test('room that was reserved in vain may be asked for again', () => {
   const store = { heldBytes: 0, lostBytes: 0, heldSizeOf: () => 0, countHeld: () => () => {} }
   const holdings = { all: () => [], heldBytes: 0, brokenBytes: 0, isRechecking: false }
-  const room = new Room({ store, holdings, collect: () => {} }, { capacity: 10 })
+  const room = new Room({ store, holdings, onLetGo: () => {} }, { capacity: 10 })
   const reservation = room.reserve(8, { reason: 'test', newBytes: 0, [Symbol.dispose]: () => {} })
   const { changes } = room
   assert.equal(room.verdict(5), 'later')
@@ -190,7 +190,7 @@ test('room that was reserved in vain may be asked for again', () => {
 test('what did not fit beside something on its way may be asked for again once that is here', () => {
   const holdings = { all: () => [], heldBytes: 0, brokenBytes: 0, isRechecking: false }
   const store = { heldBytes: 0, lostBytes: 0, heldSizeOf: () => 0, countHeld: () => () => {} }
-  const room = new Room({ store, holdings, collect: () => {} }, { capacity: 10 })
+  const room = new Room({ store, holdings, onLetGo: () => {} }, { capacity: 10 })
   const reservation = room.reserve(8, { reason: 'test', newBytes: 0, [Symbol.dispose]: () => {} })
   assert.equal(room.verdict(5), 'later')
   const { changes } = room
@@ -204,7 +204,7 @@ test('what did not fit beside something on its way may be asked for again once t
 test('what was lost and has come in another way takes no more room than is given', () => {
   const store = { heldBytes: 9, lostBytes: 0, heldSizeOf: () => 0, countHeld: () => () => {} }
   const holdings = { all: () => [], heldBytes: 9, brokenBytes: 0, isRechecking: false }
-  const room = new Room({ store, holdings, collect: () => {} }, { capacity: 10 })
+  const room = new Room({ store, holdings, onLetGo: () => {} }, { capacity: 10 })
   Object.assign(store, { heldBytes: 4, lostBytes: 5 })
   assert.equal(room.usedBytes, 9)
   store.heldBytes = 9

@@ -9,7 +9,7 @@ import { backOffMs } from '../../base/backoff.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
@@ -44,7 +44,7 @@ interface Answer extends DialBackResult {
   failures: number
 }
 
-export class Reachability implements Worker {
+export class Reachability extends WakeableWorker {
   readonly name = 'finding out whether others can dial this peer'
   readonly #deps: ReachabilityDeps
   readonly #answers = new Map<PeerId, Answer>()
@@ -53,14 +53,10 @@ export class Reachability implements Worker {
   #steppedMs = Number.NEGATIVE_INFINITY
   #asked = ''
   #verdict: Verdict = 'unknown'
-  #wake = () => {}
 
   constructor(deps: ReachabilityDeps) {
+    super()
     this.#deps = deps
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
   }
 
   get verdict(): Verdict {
@@ -81,10 +77,6 @@ export class Reachability implements Worker {
       this.#verdict
     ]
     return count === 0 ? says : `${count} ${count === 1 ? 'peer' : 'peers'} tried: ${says}`
-  }
-
-  wake(): void {
-    this.#wake()
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

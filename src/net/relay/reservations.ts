@@ -10,7 +10,7 @@ import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
 import type { Random } from '../../base/random.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
@@ -45,19 +45,15 @@ interface Refusal {
   why: string
 }
 
-export class Reservations implements Worker {
+export class Reservations extends WakeableWorker {
   readonly name = 'keeping reservations at relays'
   readonly #deps: ReservationsDeps
   readonly #refusals = new Lru<PeerId, Refusal>(limits.relayReservationsMax)
   #lastWhy: string | undefined
-  #wake = () => {}
 
   constructor(deps: ReservationsDeps) {
+    super()
     this.#deps = deps
-  }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
   }
 
   status(): string {
@@ -71,12 +67,7 @@ export class Reservations implements Worker {
   lost(connection: Connection): void {
     const relay = remotePeerOf(connection)
     if (this.#deps.reservations.get(relay)?.connection === connection.id) this.#drop(relay)
-    this.#wake()
-  }
-
-  /** Something is new: a peer that may relay, or that a relay is needed. */
-  wake(): void {
-    this.#wake()
+    this.wake()
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

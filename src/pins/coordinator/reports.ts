@@ -1,16 +1,16 @@
 // The reports that coordinators give about their pins, and how other members ask for them. Many keys go into one message. If an owner
 // does not coordinate a key, or does not answer, the next owner is asked.
+
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
-import type { Log } from '../../base/log.ts'
 import { chunksOf } from '../../base/parallel.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
 import { formatSize, formatTime } from '../../core/units.ts'
+import type { Parts } from '../context.ts'
 import type { Cause, CoordinatorReport, ReportedHolder, Told } from '../messages.ts'
-import type { Peers } from '../peers.ts'
 import { copiesOf, encodePin, type Pin } from '../pin.ts'
 import type { Presence } from '../presence.ts'
 import { keptText } from '../safety/verdict.ts'
@@ -18,12 +18,7 @@ import type { Coordinator } from './coordinator.ts'
 import type { Plan } from './plan.ts'
 import type { TrackedPin } from './tracked-pin.ts'
 
-export interface ReportDeps {
-  coordinator: Coordinator
-  presence: Presence
-  peers: Peers
-  log: Log
-}
+export type ReportDeps = Pick<Parts, 'coordinator' | 'presence' | 'peers' | 'log'>
 
 /** A key that no owner reports on is left out. */
 export async function askCoordinators(

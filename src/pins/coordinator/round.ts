@@ -1,15 +1,13 @@
 // Executes the decisions of one step. Each member gets its requests in few messages, the pins with the fewest copies first, and then
 // the records are written. What fails is decided on again in a later step.
-import type { Clock } from '../../base/clock.ts'
+
 import { sentenceOf } from '../../base/errors.ts'
-import type { Log } from '../../base/log.ts'
 import { chunksOf } from '../../base/parallel.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
+import type { Parts } from '../context.ts'
 import type { HolderProgress, HoldRequest } from '../messages.ts'
-import type { Peers } from '../peers.ts'
 import { encodePin } from '../pin.ts'
-import type { PinRecords } from '../ports.ts'
 import type { Decision } from './decide.ts'
 import { forgetAnswers, isWorthAsking, noteAnswer, noteReleased, type TrackedPin } from './tracked-pin.ts'
 
@@ -26,12 +24,7 @@ export interface Outcome {
   isMoving: boolean
 }
 
-export interface RoundDeps {
-  records: PinRecords
-  peers: Peers
-  clock: Clock
-  log: Log
-}
+export type RoundDeps = Pick<Parts, 'records' | 'peers' | 'clock' | 'log'>
 
 type Round = RoundDeps & { outcome: Outcome; signal: AbortSignal }
 type Asked = { peer: PeerId; tracked: TrackedPin; request: HoldRequest }

@@ -4,14 +4,13 @@
 
 import { equals } from 'multiformats/bytes'
 import { CID } from 'multiformats/cid'
-import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
 import { TurnsByKey } from '../../base/turns.ts'
 import { keyOfBlock } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { BlockReader, TableOperation, TransactionalTable } from '../../core/ports.ts'
-import type { Rights } from '../../core/rights.ts'
-import type { NamedRoots, Reason } from '../../core/roots.ts'
+import type { TableOperation } from '../../core/ports.ts'
+import type { Reason } from '../../core/roots.ts'
+import type { Context } from '../context.ts'
 import { isOfPin, prefixOfSet } from '../group-keys.ts'
 import { compareManifests } from '../groups/manifest.ts'
 import type { Pin } from '../pin.ts'
@@ -20,13 +19,7 @@ import { Journal } from './journal.ts'
 import { custodyLimits, custodyTimes } from './limits.ts'
 import { compareRanks, isSafeMove, observe, parseCid, rankOf } from './rules.ts'
 
-interface CustodyDeps {
-  rights: Rights
-  table: TransactionalTable
-  named: NamedRoots
-  store: BlockReader
-  clock: Clock
-}
+type CustodyDeps = Pick<Context, 'rights' | 'table' | 'named' | 'store' | 'clock'>
 
 /** A copy on this machine. `isHeld`: it counts against the capacity. */
 export interface Copy {

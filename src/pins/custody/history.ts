@@ -3,19 +3,16 @@
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
-import type { Clock } from '../../base/clock.ts'
 import { eachOf } from '../../base/parallel.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { may, type Rights, type Role } from '../../core/rights.ts'
+import { may, type Role } from '../../core/rights.ts'
+import type { Context } from '../context.ts'
 import { isOfPin } from '../group-keys.ts'
-import type { Groups } from '../groups/groups.ts'
 import { groupLimits } from '../groups/limits.ts'
 import { lockReleasePrefix, lockReleases } from '../locks/formats.ts'
 import { isReleasableMode, lastSerial } from '../locks/notices.ts'
 import type { Answer, Request } from '../messages.ts'
-import type { Peers } from '../peers.ts'
 import { type GroupPin, type Pin, pinKey } from '../pin.ts'
-import type { PinRecords } from '../ports.ts'
 import {
   claimedPeriodKey,
   durations,
@@ -32,16 +29,6 @@ import {
 import { custodyTimes } from './limits.ts'
 import { parseCid, rankOf, valuesOf } from './rules.ts'
 
-interface HistoryDeps {
-  self: PeerId
-  rights: Rights
-  records: PinRecords
-  groups: Groups
-  peers: Peers
-  trashMs: number
-  clock: Clock
-}
-
 /** The most trustworthy first. `members`: at least two of them report the same subject. */
 export const sources = ['admin', 'storage', 'members', 'member'] as const
 export type Source = (typeof sources)[number]
@@ -55,9 +42,9 @@ export interface Snapshots {
 const trusted: readonly Role[] = ['admin', 'storage', 'member']
 
 export class History {
-  readonly #deps: HistoryDeps
+  readonly #deps: Context<'groups'>
 
-  constructor(deps: HistoryDeps) {
+  constructor(deps: Context<'groups'>) {
     this.#deps = deps
   }
 

@@ -1,22 +1,12 @@
 // Ends custody: frees roots and snapshots whose period has passed by this machine's clock, or that an admin has released.
 // It sends nothing in a cluster that has never had a restricted role or a lock.
 
-import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
-import type { Log } from '../../base/log.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
-import type { ActivityDeps } from '../../core/activities.ts'
-import type { Table } from '../../core/ports.ts'
-import type { Rights } from '../../core/rights.ts'
 import { counted } from '../../core/units.ts'
+import type { Context } from '../context.ts'
 import { isGroupKey, isOfPin, setOfKey } from '../group-keys.ts'
-import type { Holdings } from '../holder/holdings.ts'
-import { LockExpiry, type LockExpiryDeps } from '../locks/expiry.ts'
-import type { PinRecords } from '../ports.ts'
-import type { Presence } from '../presence.ts'
-import type { Room } from '../room.ts'
-import type { PassedTime } from '../time/proven-time.ts'
-import type { Custody } from './custody.ts'
+import { LockExpiry } from '../locks/expiry.ts'
 import {
   claimedPeriodKey,
   durations,
@@ -31,26 +21,12 @@ import {
 import { custodyTimes } from './limits.ts'
 import { folderPeriodMs, isReleased, valuesOf } from './rules.ts'
 
-interface SweeperDeps extends ActivityDeps, LockExpiryDeps {
-  custody: Custody
-  holdings: Holdings
-  room: Room
-  presence: Presence
-  rights: Rights
-  records: PinRecords
-  table: Table
-  trashMs: number
-  clock: Clock
-  passed: PassedTime
-  log: Log
-}
-
 const periodPrefix = 'period/'
 const isOfFolder = (key: string): boolean => isGroupKey(key) && !isOfPin(key)
 
 export class CustodySweeper implements Worker, Disposable {
   readonly name = 'custody of removed content'
-  readonly #deps: SweeperDeps
+  readonly #deps: Context<'groups'>
   readonly #due = new Set<string>()
   readonly #stops: (() => void)[]
   readonly #locks: LockExpiry
@@ -58,7 +34,7 @@ export class CustodySweeper implements Worker, Disposable {
   #sweptAtMs = Number.NEGATIVE_INFINITY
   #wake = (): void => {}
 
-  constructor(deps: SweeperDeps) {
+  constructor(deps: Context<'groups'>) {
     this.#deps = deps
     this.#locks = new LockExpiry(deps, () => this.#wake())
     deps.custody.onChange = (key) => this.#checkSoon(key)

@@ -20,6 +20,7 @@ import type {
   ProvenOptions,
   ReplicatedFolder,
 } from '../folder-set.ts'
+import type { FolderDeps } from '../locks/announcer.ts'
 import { inForce } from '../locks/notices.ts'
 import { copiesOf, type GroupPin } from '../pin.ts'
 import { byOtherHolders } from '../safety/deletion.ts'
@@ -40,18 +41,17 @@ import { LiveSet } from './live-set.ts'
 import { LostFileFinder } from './lost-files.ts'
 import { buildManifest, bytesOf, entryOf, noContents } from './manifest.ts'
 import { RecentCopies } from './recent-copies.ts'
-import type { UpkeepDeps } from './upkeep.ts'
 
 export class FolderGroups extends LiveSet implements FolderSet {
   readonly worker: Grouping
   readonly readable: FolderSet['readable']
   readonly #folder: ReplicatedFolder
-  readonly #deps: UpkeepDeps
+  readonly #deps: FolderDeps
   readonly #recent: RecentCopies
   readonly #lostFiles: LostFileFinder
   readonly #stopListening: () => void
 
-  constructor(folder: ReplicatedFolder, deps: UpkeepDeps) {
+  constructor(folder: ReplicatedFolder, deps: FolderDeps) {
     super(deps, folder.options.id)
     this.readable = deps.readable
     this.#folder = folder

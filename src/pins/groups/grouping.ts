@@ -1,5 +1,6 @@
 // Keeps a folder's groups in step with its state on this machine: after each change, all blocks of the new state are looked
 // up in the groups, and this machine appends those that it wrote. It also keeps its own role in their placement up to date.
+
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../base/errors.ts'
 import { Listeners } from '../../base/listeners.ts'
@@ -7,6 +8,7 @@ import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.
 import type { RingMember } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Keeps, OpaqueState, ReplicatedFolder } from '../folder-set.ts'
+import type { FolderDeps } from '../locks/announcer.ts'
 import type { GroupPin } from '../pin.ts'
 import type { Entry } from '../sealing.ts'
 import { type Cover, coverState } from './coverage.ts'
@@ -15,7 +17,7 @@ import type { LiveSet } from './live-set.ts'
 import { declareMissing, keepUnproven } from './maintenance.ts'
 import { type Role, roleChange, withPlacement } from './placement.ts'
 import { type Placement, sortedPeers } from './record.ts'
-import { Upkeep, type UpkeepDeps } from './upkeep.ts'
+import { Upkeep } from './upkeep.ts'
 
 const roles: Record<Keeps, Role> = { all: 'preferred', files: 'excluded', nothing: 'ordinary' }
 
@@ -24,7 +26,7 @@ export class Grouping extends WakeableWorker {
   /** Told when a state has been found completely in groups. */
   readonly covered: Listeners<void>
   readonly #folder: ReplicatedFolder
-  readonly #deps: UpkeepDeps
+  readonly #deps: FolderDeps
   readonly #set: LiveSet
   readonly #upkeep: Upkeep
   /** The value of `state.authored` when the state was last covered. */
@@ -45,7 +47,7 @@ export class Grouping extends WakeableWorker {
   /** Why the last step failed. */
   failure: string | undefined
 
-  constructor(folder: ReplicatedFolder, deps: UpkeepDeps, set: LiveSet) {
+  constructor(folder: ReplicatedFolder, deps: FolderDeps, set: LiveSet) {
     super()
     this.name = `groups of folder ${folder.options.name}`
     this.#folder = folder

@@ -4,7 +4,6 @@
 import { CID } from 'multiformats/cid'
 import { equals } from 'uint8arrays/equals'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
-import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { chunksOf, eachOf } from '../../base/parallel.ts'
 import type { Block } from '../../core/block.ts'
@@ -12,14 +11,15 @@ import { isSealed } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { RingMember } from '../../core/member.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
-import type { BlockReader, BlockStore, Fetcher, Lease, Membership } from '../../core/ports.ts'
-import { askCoordinators, type ReportDeps } from '../coordinator/reports.ts'
+import type { BlockReader, Lease } from '../../core/ports.ts'
+import type { Context } from '../context.ts'
+import { askCoordinators } from '../coordinator/reports.ts'
 import { PinsError } from '../errors.ts'
 import type { Probed } from '../folder-set.ts'
 import { prefixOfSet } from '../group-keys.ts'
 import { decodePinOf, encodePin, type GroupPin, isGroup, mergePins, type Pin, pinOf } from '../pin.ts'
 import type { PinRecord, PinRecords, PinsSettings } from '../ports.ts'
-import { anySample, askForProof, type ProofDeps } from '../proof.ts'
+import { anySample, askForProof } from '../proof.ts'
 import { isJustified, type Justification } from '../safety/deletion.ts'
 import type { GroupState } from '../safety/verdict.ts'
 import type { Sealing } from '../sealing.ts'
@@ -28,14 +28,7 @@ import { type Contents, readManifest } from './manifest.ts'
 import { groupBytesOf, initialPlaces } from './placement.ts'
 import { compareRevisions, type Placement } from './record.ts'
 
-export interface GroupsDeps extends ReportDeps, ProofDeps {
-  membership: Membership
-  records: PinRecords
-  store: BlockStore
-  /** The store, and blocks that are only in the user's files. */
-  readable: BlockStore
-  fetcher: Fetcher
-  clock: Clock
+interface GroupsDeps extends Context<'coordinator'> {
   /** Has this peer compare its copies of these groups with their records now. */
   release: (keys: string[]) => void
   sealing?: Sealing
@@ -92,6 +85,14 @@ export class Groups {
     })
   }
 
+  /** Reads a record before a write. A peer that reaches nobody writes beside what others have; the values are merged when they meet. */
+  read(key: string, options: Abortable): Promise<PinRecord> {
+    return this.#deps.records.get(key, options).catch((error: unknown) => {
+      if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
+      return { key, siblings: [], context: 'none' }
+    })
+  }
+
   /** Reads, changes and writes a record. Nothing is written if nothing changes. Returns the record as it is now. */
   async update(
     key: string,
@@ -99,11 +100,7 @@ export class Groups {
     { signal }: Abortable = {},
   ): Promise<Pin | undefined> {
     const { records } = this.#deps
-    const record = await records.get(key, { signal }).catch((error: unknown): PinRecord => {
-      // A peer that reaches nobody writes beside what others have; the values are merged when they meet.
-      if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
-      return { key, siblings: [], context: 'none' }
-    })
+    const record = await this.read(key, { signal })
     const before = pinOf(record)
     const after = change(before)
     if (!after || (before && equals(encodePin(before), encodePin(after)))) return before

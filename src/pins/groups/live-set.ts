@@ -5,11 +5,10 @@ import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
 import { sentenceOf } from '../../base/errors.ts'
-import type { Log } from '../../base/log.ts'
 import { keyOfBlock } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Lease, Losses, Table } from '../../core/ports.ts'
-import type { Kind, WalkDeps } from '../../core/walk.ts'
+import type { Lease } from '../../core/ports.ts'
+import type { Kind } from '../../core/walk.ts'
 import type { StoredSet } from '../folder-set.ts'
 import { prefixOfSet } from '../group-keys.ts'
 import { type GroupPin, mergePins } from '../pin.ts'
@@ -33,11 +32,7 @@ import { compareRevisions, type Placement } from './record.ts'
 import type { SetBuilderDeps } from './set-builder.ts'
 import { newGroup, Tails } from './tails.ts'
 
-export interface LiveSetDeps extends SetBuilderDeps, Omit<WalkDeps, 'readable'> {
-  readable: SetBuilderDeps['store']
-  store: SetBuilderDeps['store'] & Losses
-  table: Table
-  log: Log
+export interface LiveSetDeps extends SetBuilderDeps {
   /** Of a private folder. Its manifests list sealed blocks, while this set's methods take and give plaintext CIDs. */
   sealing?: Sealing
 }

@@ -5,15 +5,13 @@
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
-import type { Clock } from '../../base/clock.ts'
 import { TurnsByKey } from '../../base/turns.ts'
-import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
-import type { BlockStore, TransactionalTable } from '../../core/ports.ts'
-import { type NamedRoots, type Reason, superseded } from '../../core/roots.ts'
+import { type Reason, superseded } from '../../core/roots.ts'
 import { bytes, flag, message, row } from '../../core/shapes.ts'
 import { counted } from '../../core/units.ts'
-import type { Custody } from '../custody/custody.ts'
+import type { Context } from '../context.ts'
 import { PinsError } from '../errors.ts'
 import { isOfPin } from '../group-keys.ts'
 import type { Notice } from '../locks/notices.ts'
@@ -21,7 +19,6 @@ import { decodePinOf, encodePin, type GroupPin, isWanted } from '../pin.ts'
 import type { GuardedCopy } from '../protection.ts'
 import { byHolders } from '../safety/deletion.ts'
 import type { GroupState } from '../safety/verdict.ts'
-import type { Groups } from './groups.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import { readManifest } from './manifest.ts'
 import { withNotices } from './record.ts'
@@ -31,16 +28,6 @@ export interface LocalGroup {
   /** This machine created it, and so may append to it. */
   isMine: boolean
   isPending: boolean
-}
-
-export interface LocalGroupsDeps {
-  groups: Groups
-  table: TransactionalTable
-  named: NamedRoots
-  readable: Pick<BlockStore, 'has'>
-  custody: Custody
-  onLetGo: () => void
-  clock: Clock
 }
 
 /** Of the row, and of the named root. */
@@ -53,9 +40,9 @@ export const localRows = message(
   },
 )
 
-export class LocalGroups implements Worker {
+export class LocalGroups extends WakeableWorker {
   readonly name = 'waiting for proofs of new groups'
-  readonly #deps: LocalGroupsDeps
+  readonly #deps: Context<'groups'>
   readonly #all = new Map<string, LocalGroup>()
   /** With the monotonic time at which their driver is asked next, and how often it has been asked since their last change. */
   readonly #pending = new Map<string, { dueMs: number; attempts: number }>()
@@ -63,14 +50,14 @@ export class LocalGroups implements Worker {
   readonly #unwanted = new Set<string>()
   readonly #turns = new TurnsByKey<string>()
   #writtenBytes = 0
-  #wake = (): void => {}
 
-  private constructor(deps: LocalGroupsDeps) {
+  private constructor(deps: Context<'groups'>) {
+    super()
     this.#deps = deps
   }
 
   /** Releases before 0.4.0 wrote a row and its root separately. A crash of theirs is repaired here. */
-  static async open(deps: LocalGroupsDeps): Promise<LocalGroups> {
+  static async open(deps: Context<'groups'>): Promise<LocalGroups> {
     const local = new LocalGroups(deps)
     for (const [name, value] of [...deps.table.range(localRange)]) {
       const key = name.slice(prefix.length)
@@ -84,12 +71,8 @@ export class LocalGroups implements Worker {
     return local
   }
 
-  onWork(wake: () => void): void {
-    this.#wake = wake
-  }
-
-  /** The members have changed, so what could not be proven may be now. */
-  wake(): void {
+  /** What could not be proven may be now. */
+  onMembersChanged(): void {
     for (const key of this.#pending.keys()) this.#askSoon(key)
   }
 
@@ -167,7 +150,7 @@ export class LocalGroups implements Worker {
   #askSoon(key: string): void {
     const soonMs = this.#deps.clock.monotonicMs() + groupTimes.releaseFirstMs
     this.#pending.set(key, { dueMs: Math.min(soonMs, this.#pending.get(key)?.dueMs ?? soonMs), attempts: 0 })
-    this.#wake()
+    this.wake()
   }
 
   /** Asks the drivers of those of these groups that are pending, and releases what is proven. Returns the states of the rest. */

@@ -8,13 +8,11 @@ import { sentenceOf } from '../../base/errors.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Membership } from '../../core/ports.ts'
 import { counted } from '../../core/units.ts'
-import { hasAllBlocks, type WalkDeps, walkBlocks } from '../../core/walk.ts'
-import type { Coordinator } from '../coordinator/coordinator.ts'
+import { hasAllBlocks, walkBlocks } from '../../core/walk.ts'
+import type { Context } from '../context.ts'
 import { PinsError } from '../errors.ts'
 import { keysOfSet, setOfKey } from '../group-keys.ts'
-import type { Holdings } from '../holder/holdings.ts'
 import {
   copiesOf,
   type GroupPin,
@@ -28,27 +26,15 @@ import {
   pinPrefix,
   withoutWishes,
 } from '../pin.ts'
-import type { PinRecords, PinsDeps } from '../ports.ts'
-import type { Presence } from '../presence.ts'
-import { allProve, type ProofDeps, pickOf } from '../proof.ts'
+import { allProve, pickOf } from '../proof.ts'
 import { byHolders } from '../safety/deletion.ts'
 import { type GroupState, holdersOf, isUntracked } from '../safety/verdict.ts'
-import type { Upgrades } from '../upgrades.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import { isStuck } from './maintenance.ts'
 import { type GroupSet, stagedWishId } from './record.ts'
-import { SetBuilder, type SetBuilderDeps, type SetOptions } from './set-builder.ts'
+import { SetBuilder, type SetOptions } from './set-builder.ts'
 
-export interface PinSetsDeps extends Omit<SetBuilderDeps, 'store'>, Omit<ProofDeps, 'store' | 'membership'>, WalkDeps {
-  store: SetBuilderDeps['store']
-  membership: Membership
-  records: PinRecords
-  coordinator: Coordinator
-  holdings: Holdings
-  presence: Presence
-  upgrades: Upgrades
-  provide?: PinsDeps['provide']
-}
+type PinSetsDeps = Context<'coordinator' | 'groups' | 'local'>
 
 export class PinSets extends WakeableWorker {
   readonly name = 'pins that are held as groups'

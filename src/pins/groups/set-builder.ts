@@ -1,32 +1,23 @@
 // Divides the blocks of a large pin into groups as they come. Each group is published as soon as it is full, with a wish of
 // its own that expires, so that members can start to fetch before the root is known and an interrupted add leaves nothing.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
-import type { Random } from '../../base/random.ts'
 import { BlockIndex } from '../../core/block-index.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { BlockStore } from '../../core/ports.ts'
+import type { BlockStore, Losses } from '../../core/ports.ts'
 import type { Kind } from '../../core/walk.ts'
-import type { ClusterTime } from '../cluster-time.ts'
+import type { Context } from '../context.ts'
 import { PinsError } from '../errors.ts'
 import { keysOfSet, pinSetPrefix, prefixOfSet } from '../group-keys.ts'
 import { type GroupPin, mergePins, type Wish, withoutWishes } from '../pin.ts'
 import { type GroupState, isReplicated } from '../safety/verdict.ts'
 import type { Entry } from '../sealing.ts'
-import type { Groups } from './groups.ts'
 import { groupLimits, groupTimes } from './limits.ts'
-import type { LocalGroups } from './local-groups.ts'
 import { buildManifest, bytesOf, entryOf, noContents } from './manifest.ts'
 import { type GroupSet, type Placement, stagedWishId } from './record.ts'
 
-export interface SetBuilderDeps {
-  groups: Groups
-  local: LocalGroups
-  store: BlockStore
-  time: ClusterTime
-  random: Random
-  self: PeerId
-}
+export type SetBuilderDeps = Omit<Context<'groups' | 'local'>, 'store'> & { store: BlockStore & Losses }
 
 export interface SetOptions extends Abortable {
   copies: number

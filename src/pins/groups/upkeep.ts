@@ -4,16 +4,13 @@
 import { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../base/errors.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Membership } from '../../core/ports.ts'
 import { count, flag, message, row, type TypeOf } from '../../core/shapes.ts'
 import { times } from '../../core/times.ts'
 import { PinsError } from '../errors.ts'
 import type { OpaqueState, ReplicatedFolder } from '../folder-set.ts'
 import { setOfKey } from '../group-keys.ts'
-import { type AnnouncerDeps, LockAnnouncer } from '../locks/announcer.ts'
+import { type FolderDeps, LockAnnouncer } from '../locks/announcer.ts'
 import { type GroupPin, isTrash } from '../pin.ts'
-import type { Presence } from '../presence.ts'
-import type { Upgrades } from '../upgrades.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import type { LiveSet } from './live-set.ts'
 import { declareMissing, isSettled, isStuck, releaseRetired, retireUnused } from './maintenance.ts'
@@ -32,16 +29,10 @@ const rows = message(compaction, {
   refuse: (what) => new PinsError('PIN_INVALID', `the disk gave ${what} for a compaction`),
 })
 
-export interface UpkeepDeps extends AnnouncerDeps {
-  membership: Membership
-  presence: Presence
-  upgrades: Upgrades
-}
-
 export class Upkeep {
   readonly locks: LockAnnouncer
   readonly #folder: ReplicatedFolder
-  readonly #deps: UpkeepDeps
+  readonly #deps: FolderDeps
   readonly #set: LiveSet
   /** Monotonic times at which each kind of work is due. */
   readonly #dueMs = { recover: 0, probe: 0, inspect: 0, compact: 0, legacy: 0, locks: 0 }
@@ -62,7 +53,7 @@ export class Upkeep {
   #compactedPurgeMs: number | undefined
   #attemptedPurgeMs: number | undefined
 
-  constructor(folder: ReplicatedFolder, deps: UpkeepDeps, set: LiveSet) {
+  constructor(folder: ReplicatedFolder, deps: FolderDeps, set: LiveSet) {
     this.#folder = folder
     this.#deps = deps
     this.#set = set

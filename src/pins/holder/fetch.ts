@@ -1,29 +1,22 @@
 // One attempt to complete a replica. Blocks that other replicas have already need no space. For a group, only the blocks that were
 // added since the last verified revision are fetched or read; after a loss its manifest is also compared with the catalog.
+
 import type { CID } from 'multiformats/cid'
 import { linkedController } from '../../base/abort.ts'
 import { keyOfBlock } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerInfo } from '../../core/peer.ts'
-import type { BlockStore, Fetcher, FetchSession, HeldBytes, Lease } from '../../core/ports.ts'
+import type { FetchSession, Lease } from '../../core/ports.ts'
 import { formatSize } from '../../core/units.ts'
+import type { Context } from '../context.ts'
 import { PinsError } from '../errors.ts'
 import { isOfPin } from '../group-keys.ts'
 import { bytesOf, compareManifests, readManifest } from '../groups/manifest.ts'
-import type { PinsDeps } from '../ports.ts'
-import { anyBlock, type ProofDeps } from '../proof.ts'
-import type { Reservation, Room } from '../room.ts'
+import { anyBlock } from '../proof.ts'
+import type { Reservation } from '../room.ts'
 import type { Entry } from '../sealing.ts'
 import { noRoom } from './decide.ts'
-import type { Holdings, Replica } from './holdings.ts'
-
-export interface FetchDeps extends Pick<ProofDeps, 'linksOf' | 'random'> {
-  store: BlockStore & HeldBytes
-  fetcher: Fetcher
-  measure: PinsDeps['measure']
-  holdings: Holdings
-  room: Room
-}
+import type { Replica } from './holdings.ts'
 
 /** What an attempt gets from the holder, and how it reports to it. */
 export interface Attempt {
@@ -44,7 +37,7 @@ export interface Attempt {
   onComplete(wasRead: boolean): void
 }
 
-export async function fetchPin(deps: FetchDeps, attempt: Attempt): Promise<void> {
+export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
   const [{ store, fetcher, holdings, room }, { replica, signal }] = [deps, attempt]
   const { cid } = replica
   using lease = store.lease(`hold ${cid}`, { isHeld: true })
@@ -86,11 +79,7 @@ export async function fetchPin(deps: FetchDeps, attempt: Attempt): Promise<void>
 }
 
 /** The size of a pin, less the blocks that are held here for others if space is short. Only its nodes are fetched for that. */
-async function newBytesOf(
-  { store, fetcher, measure, room }: FetchDeps,
-  attempt: Attempt,
-  lease: Lease,
-): Promise<number> {
+async function newBytesOf({ store, fetcher, measure, room }: Context, attempt: Attempt, lease: Lease): Promise<number> {
   const { replica, signal } = attempt
   if (room.verdict(replica.sizeBytes) === 'fits') return replica.sizeBytes
   // The nodes must not count as held if the pin is refused.
@@ -116,7 +105,7 @@ async function newBytesOf(
   return replica.sizeBytes - (bytes - nodeBytes)
 }
 
-export async function fetchGroup(deps: FetchDeps, attempt: Attempt): Promise<void> {
+export async function fetchGroup(deps: Context, attempt: Attempt): Promise<void> {
   const [{ store, fetcher, holdings, room }, { replica, signal }] = [deps, attempt]
   const { cid: root, sizeBytes, pin } = replica
   // A folder's copy must survive an edit of the user's file. A pin that was added by reference relies on that file.
@@ -176,7 +165,7 @@ interface Work {
 }
 
 async function workFor(
-  { store, holdings }: FetchDeps,
+  { store, holdings }: Context,
   { replica, signal, ...attempt }: Attempt,
   { session, root, isHere }: { session: FetchSession; root: CID; isHere: (cid: CID) => boolean },
 ): Promise<Work> {
@@ -194,7 +183,7 @@ async function workFor(
 }
 
 async function reserveForGroup(
-  { store, room }: FetchDeps,
+  { store, room }: Context,
   attempt: Attempt,
   { added, absentBytes, lease }: { added: readonly Entry[]; absentBytes: number; lease: Lease },
 ): Promise<Reservation | undefined> {

@@ -1,18 +1,17 @@
 // The holder fetches the replicas that coordinators request, a few at a time, and reports its progress. It owns the state of those
 // fetches and executes decide.ts. By itself it releases only what it cannot complete, and trash whose space it needs; every other
 // replica is released by the reconciler.
-import type { Clock } from '../../base/clock.ts'
+
 import { codeOf, sentenceOf } from '../../base/errors.ts'
-import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
-import type { Lease, Membership } from '../../core/ports.ts'
+import type { Lease } from '../../core/ports.ts'
 import type { Reason } from '../../core/roots.ts'
 import { times } from '../../core/times.ts'
 import { counted, formatSize } from '../../core/units.ts'
-import type { Custody } from '../custody/custody.ts'
+import type { Context } from '../context.ts'
 import { DiskWatch } from '../disk-watch.ts'
 import { PinsError } from '../errors.ts'
 import { isOfPin, setOfKey } from '../group-keys.ts'
@@ -20,7 +19,6 @@ import { groupLimits, groupTimes } from '../groups/limits.ts'
 import { LossCheck } from '../loss-check.ts'
 import type { HolderProgress, HoldRequest, Told } from '../messages.ts'
 import { decodePinOf } from '../pin.ts'
-import type { PinRecords } from '../ports.ts'
 import type { Reservation } from '../room.ts'
 import { oldestTrash } from '../trash.ts'
 import {
@@ -36,17 +34,12 @@ import {
   progressOf,
   retryNow,
 } from './decide.ts'
-import { type Attempt, type FetchDeps, fetchGroup, fetchPin } from './fetch.ts'
+import { type Attempt, fetchGroup, fetchPin } from './fetch.ts'
 import type { Replica } from './holdings.ts'
 import { type Gate, HoldObstacles } from './obstacles.ts'
 import { FetchQueue } from './queue.ts'
 
-export interface HolderDeps extends FetchDeps {
-  membership: Membership
-  records: Pick<PinRecords, 'get'>
-  custody: Pick<Custody, 'isActive'>
-  clock: Clock
-  log: Log
+interface HolderDeps extends Context {
   /** Sends progress to the coordinators of these pins. It never rejects. */
   tell: (progress: readonly Told[]) => Promise<void>
 }

@@ -3,26 +3,17 @@
 //
 // A whole pin has one root, its CID, which its replica and its own copy share. A group's key names the root of its last complete
 // revision. `KEY/partial` names what has arrived of a copy that could not be completed.
+
 import { decode, encode } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
 import { equals } from 'uint8arrays/equals'
 import { TurnsByKey } from '../../base/turns.ts'
-import type { PeerId } from '../../core/peer.ts'
-import type { TableOperation, TransactionalTable } from '../../core/ports.ts'
-import {
-  type NamedRoots,
-  type Reason,
-  type RootEdit,
-  type RootsChange,
-  releasesOf,
-  superseded,
-} from '../../core/roots.ts'
-import type { Custody } from '../custody/custody.ts'
+import type { TableOperation } from '../../core/ports.ts'
+import { type Reason, type RootEdit, type RootsChange, releasesOf, superseded } from '../../core/roots.ts'
+import type { Context } from '../context.ts'
 import { rowsBelow } from '../custody/formats.ts'
 import { groupPrefix, isGroupKey } from '../group-keys.ts'
-import type { Locks } from '../locks/locks.ts'
 import { cidOfKey, decodePin, encodePin, mergePins, type Pin, pinKey, pinPrefix } from '../pin.ts'
-import type { Roots } from '../ports.ts'
 import type { GuardedCopy } from '../protection.ts'
 
 /** A pin or group that this machine holds or is fetching. */
@@ -53,14 +44,7 @@ export interface PendingRequest {
   readonly hadRoot: boolean
 }
 
-interface HoldingsDeps {
-  table: TransactionalTable
-  roots: Roots
-  named: NamedRoots
-  self: PeerId
-  custody?: Custody | undefined
-  locks?: Locks | undefined
-}
+type HoldingsDeps = Pick<Context, 'table' | 'roots' | 'named' | 'self'> & Partial<Pick<Context, 'custody' | 'locks'>>
 
 const [replicaPrefix, ownPrefix, pendingPrefix] = ['held/', 'kept/', 'pending/']
 const recheckRow = 'doubted'

@@ -4,7 +4,7 @@ import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { eachOf } from '../../base/parallel.ts'
-import { may, type Rights } from '../../core/rights.ts'
+import { may } from '../../core/rights.ts'
 import { wholeMs } from '../custody/formats.ts'
 import type { History } from '../custody/history.ts'
 import type { FolderHooks, OpaqueState, StateLock } from '../folder-set.ts'
@@ -12,7 +12,6 @@ import { groupLimits } from '../groups/limits.ts'
 import type { LiveSet, LiveSetDeps } from '../groups/live-set.ts'
 import { withNotices } from '../groups/record.ts'
 import type { GroupPin } from '../pin.ts'
-import type { PassedTime } from '../time/proven-time.ts'
 import { announcedRow, announcedStates, type Seen } from './formats.ts'
 import { lockTimes } from './limits.ts'
 import {
@@ -27,12 +26,7 @@ import {
   type Term,
 } from './notices.ts'
 
-export interface AnnouncerDeps extends LiveSetDeps {
-  hooks: FolderHooks
-  history: History
-  rights: Rights
-  passed: PassedTime
-}
+export type FolderDeps = LiveSetDeps & { hooks: FolderHooks; history: History }
 
 type Announced = ReturnType<typeof announcedStates.decode>
 type Terms = Map<Term['mode'], Term>
@@ -42,13 +36,13 @@ const add = (terms: Terms, term: Term): Terms => terms.set(term.mode, longerOf(t
 export class LockAnnouncer {
   /** Locks may have been lifted, or their content may have left the groups, since the last review. */
   isReviewDue = true
-  readonly #deps: AnnouncerDeps
+  readonly #deps: FolderDeps
   readonly #set: LiveSet
   readonly #row: string
   /** By mode and key, the last notice that this process gave. */
   readonly #given = new Map<string, Seen>()
 
-  constructor(deps: AnnouncerDeps, set: LiveSet, id: string) {
+  constructor(deps: FolderDeps, set: LiveSet, id: string) {
     this.#deps = deps
     this.#set = set
     this.#row = announcedRow(id)

@@ -1,40 +1,22 @@
 // Ends the locks of this machine: those that have run out by its proven time or its `lock.max`, and the governance locks and holds
 // that an admin has released. It runs as part of the custody sweeper.
-import type { Clock } from '../../base/clock.ts'
-import type { Rights } from '../../core/rights.ts'
+import type { Context } from '../context.ts'
 import { wholeMs } from '../custody/formats.ts'
 import { custodyTimes } from '../custody/limits.ts'
 import { valuesOf } from '../custody/rules.ts'
-import type { Groups } from '../groups/groups.ts'
 import { withNotices } from '../groups/record.ts'
-import type { Holdings } from '../holder/holdings.ts'
-import type { PinRecords } from '../ports.ts'
-import type { Room } from '../room.ts'
-import type { PassedTime } from '../time/proven-time.ts'
 import { type LockedGroup, type LockRelease, lockReleasePrefix, lockReleases, type Seen } from './formats.ts'
-import type { Locks } from './locks.ts'
 import { idOfNotice, inForce, isReleasableMode } from './notices.ts'
 import { isReleased, remainingMs } from './rules.ts'
 
-export interface LockExpiryDeps {
-  locks: Locks
-  holdings: Holdings
-  groups: Groups
-  room: Room
-  rights: Rights
-  records: PinRecords
-  passed: PassedTime
-  clock: Clock
-}
-
 export class LockExpiry implements Disposable {
-  readonly #deps: LockExpiryDeps
+  readonly #deps: Context<'groups'>
   readonly #wake: () => void
   readonly #releases = new Map<string, LockRelease[]>()
   #readAtMs = Number.NEGATIVE_INFINITY
   #stop: (() => void) | undefined
 
-  constructor(deps: LockExpiryDeps, wake: () => void) {
+  constructor(deps: Context<'groups'>, wake: () => void) {
     this.#deps = deps
     this.#wake = wake
     deps.locks.onChange = wake

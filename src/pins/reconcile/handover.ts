@@ -1,21 +1,19 @@
 // Tracks which copies a leaving machine must still hand over. Replicas of requested pins are released by their coordinators; this
 // covers own copies, the trash, and replicas that were never completed. It deletes nothing.
+
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { chunksOf } from '../../base/parallel.ts'
 import { limits } from '../../core/limits.ts'
+import type { Context } from '../context.ts'
 import { askCoordinators } from '../coordinator/reports.ts'
-import type { Holder } from '../holder/holder.ts'
-import type { Holdings, Replica } from '../holder/holdings.ts'
+import type { Replica } from '../holder/holdings.ts'
 import type { CoordinatorReport } from '../messages.ts'
 import { cidOfKey, decodePinOf, isTrash, type Pin } from '../pin.ts'
 import { allProve } from '../proof.ts'
-import { type ReleaseProofDeps, reasonToDrop } from './release-proof.ts'
+import { reasonToDrop } from './release-proof.ts'
 
-export interface HandoverDeps extends ReleaseProofDeps {
-  holdings: Holdings
-  holder: Holder
-}
+export type HandoverDeps = Context<'coordinator' | 'pinSets' | 'holder'>
 
 export class Handover {
   readonly #deps: HandoverDeps

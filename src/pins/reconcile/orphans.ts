@@ -2,29 +2,21 @@
 // been removed on purpose, or its record lost with the last other copies, so the blocks stay and nothing is published.
 //
 // The wall clock only chooses between publishing a lost record and asking an admin. A wrong clock never deletes a copy.
+
 import { decode, encode } from '@ipld/dag-cbor'
-import type { Clock } from '../../base/clock.ts'
-import type { Table, TableOperation } from '../../core/ports.ts'
+import type { TableOperation } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
+import type { Context } from '../context.ts'
 import { rowsBelow } from '../custody/formats.ts'
 import { isGroupKey, isOfPin, setOfKey } from '../group-keys.ts'
-import type { Holdings } from '../holder/holdings.ts'
 import type { Orphan } from '../messages.ts'
 import type { Pin } from '../pin.ts'
-import type { Presence } from '../presence.ts'
-
-export interface OrphansDeps {
-  holdings: Holdings
-  presence: Presence
-  table: Table
-  clock: Clock
-}
 
 const seenRow = 'seen'
 const unconfirmedPrefix = 'unconfirmed/'
 
 export class Orphans {
-  readonly #deps: OrphansDeps
+  readonly #deps: Context
   /** Keys that were here at a return, and whose record has not been read since; and those of them that have a row. */
   readonly #unconfirmed: Set<string>
   #stored: ReadonlySet<string>
@@ -33,7 +25,7 @@ export class Orphans {
   /** Wall time when this machine was last among other members. */
   #seenMs: number | undefined
 
-  constructor(deps: OrphansDeps) {
+  constructor(deps: Context) {
     const seen = deps.table.get(seenRow)
     const rows = deps.table.range(rowsBelow(unconfirmedPrefix))
     this.#deps = deps

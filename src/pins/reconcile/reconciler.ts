@@ -27,14 +27,12 @@ import {
   type Ruling,
 } from './decide.ts'
 import { Handover, type HandoverDeps } from './handover.ts'
-import { Orphans, type OrphansDeps } from './orphans.ts'
+import { Orphans } from './orphans.ts'
 import { reasonToRelease } from './release-proof.ts'
 
-export interface ReconcilerDeps extends HandoverDeps, OrphansDeps {
+export interface ReconcilerDeps extends HandoverDeps {
   /** Writes a record for a root that this peer keeps. */
   register: (root: CID, signal: AbortSignal) => Promise<void>
-  /** Called after a copy was released. */
-  onLetGo: () => void
 }
 
 interface Check {

@@ -3,20 +3,14 @@
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
-import type { Membership } from '../../core/ports.ts'
 import type { Reason } from '../../core/roots.ts'
-import { askCoordinators, type ReportDeps } from '../coordinator/reports.ts'
-import type { GroupSet } from '../groups/record.ts'
+import type { Context } from '../context.ts'
+import { askCoordinators } from '../coordinator/reports.ts'
 import type { CoordinatorReport } from '../messages.ts'
 import { decodePin, isTrash, type Pin, pinOf } from '../pin.ts'
-import type { PinRecords } from '../ports.ts'
-import { allProve, type ProofDeps, pickOf } from '../proof.ts'
+import { allProve, pickOf } from '../proof.ts'
 
-export interface ReleaseProofDeps extends ReportDeps, ProofDeps {
-  membership: Membership
-  records: PinRecords
-  pinSets: { isProven(set: GroupSet, options: Abortable): Promise<boolean> }
-}
+type ReleaseProofDeps = Context<'coordinator' | 'pinSets'>
 
 /** Undefined unless all requests have ended, or the holders are enough and all pass an audit. */
 export async function reasonToRelease(

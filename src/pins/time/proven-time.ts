@@ -1,16 +1,13 @@
 // The one measure of passed time by which versions, the trash and custody expire. reckoning.ts has the decisions; this keeps the
 // count on disk and reads the clocks of other members.
+
 import { decode, encode } from '@ipld/dag-cbor'
 import { abortable } from '../../base/abort.ts'
-import type { Clock } from '../../base/clock.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Membership, Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
-import type { ClusterTime } from '../cluster-time.ts'
-import type { Peers } from '../peers.ts'
-import type { Presence } from '../presence.ts'
+import type { Context } from '../context.ts'
 import { advanced, compared, expiredBeforeMs, type Reckoning, startReckoning, unprovenMs } from './reckoning.ts'
 
 export interface PassedTime {
@@ -22,14 +19,7 @@ export interface PassedTime {
   expiredBeforeMs(periodMs: number): number
 }
 
-interface Deps {
-  clock: Clock
-  table: Table
-  time: Pick<ClusterTime, 'nowMs'>
-  membership: Pick<Membership, 'self' | 'members'>
-  presence: Pick<Presence, 'isHere'>
-  peers: Pick<Peers, 'ask'>
-}
+type Deps = Pick<Context, 'clock' | 'table' | 'time' | 'membership' | 'presence' | 'peers'>
 
 const row = 'passed-time'
 
