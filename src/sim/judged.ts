@@ -6,11 +6,12 @@ export class Judged {
   readonly findings: Finding[] = []
 
   /** Judges one case, and returns `holds`. The same finding is listed once. */
-  check(checker: string, holds: boolean, what: string | (() => string)): boolean {
+  check(checker: string, holds: boolean, what: string | (() => string), key?: string): boolean {
     this.add(checker)
     if (holds) return true
     const sentence = typeof what === 'string' ? what : what()
-    if (!this.findings.some((found) => found.sentence === sentence)) this.findings.push({ checker, sentence })
+    if (!this.findings.some((found) => found.sentence === sentence))
+      this.findings.push({ checker, sentence, ...(key !== undefined && { key }) })
     return false
   }
 
@@ -19,9 +20,9 @@ export class Judged {
     this.counts[checker] = (this.counts[checker] ?? 0) + cases
   }
 
-  /** Returns a function that counts one case. */
-  counter(checker: string): () => void {
-    this.add(checker, 0)
-    return () => this.add(checker)
+  /** Lists a checker, and returns a function that judges one of its cases by what is wrong with it, if anything. */
+  checker(name: string): (fault: string | false | undefined, key?: string) => void {
+    this.add(name, 0)
+    return (fault, key) => void this.check(name, !fault, `${fault}`, key)
   }
 }

@@ -4,8 +4,9 @@ import { silentLog } from '../../src/base/log.ts'
 import { Block, codecs } from '../../src/core/block.ts'
 import { resolvePath } from '../../src/files/read/resolve.ts'
 import { lockedContent, lockedFolders, lockedHere } from '../../src/operations/folders/locked.ts'
+import { onBucket } from '../../src/sim/buckets/client.ts'
 import { Cluster } from '../../src/sim/cluster.ts'
-import { name, onBucket } from '../../src/sim/locks/workload.ts'
+import { name } from '../../src/sim/locks/workload.ts'
 import { PeerProgram, streamOf } from '../../src/sim/peer/program.ts'
 
 export { name }
@@ -13,7 +14,7 @@ export const dayMs = 86_400_000
 
 function machineOf(peer, call) {
   const program = () => peer.run.program
-  const bucket = (work) => call(onBucket(program(), work, { isAdmin: true }))
+  const bucket = (work) => call(onBucket(program(), { bucket: name, isAdmin: true }, work))
   return {
     peer,
     bucket,

@@ -2,8 +2,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Finding } from '../../src/sim/history.ts'
-import * as checkers from '../../src/sim/records/checkers.ts'
+import { Judged } from '../../src/sim/judged.ts'
+import * as records from '../../src/sim/records/checkers.ts'
 import { type Begun, type Ended, RecordHistory } from '../../src/sim/records/history.ts'
+
+const findingsOf =
+  (check) =>
+  (...given) => {
+    const judged = new Judged()
+    check(judged, ...given)
+    return judged.findings
+  }
+const checkers = Object.fromEntries(Object.entries(records).map(([name, check]) => [name, findingsOf(check)]))
 
 function past(...steps: [Partial<Begun>, Partial<Ended>?][]) {
   let now = 0
@@ -13,7 +23,7 @@ function past(...steps: [Partial<Begun>, Partial<Ended>?][]) {
     const operation = history.begin({ peer: 'p1', key: 'k', strict: false, kind, ...begun })
     history.end(operation, { outcome: 'done', ...ended })
   }
-  return new checkers.Past(history)
+  return new records.Past(history)
 }
 
 const replica = (peer: string, values: string[], { key = 'k', removed = false } = {}) => ({
@@ -31,7 +41,7 @@ function finds(found: Finding[], ...expected: RegExp[]): void {
 test('lost writes', () => {
   const a = { write: 'a' }
   const b = { write: 'b', saw: ['a'] }
-  const lost = (steps: Parameters<typeof past>, replicas: checkers.Replica[], gone = wiped) =>
+  const lost = (steps: Parameters<typeof past>, replicas: records.Replica[], gone = wiped) =>
     checkers.lostWrites(past(...steps), { replicas, wiped: gone })
   finds(lost([[a]], [replica('p1', [])]), /a of k was acknowledged/)
   finds(lost([[a], [b]], [replica('p1', ['a'])]), /b of k/)
@@ -57,7 +67,7 @@ test('a write that its client has given up replaces what is there when its peer 
     history.end(begin('b', false), { outcome: 'done' })
     history.end(slow, { outcome: 'done', left })
     assert.equal(slow.outcome, 'unknown')
-    return checkers.lostWrites(new checkers.Past(history), { replicas: [replica('p1', ['a'])], wiped })
+    return checkers.lostWrites(new records.Past(history), { replicas: [replica('p1', ['a'])], wiped })
   }
   finds(lost('a'))
   finds(lost('a', 'b'), /b of k was acknowledged/)

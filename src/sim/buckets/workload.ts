@@ -1,18 +1,18 @@
 // Clients of one bucket, which call what the S3 adapter calls. They write, delete, read and list a few keys through any member,
 // race with conditional writes, and read through another member as soon as a write is acknowledged.
+
 import { codeOf } from '../../base/errors.ts'
-import type { Grant } from '../../operations/keys/record.ts'
 import type { LocalPeer } from '../../operations/local-peer.ts'
 import type { Bucket, ObjectInfo, Use } from '../../operations/served/objects.ts'
 import { type Peer, programOf, streamOf } from '../peer/program.ts'
 import type { Stage } from '../peer/stage.ts'
 import type { Workload } from '../peer/users.ts'
 import { pick } from '../random.ts'
+import { grant, onBucket } from './client.ts'
 import { absent, type Request } from './linearizable.ts'
 
 const name = 'bucket'
 const keys = ['a', 'a/b']
-const grant: Grant = { id: '', name: 'simulated', secret: '', isReadOnly: false, folders: undefined }
 const refusal = new Error('its condition does not hold')
 const checkers = {
   durable: 'acknowledged objects are on a majority',
@@ -132,10 +132,8 @@ export class BucketWorkload implements Workload {
     use: Use,
     work: (bucket: Bucket, local: LocalPeer, options: { signal: AbortSignal }) => Promise<void>,
   ): Promise<boolean> {
-    return this.#stage.users.call(peer, what, (local, options) =>
-      local.served.run(options, async (signal) =>
-        work(await local.served.buckets.open(grant, name, use, { signal }), local, { signal }),
-      ),
+    return this.#stage.users.run(peer, what, (program) =>
+      onBucket(program, { bucket: name, use }, (bucket, options) => work(bucket, program.peer, options)),
     )
   }
 }

@@ -4,18 +4,10 @@ import { Block, codecs } from '../../core/block.ts'
 import type { Config } from '../../home/config.ts'
 import { commitChanges } from '../../operations/mounts/commit.ts'
 import { lookUp } from '../../operations/mounts/tree.ts'
+import { putObject } from '../buckets/client.ts'
 import { Doors } from '../kits/doors.ts'
-import { onBucket } from '../locks/workload.ts'
 import { hasDirectory, Machines } from '../peer/machines.ts'
-import {
-  type FolderSpec,
-  type Peer,
-  type PeerProgram,
-  programOf,
-  type Role,
-  selected,
-  streamOf,
-} from '../peer/program.ts'
+import { type FolderSpec, type Peer, type PeerProgram, programOf, type Role, selected } from '../peer/program.ts'
 import { dayMs, type Stage } from '../peer/stage.ts'
 import { addStorageMachines } from '../peer/storage-machines.ts'
 import type { Workload } from '../peer/users.ts'
@@ -147,7 +139,7 @@ export class ClaimsWorkload implements Workload {
       history.event(`${peer.name} ${what}`)
       return void (text ? disk.write(path, text, { isPrivate: false }) : disk.remove(path))
     }
-    const write = this.features.use === 'bucket' ? putObject : saveInMount
+    const write = this.features.use === 'bucket' ? saveInBucket : saveInMount
     const isDone = await users.run(peer, what, (program) =>
       text
         ? write(program, path, Buffer.from(text))
@@ -188,13 +180,9 @@ export class ClaimsWorkload implements Workload {
   }
 }
 
-function putObject(program: PeerProgram, key: string, bytes: Uint8Array): Promise<unknown> {
+function saveInBucket(program: PeerProgram, key: string, bytes: Uint8Array): Promise<unknown> {
   const folders = new Map([program.folderOf(folder)!.options.id, name].map((one) => [one, true]))
-  const write: Parameters<typeof onBucket>[1] = async (bucket) => {
-    await using content = await program.peer.served.ingest(bucket.folder, streamOf(bytes), {})
-    await bucket.write({ key, object: { content, mtimeMs: 0, extension: new Uint8Array() } })
-  }
-  return onBucket(program, write, { folders }, name)
+  return putObject(program, { bucket: name, folders }, key, bytes)
 }
 
 function saveInMount(program: PeerProgram, path: string, bytes: Uint8Array): Promise<unknown> {

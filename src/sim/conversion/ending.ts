@@ -1,11 +1,8 @@
-// Judges a conversion: every machine goes on in the private folder with all that any of them wrote, the plain copies are gone,
-// and no plaintext has gone where it may not.
-import { sentenceOf } from '../../base/errors.ts'
 import { differencesOf } from '../folders/ending.ts'
 import type { Judged } from '../judged.ts'
 import { Dags } from '../peer/dags.ts'
 import { hasDirectory } from '../peer/machines.ts'
-import { type Peer, programOf } from '../peer/program.ts'
+import { programOf } from '../peer/program.ts'
 import { bytesOn } from '../rights/disks.ts'
 import { Needles } from '../rights/needles.ts'
 import { type ConversionWorkload, converted, mark } from './workload.ts'
@@ -58,19 +55,9 @@ export async function checkConverted(workload: ConversionWorkload, judged: Judge
     const { role, disk } = machines.get(peer.name)
     const wrong = hasDirectory(role) ? [...(await differencesOf(open[at]!, disk)), ...disk.inventions] : []
     judged.check('directories go on as they were', wrong.length === 0, `${peer.name}: ${wrong.join('; ')}`)
-    const failure = await readAll(peer, files)
+    const failure = await programOf(peer).readAll(converted, files)
     judged.check('converted versions can be read', failure === undefined, `${peer.name}: ${failure}`)
   }
-}
-
-function readAll(peer: Peer, files: Awaited<ReturnType<Dags['filesOf']>>): Promise<string | undefined> {
-  return programOf(peer)
-    .call(({ folders }, { signal }) =>
-      Promise.all(
-        files.map(({ path, cid }) => Array.fromAsync(folders.read(converted.name, path, { cid: `${cid}`, signal }))),
-      ),
-    )
-    .then(() => undefined, sentenceOf)
 }
 
 /** Members have seen what was written before. Storage machines have seen nothing, and no message shows a later write. */

@@ -1,19 +1,19 @@
 // A household: a NAS that stays on, and machines that sleep. Two of those have a folder open. Users save files there, a backup
 // writes objects to the NAS, and what was acknowledged is remembered, so that year.ts can look for it after each misfortune.
+
 import type { CID } from 'multiformats/cid'
 import { Block, codecs } from '../../core/block.ts'
 import type { Config } from '../../home/config.ts'
-import type { Grant } from '../../operations/keys/record.ts'
 import type { ObjectInfo } from '../../operations/served/objects.ts'
+import { grant, onBucket, putObject } from '../buckets/client.ts'
 import { Machines } from '../peer/machines.ts'
-import { type Peer, programOf, streamOf } from '../peer/program.ts'
+import { type Peer, programOf } from '../peer/program.ts'
 import { dayMs, type Shape, type Stage } from '../peer/stage.ts'
 import type { Workload } from '../peer/users.ts'
 import { fork } from '../random.ts'
 import { Alerts } from './alerts.ts'
 
 const bucket = 'backup'
-const grant: Grant = { id: '', name: 'simulated', secret: '', isReadOnly: false, folders: undefined }
 const kept = 'no acknowledged write is lost'
 
 export class HouseholdWorkload implements Workload {
@@ -78,12 +78,8 @@ export class HouseholdWorkload implements Workload {
     const { users, judged } = this.#stage
     const key = `o${this.#blocks.length}`
     const text = this.#textOf(key)
-    const isDone = await users.call(this.nas, `backs up ${key}`, ({ served }, options) =>
-      served.run(options, async (signal) => {
-        const opened = await served.buckets.open(grant, bucket, 'write', { signal })
-        await using content = await served.ingest(opened.folder, streamOf(Buffer.from(text)), { signal })
-        await opened.write({ key, object: { content, mtimeMs: 0, extension: new Uint8Array() } })
-      }),
+    const isDone = await users.run(this.nas, `backs up ${key}`, (program) =>
+      putObject(program, { bucket }, key, Buffer.from(text)),
     )
     if (judged.check('the NAS alone takes writes', isDone, `${key} is refused`)) this.#objects.set(key, text)
   }
@@ -113,12 +109,13 @@ export class HouseholdWorkload implements Workload {
 
   async checkObjects(peer: Peer): Promise<void> {
     const { users, judged } = this.#stage
-    const isRead = await users.call(peer, 'restores the backup', ({ served }, options) =>
-      served.run(options, async (signal) => {
-        const opened = await served.buckets.open(grant, bucket, 'read', { signal })
+    const isRead = await users.run(peer, 'restores the backup', (program) =>
+      onBucket(program, { bucket, use: 'read' }, async (opened, options) => {
         for (const [key, text] of this.#objects) {
           const object = (await opened.head(key)) as ObjectInfo | undefined
-          const pieces = object ? await Array.fromAsync(served.read(opened.folder, object.cid, { signal })) : []
+          const pieces = object
+            ? await Array.fromAsync(program.peer.served.read(opened.folder, object.cid, options))
+            : []
           judged.check(kept, Buffer.concat(pieces).toString() === text, `${peer.name} does not have ${key}`)
         }
       }),

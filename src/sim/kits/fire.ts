@@ -110,11 +110,7 @@ async function lackingOn(
 ): Promise<string | undefined> {
   const onDisk = new Set(machines.get(peer.name).disk.tree.values())
   for (const { path, cid, isCurrent } of files) {
-    const isHere = await programOf(peer)
-      .call(({ folders }, options) =>
-        Array.fromAsync(folders.read(privateFolder.name, path, { ...options, cid: `${cid}` })),
-      )
-      .then(Boolean, () => false)
+    const isHere = (await programOf(peer).readAll(privateFolder, [{ path, cid }])) === undefined
     if (!isHere || (isCurrent && !onDisk.has(`${cid}`))) return `${path} (${cid})`
   }
   return undefined

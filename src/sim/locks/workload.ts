@@ -1,29 +1,15 @@
 // Users who lock the objects of a bucket or the snapshots of a folder, and delete and purge what they can, under wrong clocks.
 // attack.ts then takes over an admin's machine, and judges.
+
 import { Block, codecs } from '../../core/block.ts'
-import type { Grant } from '../../operations/keys/record.ts'
-import type { Bucket } from '../../operations/served/objects.ts'
-import { type Peer, type PeerProgram, programOf, streamOf } from '../peer/program.ts'
+import { onBucket, putObject } from '../buckets/client.ts'
+import { type Peer, programOf } from '../peer/program.ts'
 import { dayMs, type Shape, type Stage } from '../peer/stage.ts'
 import type { Workload } from '../peer/users.ts'
 import { pick } from '../random.ts'
 
 export const name = 'locked'
 export const lockMs = 40 * dayMs
-const grant: Grant = { id: '', name: 'simulated', secret: '', isReadOnly: false, folders: undefined }
-
-export function onBucket<T>(
-  program: PeerProgram,
-  work: (bucket: Bucket) => Promise<T>,
-  key: Partial<Grant> = {},
-  bucket = name,
-): Promise<T> {
-  return program.call(({ served }, options) =>
-    served.run(options, async (signal) =>
-      work(await served.buckets.open({ ...grant, ...key }, bucket, 'write', { signal })),
-    ),
-  )
-}
 
 export class LocksWorkload implements Workload {
   readonly stage: Stage
@@ -45,7 +31,9 @@ export class LocksWorkload implements Workload {
     if (kind === 'private') for (const { peer } of others) await program.peer.folders.grant(name, peer)
     const defaultRetention = { mode: 'COMPLIANCE', unit: 'Days', count: lockMs / dayMs } as const
     if (kind === 'bucket')
-      await onBucket(program, (bucket) => bucket.configure({ versioning: 'Enabled', hasLock: true, defaultRetention }))
+      await onBucket(program, { bucket: name }, (bucket) =>
+        bucket.configure({ versioning: 'Enabled', hasLock: true, defaultRetention }),
+      )
   }
 
   step(awake: readonly Peer[]): void {
@@ -66,11 +54,7 @@ export class LocksWorkload implements Workload {
     const [path, { skippedMs }] = [`f${++this.#count}`, this.stage.cluster]
     const block = Block.of(codecs.raw, Buffer.from(`${path} `.padEnd(pick(this.stage.random, [300, 20_000]), '.')))
     const isDone = await this.stage.users.run(peer, `locks ${path}`, async (program) => {
-      if (this.options.kind === 'bucket')
-        return await onBucket(program, async (bucket) => {
-          await using content = await program.peer.served.ingest(bucket.folder, streamOf(block.bytes), {})
-          await bucket.write({ key: path, object: { content, mtimeMs: 0, extension: new Uint8Array() } })
-        })
+      if (this.options.kind === 'bucket') return await putObject(program, { bucket: name }, path, block.bytes)
       await program.put({ name }, path, block.bytes)
       const untilMs = Math.round(peer.run!.clock.nowMs()) + lockMs
       await program.call(({ folders }, options) => folders.snapshot(name, path, { ...options, lockMs: untilMs }))

@@ -1,8 +1,10 @@
 // The program of a simulated machine: a LocalPeer, and the steps of users that take more than one call. Checkers may also look at
 // its components. The few steps that bypass the operations say why.
+
 import type { CID } from 'multiformats/cid'
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { assemble, type Components } from '../../node/assemble.ts'
@@ -164,6 +166,15 @@ export class PeerProgram implements Leaving {
 
   async put({ name }: Pick<FolderSpec, 'name'>, path: string, bytes: Uint8Array): Promise<void> {
     await this.call(({ folders }, options) => folders.put(name, path, streamOf(bytes), options))
+  }
+
+  /** Reads versions of files. Returns why one of them cannot be read. */
+  readAll({ name }: FolderSpec, files: readonly { path: string; cid: CID }[]): Promise<string | undefined> {
+    return this.call(({ folders }, options) =>
+      Promise.all(
+        files.map(({ path, cid }) => Array.fromAsync(folders.read(name, path, { ...options, cid: `${cid}` }))),
+      ),
+    ).then(() => undefined, sentenceOf)
   }
 
   /** `add` makes blocks of 256 KiB or more, so the small blocks of a simulation are stored first, and then pinned. */

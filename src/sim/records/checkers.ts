@@ -1,9 +1,7 @@
-// What must hold after any run, judged from the clients' history and what the replicas hold at the end. Every checker is
-// pure and gives findings; none means that it holds. They know what a writer had seen because the clients wrote it down,
-// not because the cluster says so: a version vector that lies is found out.
+// What must hold after any run, judged from the clients' history and what the replicas hold at the end. The checkers
+// know what a writer had seen because the clients wrote it down, not because the cluster says so: a version vector that lies is found out.
 
-import type { Finding } from '../history.ts'
-import { Judged } from '../judged.ts'
+import type { Judged } from '../judged.ts'
 import { isWrite, type Operation, type RecordHistory, type WriteName } from './history.ts'
 
 /** What one peer holds of one key: the names of its siblings, removals included if `removed` says that it knows of one. */
@@ -36,21 +34,12 @@ export interface Ending {
 }
 
 /** All that must hold. */
-export function findingsOf(history: RecordHistory, ending: Ending, judged = new Judged()): Finding[] {
+export function checkRecords(history: RecordHistory, ending: Ending, judged: Judged): void {
   const past = new Past(history)
-  return [
-    ...lostWrites(past, ending, judged),
-    ...falseSiblings(past, ending, judged),
-    ...resurrections(past, ending, judged),
-    ...lostUpdates(past, judged),
-    ...staleReads(past, judged),
-    ...reversedReads(past, judged),
-    ...falseAbsences(past, ending, judged),
-    ...divergences(ending, judged),
-    ...epochsApart(ending, judged),
-    ...undeliveredHints(ending, judged),
-    ...missedByWatchers(past, ending, judged),
-  ]
+  for (const check of [lostWrites, falseSiblings, resurrections, falseAbsences, missedByWatchers])
+    check(judged, past, ending)
+  for (const check of [lostUpdates, staleReads, reversedReads]) check(judged, past)
+  for (const check of [divergences, epochsApart, undeliveredHints]) check(judged, ending)
 }
 
 /** Who had seen what: the causal order of writes as the clients made it. */
@@ -87,149 +76,110 @@ export class Past {
  * No acknowledged write is lost, unless everybody who acknowledged it lost the disk. A removal has no value to look for:
  * whatever it may have removed is let off here, and what comes back in spite of one is found as a resurrection.
  */
-export function lostWrites(
-  past: Past,
-  { replicas, wiped }: Pick<Ending, 'replicas' | 'wiped'>,
-  judged = new Judged(),
-): Finding[] {
-  const count = judged.counter('no acknowledged write is lost')
+export function lostWrites(judged: Judged, past: Past, { replicas, wiped }: Ending): void {
+  const judge = judged.checker('no acknowledged write is lost')
   const removals = past.writes.filter(({ kind, outcome }) => kind === 'remove' && outcome !== 'failed')
-  return past.writes.flatMap((operation) => {
-    const { key, write, outcome, acknowledgedBy, kind } = operation
-    if (outcome !== 'done' || kind === 'remove') return []
-    if (isWiped(operation, wiped)) return []
-    count()
+  for (const operation of past.writes) {
+    const { id, key, write, outcome, acknowledgedBy, kind } = operation
+    if (outcome !== 'done' || kind === 'remove' || isWiped(operation, wiped)) continue
     const known = past.closure(replicas.flatMap(({ owned }) => owned.get(key)?.values ?? []))
-    if (known.has(write)) return []
-    if (removals.some((removal) => removal.key === key && past.before(removal.write).has(write))) return []
-    const sentence = `#${operation.id}: ${write} of ${key} was acknowledged by ${acknowledgedBy.join(' ')}; no owner has it or what replaced it`
-    return [{ checker: 'no acknowledged write is lost', sentence, key }]
-  })
+    const isRemoved = removals.some((removal) => removal.key === key && past.before(removal.write).has(write))
+    const sentence = `#${id}: ${write} of ${key} was acknowledged by ${acknowledgedBy.join(' ')}; no owner has it or what replaced it`
+    judge(!known.has(write) && !isRemoved && sentence, key)
+  }
 }
 
 /** A sibling was written by somebody, for this key, and not certainly refused. */
-export function falseSiblings(past: Past, { replicas }: Pick<Ending, 'replicas'>, judged = new Judged()): Finding[] {
-  const count = judged.counter('siblings are neither lost nor false')
-  return replicas.flatMap(({ peer, owned }) =>
-    [...owned].flatMap(([key, { values }]) => {
-      const found = values.flatMap((write) => {
-        count()
-        const operation = past.operation(write)
-        if (!operation) return [`${peer} has ${write} of ${key}, which nobody wrote`]
-        if (operation.key !== key) return [`${peer} has ${write} at ${key}; it was written to ${operation.key}`]
-        if (operation.outcome === 'failed')
-          return [`${peer} has ${write} of ${key}; its writer was told that it failed`]
-        const newer = values.find((other) => past.before(other).has(write))
-        return newer === undefined ? [] : [`${peer} shows ${write} of ${key} beside ${newer}, which replaced it`]
-      })
-      if (new Set(values).size < values.length) found.push(`${peer} has a sibling of ${key} twice: ${values.join(' ')}`)
-      return found.map((sentence) => ({ checker: 'siblings are neither lost nor false', sentence, key }))
-    }),
-  )
+export function falseSiblings(judged: Judged, past: Past, { replicas }: Ending): void {
+  const judge = judged.checker('siblings are neither lost nor false')
+  for (const { peer, key, write, values } of siblingsIn(replicas)) {
+    const [operation, newer] = [past.operation(write), values.find((other) => past.before(other).has(write))]
+    if (!operation) judge(`${peer} has ${write} of ${key}, which nobody wrote`, key)
+    else if (operation.key !== key) judge(`${peer} has ${write} at ${key}; it was written to ${operation.key}`, key)
+    else if (operation.outcome === 'failed')
+      judge(`${peer} has ${write} of ${key}; its writer was told that it failed`, key)
+    else if (newer !== undefined) judge(`${peer} shows ${write} of ${key} beside ${newer}, which replaced it`, key)
+    else
+      judge(new Set(values).size < values.length && `${peer} has a sibling of ${key} twice: ${values.join(' ')}`, key)
+  }
 }
 
 /** What an acknowledged write or removal had replaced does not come back. */
-export function resurrections(
-  past: Past,
-  { replicas, wiped }: Pick<Ending, 'replicas' | 'wiped'>,
-  judged = new Judged(),
-): Finding[] {
-  const gone = new Map<WriteName, Operation>()
+export function resurrections(judged: Judged, past: Past, { replicas, wiped }: Ending): void {
+  const judge = judged.checker('what was replaced or deleted stays so')
+  const [gone, siblings] = [new Map<WriteName, Operation>(), siblingsIn(replicas)]
   for (const operation of past.writes) {
     if (operation.outcome !== 'done' || isWiped(operation, wiped)) continue
     for (const write of past.before(operation.write)) gone.set(write, operation)
   }
-  judged.add('what was replaced or deleted stays so', gone.size)
-  return replicas.flatMap(({ peer, owned }) =>
-    [...owned].flatMap(([key, { values }]) =>
-      values.flatMap((write) => {
-        const by = gone.get(write)
-        if (!by) return []
-        const sentence = `${peer} has ${write} of ${key} again, which #${by.id} (${by.kind} ${by.write}) had replaced`
-        return [{ checker: 'what was replaced or deleted stays so', sentence, key }]
-      }),
-    ),
-  )
+  for (const [write, by] of gone) {
+    const { peer, key } = siblings.find((one) => one.write === write) ?? {}
+    judge(peer && `${peer} has ${write} of ${key} again, which #${by.id} (${by.kind} ${by.write}) had replaced`, key)
+  }
 }
 
 /** Of two strict compare-and-sets that had seen the same, at most one succeeds. */
-export function lostUpdates(past: Past, judged = new Judged()): Finding[] {
-  const count = judged.counter('no lost update among strict callers')
-  const first = new Map<string, Operation>()
+export function lostUpdates(judged: Judged, past: Past): void {
+  const judge = judged.checker('no lost update among strict callers')
+  const first = new Map<string, number>()
   const read = new Set(past.operations.filter(isStrictRead).flatMap(({ values }) => values))
-  return past.writes.flatMap((operation) => {
+  for (const { id, kind, outcome, write, key, saw } of past.writes) {
     // A write whose answer was lost has succeeded if somebody has read it.
-    if (operation.kind !== 'cas' || (operation.outcome !== 'done' && !read.has(operation.write))) return []
-    count()
-    const base = `${operation.key} over ${[...operation.saw].sort().join(' ')}`
-    const other = first.get(base)
-    first.set(base, operation)
-    if (!other) return []
-    const sentence = `#${other.id} and #${operation.id} both succeeded to set ${base || 'nothing'}`
-    return [{ checker: 'no lost update among strict callers', sentence, key: operation.key }]
-  })
+    if (kind !== 'cas' || (outcome !== 'done' && !read.has(write))) continue
+    const base = `${key} over ${[...saw].sort().join(' ')}`
+    judge(first.has(base) && `#${first.get(base)} and #${id} both succeeded to set ${base}`, key)
+    first.set(base, id)
+  }
 }
 
 /** A strict read sees every strict write that had ended before it began, or what replaced that. */
-export function staleReads(past: Past, judged = new Judged()): Finding[] {
-  const count = judged.counter('a quorum read sees the latest quorum write')
-  return past.operations.flatMap((read) => {
-    if (!isStrictRead(read)) return []
-    count()
-    const seen = past.closure(read.values)
-    const removals = past.writes.filter(({ kind, key }) => kind === 'remove' && key === read.key)
+export function staleReads(judged: Judged, past: Past): void {
+  const judge = judged.checker('a quorum read sees the latest quorum write')
+  for (const { id, key, values, startMs, endMs } of past.operations.filter(isStrictRead)) {
+    const seen = past.closure(values)
+    const removals = past.writes.filter((one) => one.kind === 'remove' && one.key === key && one.startMs < endMs)
+    const isMissed = (write: WriteName): boolean =>
+      !seen.has(write) && !removals.some((one) => past.before(one.write).has(write))
     const missed = past.writes.find(
-      ({ key, write, strict, outcome, endMs, kind }) =>
-        key === read.key &&
-        strict &&
-        outcome === 'done' &&
-        kind !== 'remove' &&
-        endMs < read.startMs &&
-        !seen.has(write) &&
-        !removals.some((removal) => removal.startMs < read.endMs && past.before(removal.write).has(write)),
+      (one) => one.kind !== 'remove' && isStrictBefore(one, key, startMs) && isMissed(one.write),
     )
-    if (!missed) return []
-    const sentence = `#${read.id} read ${read.values.join(' ') || 'nothing'} at ${read.key} after #${missed.id} had written ${missed.write}`
-    return [{ checker: 'a quorum read sees the latest quorum write', sentence, key: read.key }]
-  })
+    const said = `#${id} read ${values.join(' ') || 'nothing'} at ${key}`
+    judge(missed && `${said} after #${missed.id} had written ${missed.write}`, key)
+  }
 }
 
 /** A strict read shows nothing that failed, or that an earlier strict operation had already seen replaced. */
-export function reversedReads(past: Past, judged = new Judged()): Finding[] {
-  const checker = 'strict reads never go back'
-  const reads = past.operations.filter(isStrictRead)
-  judged.add(checker, reads.length)
-  return reads.flatMap(({ id, key, values, startMs, endMs }) => {
-    const earlier = past.operations.filter(
-      (other) => other.key === key && other.strict && other.outcome === 'done' && other.endMs < startMs,
-    )
+export function reversedReads(judged: Judged, past: Past): void {
+  const judge = judged.checker('strict reads never go back')
+  for (const { id, key, values, startMs, endMs } of past.operations.filter(isStrictRead)) {
+    const earlier = past.operations.filter((other) => isStrictBefore(other, key, startMs))
     const settled = [...new Set(earlier.flatMap((other) => other.write ?? other.values))]
     const replaced = new Set(settled.flatMap((write) => [...past.before(write)]))
     const wrong = values.find((write) => replaced.has(write) || past.operation(write)?.outcome === 'failed')
-    if (wrong) return [{ checker, key, sentence: `#${id} read ${wrong} at ${key}, which had failed or been replaced` }]
-    if (values.length > 0 || settled.length === 0 || mayBeRemoved(past, key, endMs)) return []
-    return [{ checker, key, sentence: `#${id} read nothing at ${key} after ${settled.at(-1)}` }]
-  })
+    const isDenied = values.length === 0 && settled.length > 0 && !mayBeRemoved(past, key, endMs)
+    if (wrong) judge(`#${id} read ${wrong} at ${key}, which had failed or been replaced`, key)
+    else judge(isDenied && `#${id} read nothing at ${key} after ${settled.at(-1)}`, key)
+  }
 }
 
 /** A quorum read does not deny a key that a quorum of its owners has acknowledged. */
-export function falseAbsences(past: Past, { wiped }: Pick<Ending, 'wiped'>, judged = new Judged()): Finding[] {
-  const checker = 'a quorum read never denies an acknowledged key'
-  const count = judged.counter(checker)
-  return past.operations.flatMap(({ id, kind, key, outcome, values, startMs, endMs }) => {
-    if (kind !== 'quorum get' || outcome !== 'done' || mayBeRemoved(past, key, endMs)) return []
-    const written = past.writes.find(
-      (write) =>
-        write.key === key &&
-        write.strict &&
-        write.outcome === 'done' &&
-        write.endMs < startMs &&
-        !isWiped(write, wiped),
-    )
-    if (!written) return []
-    count()
-    return values.length > 0 ? [] : [{ checker, key, sentence: `#${id} read nothing at ${key} after #${written.id}` }]
-  })
+export function falseAbsences(judged: Judged, past: Past, { wiped }: Ending): void {
+  const judge = judged.checker('a quorum read never denies an acknowledged key')
+  for (const { id, kind, key, outcome, values, startMs, endMs } of past.operations) {
+    if (kind !== 'quorum get' || outcome !== 'done' || mayBeRemoved(past, key, endMs)) continue
+    const written = past.writes.find((write) => isStrictBefore(write, key, startMs) && !isWiped(write, wiped))
+    if (written) judge(values.length === 0 && `#${id} read nothing at ${key} after #${written.id}`, key)
+  }
+}
+
+function siblingsIn(replicas: readonly Replica[]): (Pick<Held, 'values'> & Record<'peer' | 'key' | 'write', string>)[] {
+  return replicas.flatMap(({ peer, owned }) =>
+    [...owned].flatMap(([key, { values }]) => values.map((write) => ({ peer, key, write, values }))),
+  )
+}
+
+function isStrictBefore({ key, strict, outcome, endMs }: Operation, ofKey: string, atMs: number): boolean {
+  return key === ofKey && strict && outcome === 'done' && endMs < atMs
 }
 
 function isStrictRead({ kind, strict, outcome }: Operation): boolean {
@@ -246,56 +196,39 @@ function isWiped({ acknowledgedBy }: Operation, wiped: Ending['wiped']): boolean
 }
 
 /** After healing all owners of a key hold the same. */
-export function divergences({ replicas }: Pick<Ending, 'replicas'>, judged = new Judged()): Finding[] {
-  const count = judged.counter('replicas converge')
+export function divergences(judged: Judged, { replicas }: Ending): void {
+  const judge = judged.checker('replicas converge')
   const first = new Map<string, { peer: string; shown: string }>()
-  return replicas.flatMap(({ peer, owned }) =>
-    [...owned].flatMap(([key, held]) => {
+  for (const { peer, owned } of replicas)
+    for (const [key, held] of owned) {
       const shown = `${[...held.values].sort().join(' ')}${held.removed ? ' (removed)' : ''}` || 'nothing'
       const other = first.get(key)
-      if (!other) first.set(key, { peer, shown })
-      else count()
-      if (!other || other.shown === shown) return []
-      const sentence = `${other.peer} has ${other.shown} at ${key}, ${peer} has ${shown}`
-      return [{ checker: 'replicas converge', sentence, key }]
-    }),
-  )
+      if (other) judge(other.shown !== shown && `${other.peer} has ${other.shown} at ${key}, ${peer} has ${shown}`, key)
+      else first.set(key, { peer, shown })
+    }
 }
 
-export function epochsApart({ epochs }: Pick<Ending, 'epochs'>, judged = new Judged()): Finding[] {
-  judged.add('membership converges', epochs.size)
-  if (new Set(epochs.values()).size <= 1) return []
+export function epochsApart(judged: Judged, { epochs }: Ending): void {
   const sentence = [...epochs].map(([peer, epoch]) => `${peer} has ${epoch.slice(0, 12)}`).join(', ')
-  return [{ checker: 'membership converges', sentence }]
+  const [first] = epochs.values()
+  for (const epoch of epochs.values()) judged.check('membership converges', epoch === first, sentence)
 }
 
-export function undeliveredHints({ hints }: Pick<Ending, 'hints'>, judged = new Judged()): Finding[] {
-  judged.add('hints are delivered', hints.size)
-  return [...hints].flatMap(([peer, count]) =>
-    count === 0 ? [] : [{ checker: 'hints are delivered', sentence: `${peer} still keeps ${count} hints` }],
-  )
+export function undeliveredHints(judged: Judged, { hints }: Ending): void {
+  for (const [peer, count] of hints)
+    judged.check('hints are delivered', count === 0, `${peer} still keeps ${count} hints`)
 }
 
 /**
  * A watcher at an owner was shown every version that is there at the end, or what came after, if it was written while it
  * watched. One elsewhere lives by gossip, which may be lost.
  */
-export function missedByWatchers(
-  past: Past,
-  { watchers, replicas }: Pick<Ending, 'watchers' | 'replicas'>,
-  judged = new Judged(),
-): Finding[] {
-  const count = judged.counter('watchers see every final version')
-  return watchers.flatMap(({ peer, sinceMs, shown }) => {
-    const owned = replicas.find((replica) => replica.peer === peer)?.owned ?? new Map<string, Held>()
-    return [...owned].flatMap(([key, { values }]) => {
+export function missedByWatchers(judged: Judged, past: Past, { watchers, replicas }: Ending): void {
+  const judge = judged.checker('watchers see every final version')
+  for (const { peer, sinceMs, shown } of watchers)
+    for (const [key, { values }] of replicas.find((replica) => replica.peer === peer)?.owned ?? []) {
       const fresh = values.filter((write) => (past.operation(write)?.startMs ?? 0) > sinceMs)
-      if (fresh.length > 0) count()
-      const known = past.closure(shown.get(key) ?? [])
-      const missed = fresh.filter((write) => !known.has(write))
-      if (missed.length === 0) return []
-      const sentence = `the watcher at ${peer} was not shown ${missed.join(' ')} of ${key}`
-      return [{ checker: 'watchers see every final version', sentence, key }]
-    })
-  })
+      const missed = [...new Set(fresh).difference(past.closure(shown.get(key) ?? []))].join(' ')
+      if (fresh.length > 0) judge(missed && `the watcher at ${peer} was not shown ${missed} of ${key}`, key)
+    }
 }

@@ -1,12 +1,14 @@
 // Records under fault injection: clients read and write while faults strike, and no acknowledged write may be lost.
+
 import { sentenceOf } from '../../base/errors.ts'
 import { seededRandom } from '../../base/random.ts'
 import type { SimulatedPeer, StartProgram } from '../cluster.ts'
 import { Faults, type Trouble } from '../faults.ts'
 import { type Finding, storyOf } from '../history.ts'
+import { Judged } from '../judged.ts'
 import { fork, pick } from '../random.ts'
 import { Model, type ModelDeps, type RunOptions, type RunResult, runModel } from '../run.ts'
-import { type Ending, findingsOf, type Replica } from './checkers.ts'
+import { checkRecords, divergences, type Ending, type Replica, undeliveredHints } from './checkers.ts'
 import { lineOf, type Operation, RecordHistory } from './history.ts'
 import type { Inspected, Program } from './program.ts'
 import { Watchers } from './watchers.ts'
@@ -107,11 +109,12 @@ class RecordsModel extends Model<Program, Operation> {
     for (const { run } of this.members()) run!.program!.setCopies?.(copiesAtStart)
     await this.#settle()
     const secrets = new Set(this.#inspected().map(({ inspected }) => inspected.secret))
-    this.judged.add('one secret', Number(this.#shape.rotates))
+    if (this.#shape.rotates) this.judged.check('one secret', secrets.size <= 1, `${secrets.size} secrets are in use`)
+    else this.judged.add('one secret', 0)
+    checkRecords(this.#history, this.#ending(), this.judged)
     return [
       ...this.unfinished(),
-      ...(secrets.size > 1 ? [{ checker: 'one secret', sentence: `${secrets.size} secrets are in use` }] : []),
-      ...findingsOf(this.#history, this.#ending(), this.judged),
+      ...this.judged.findings,
       ...(await this.cluster.time.until(this.#stuckKeys(), settleLimitMs)),
     ]
   }
@@ -185,10 +188,9 @@ class RecordsModel extends Model<Program, Operation> {
 
   #isSettled(): boolean {
     if (!this.faults.isIdle || !this.clients.isIdle || !this.agree()) return false
-    const ending = this.#ending()
-    return findingsOf(new RecordHistory(() => 0), { ...ending, wiped: new Set() }).every(
-      ({ checker }) => checker !== 'replicas converge' && checker !== 'hints are delivered',
-    )
+    const [judged, ending] = [new Judged(), this.#ending()]
+    for (const check of [divergences, undeliveredHints]) check(judged, ending)
+    return judged.findings.length === 0
   }
 
   #inspected(): { name: string; inspected: Inspected }[] {

@@ -1,7 +1,6 @@
 // Judges a healed cluster: the ledgers agree, the readers have one state with every writer's changes, rejected edits are still on
 // their disks, and the copies that the status claims exist.
 import type { CID } from 'multiformats/cid'
-import { sentenceOf } from '../../base/errors.ts'
 import { isSealed, sha256 } from '../../core/block.ts'
 import { type FolderKey, sealedCid } from '../../core/sealed.ts'
 import { includes } from '../../folders/map/join.ts'
@@ -188,15 +187,7 @@ export class RightsEnding {
 
   async #versions(peer: Peer, files: readonly FileEntry[]): Promise<void> {
     if (files.length === 0) return
-    const failure = await programOf(peer)
-      .call(({ folders }, { signal }) =>
-        Promise.all(
-          files.map(({ path, cid }) =>
-            Array.fromAsync(folders.read(privateFolder.name, path, { cid: `${cid}`, signal })),
-          ),
-        ),
-      )
-      .then(() => undefined, sentenceOf)
+    const failure = await programOf(peer).readAll(privateFolder, files)
     this.#check('readable', failure === undefined, () => `${peer.name}: ${failure}`)
   }
 
