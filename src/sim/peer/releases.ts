@@ -33,6 +33,8 @@ export class ReleaseWatch {
   readonly #onlyCopies = new Map<Peer, Map<string, OnlyCopy>>()
   /** By ID, the state of each plain folder as it was last seen on each machine. */
   readonly #states = new Map<string, Map<Peer, State>>()
+  /** Folders that were removed or made private. A conversion has checks of its own. */
+  readonly #ended = new Set<string>()
 
   constructor(world: World) {
     this.#world = world
@@ -60,9 +62,7 @@ export class ReleaseWatch {
 
   /** Other roots may take over the blocks in the same transaction, so the result of a release is judged after the step. */
   look(running: readonly Peer[]): void {
-    for (const peer of running)
-      for (const { options, state } of programOf(peer).online.folders?.plain.all() ?? [])
-        this.#states.set(options.id, (this.#states.get(options.id) ?? new Map()).set(peer, state.state))
+    for (const peer of running) this.#noteStates(peer)
     for (const peer of running) {
       const watched = this.#onlyCopies.get(peer)!
       for (const [key, { cid }] of watched) if (this.#isExcused(peer, cid)) watched.delete(key)
@@ -75,6 +75,16 @@ export class ReleaseWatch {
           !needed.has(key),
           `${release}, and only it has ${this.#dags.nameOf(cid)}`,
         )
+    }
+  }
+
+  #noteStates(peer: Peer): void {
+    const open = programOf(peer).online.folders?.plain.all() ?? []
+    for (const { options, state } of open)
+      this.#states.set(options.id, (this.#states.get(options.id) ?? new Map()).set(peer, state.state))
+    for (const [id, byPeer] of this.#states) {
+      const isClosed = !open.some(({ options }) => options.id === id) && byPeer.delete(peer)
+      if (isClosed && !this.#world.faults.wiped.has(peer.name)) this.#ended.add(id)
     }
   }
 
@@ -97,7 +107,8 @@ export class ReleaseWatch {
   /** The keys of the blocks of pins that stand, and of the current files. Of concurrent states, only what all have counts. */
   #needed(): string[] {
     const keysOf = (roots: CID[]): string[] => this.#dags.blocksOf(...roots).map(keyOfBlock)
-    const current = this.#states.values().flatMap((byPeer) => {
+    const current = this.#states.entries().flatMap(([id, byPeer]) => {
+      if (this.#ended.has(id) || byPeer.size === 0) return []
       const states = [...byPeer.values()]
       const latest = states.find((one) => states.every((other) => includes(one, other)))
       const files = (latest ? [latest] : states).map(({ top }) => new Set(keysOf(top ? [top.picture] : [])))
