@@ -58,7 +58,10 @@ export async function openLinks() {
   const kept = new Map<string, CID>()
   const pins = {
     kept: (name: string) => kept.get(name),
-    keep: async (name: string, cid: CID) => void kept.set(name, cid),
+    async keep(name, cid, { rows }) {
+      kept.set(name, cid)
+      rows()
+    },
     async release(names, _reason, rows) {
       for (const name of names) kept.delete(name)
       rows?.()

@@ -32,7 +32,7 @@ const link = map('link', {
   ref: text('REF', limits.refCharactersMax),
   name: text('name', limits.refCharactersMax),
   isFolder: flag,
-  /** What it showed when that was last looked up, which this machine keeps; undefined while the link is being made. */
+  /** What it showed when that was last looked up, which this machine keeps; undefined for an inbox, and for a link that a release before 0.4.0 did not finish. */
   shown: maybe(cid('CID')),
   /** Shows what the REF means at any time. */
   follows: flag,
@@ -66,6 +66,10 @@ export class KeptLinks {
 
   async put(link: Link): Promise<void> {
     await this.#table.write([{ put: keyOf(link.secret), value: links.encode(link) }])
+  }
+
+  storing(link: Link): PreparedRows {
+    return this.#table.prepare([{ put: keyOf(link.secret), value: links.encode(link) }])
   }
 
   removal({ secret }: Pick<Link, 'secret'>): PreparedRows {

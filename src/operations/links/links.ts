@@ -52,8 +52,6 @@ export class Links extends WakeableWorker implements PeerLinks {
   readonly #open = new Map<string, Set<AbortController>>()
   /** What names and folders held a moment ago. */
   readonly #fresh = new Lru<string, { cid: CID; untilMs: number }>(limits.linksMax)
-  /** Secrets of links that are being made. */
-  readonly #making = new Set<string>()
   /** Secrets of links that are being ended: the disk may still have them. */
   readonly #ending = new Set<string>()
 
@@ -104,22 +102,17 @@ export class Links extends WakeableWorker implements PeerLinks {
         this.wake()
         return infoOf(made, base)
       }
-      // Written down first: after a crash nothing is kept that no link needs.
-      this.#making.add(secret)
       try {
-        await this.#kept.put({ ...link, shown: undefined, isFolder: false })
-        const { isPinned, isPrivate, ...shown } = await this.#bring(link, { ...options, signal })
-        // Asking for a pin's label would tell the members the CID.
-        const called = link.name || (isPrivate ? '' : await this.#labelOf(shown.shown, { signal }))
-        const made = { ...link, ...shown, name: called, follows: link.follows && !isPinned }
-        await this.#kept.put(made)
+        const made = await this.#bring(link, { ...options, signal }, async ({ isPinned, isPrivate, ...shown }) => {
+          // Asking for a pin's label would tell the members the CID.
+          const called = link.name || (isPrivate ? '' : await this.#labelOf(shown.shown, { signal }))
+          return { ...link, ...shown, name: called, follows: link.follows && !isPinned }
+        })
         this.wake()
         return infoOf(made, base)
       } catch (error) {
         await this.#end(link)
         throw error
-      } finally {
-        this.#making.delete(secret)
       }
     })
   }
@@ -143,8 +136,7 @@ export class Links extends WakeableWorker implements PeerLinks {
 
   remove: PeerLinks['remove'] = (link, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
-      // Nobody has the URL of one that is being made, and it would be made without what it shows.
-      const all = this.#kept.all().filter(({ secret }) => !this.#making.has(secret))
+      const all = this.#kept.all()
       const found = all.filter(({ secret, ref }) => link === ref || link.split(/[/?#]/).includes(secret))
       if (found.length === 0)
         throw new NodeError('REF_NOT_FOUND', `there is no link '${link}'; 'potluck link ls' shows all`)
@@ -221,9 +213,9 @@ export class Links extends WakeableWorker implements PeerLinks {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
     for (const { secret } of this.#kept.all()) {
-      // Looked up again: one that was being made when this step began may be complete by now.
+      // It may have been removed since this step began.
       const link = this.#kept.get(secret)
-      if (!link || this.#making.has(secret)) continue
+      if (!link) continue
       if (this.#hasEnded(link)) await this.#end(link)
       else if (link.follows) await this.#follow(link, signal)
     }
@@ -234,21 +226,17 @@ export class Links extends WakeableWorker implements PeerLinks {
 
   /** What cannot be had now, such as while others are away, is shown as it was. */
   async #follow(link: Link, signal: AbortSignal): Promise<void> {
-    try {
-      const { shown, isFolder } = await this.#bring(link, { signal })
-      if (this.find(link.secret)) await this.#kept.put({ ...link, shown, isFolder })
-      else await this.#deps.store.pins.release([keptAs(link)], { kind: 'withdrawn' })
-    } catch {
-      signal.throwIfAborted()
-    }
+    const following = this.#bring(link, { signal }, async ({ shown, isFolder }) => ({ ...link, shown, isFolder }))
+    await following.catch(() => signal.throwIfAborted())
   }
 
-  /** Brings all that a REF means now, and keeps it for a link. */
+  /** Brings all that a REF means now, and stores its root together with the link that `linkFor` makes of it. */
   #bring(
-    { secret, ref }: Pick<Link, 'secret' | 'ref'>,
+    before: Pick<Link, 'secret' | 'ref'> & Partial<Pick<Link, 'shown'>>,
     options: LongOptions,
-  ): Promise<{ shown: CID; isFolder: boolean; isPinned: boolean; isPrivate: boolean }> {
-    const { reading, store } = this.#deps
+    linkFor: (found: { shown: CID; isFolder: boolean; isPinned: boolean; isPrivate: boolean }) => Promise<Link>,
+  ): Promise<Link> {
+    const [{ reading, store }, { secret, ref, shown }] = [this.#deps, before]
     return reading.run(ref, 'link', options, async (content, resolved, signal) => {
       const { cid, type } = await resolvePath(content, resolved, { signal })
       if (type !== 'file' && type !== 'directory')
@@ -257,17 +245,14 @@ export class Links extends WakeableWorker implements PeerLinks {
           `'${ref}' is neither a file nor a folder, and people could not look at it`,
         )
       const { pins } = resolved.space?.store ?? store
-      const before = pins.kept(keptAs({ secret }))
-      if (!before?.equals(cid)) {
-        await content.bring(cid, { signal })
-        await pins.keep(keptAs({ secret }), cid)
-      }
-      return {
-        shown: cid,
-        isFolder: type === 'directory',
-        isPinned: resolved.isPinned === true,
-        isPrivate: resolved.space !== undefined,
-      }
+      const isKept = cid.equals(shown) && cid.equals(pins.kept(keptAs(before)))
+      if (!isKept) await content.bring(cid, { signal })
+      const [isPinned, isPrivate] = [resolved.isPinned === true, resolved.space !== undefined]
+      const link = await linkFor({ shown: cid, isFolder: type === 'directory', isPinned, isPrivate })
+      // A link that was removed meanwhile must not come back.
+      if (!isKept && (!shown || this.find(secret)))
+        await pins.keep(keptAs(link), cid, { rows: this.#kept.storing(link) })
+      return link
     })
   }
 
@@ -288,7 +273,7 @@ export class Links extends WakeableWorker implements PeerLinks {
     for (const controller of this.#open.get(link.secret) ?? []) controller.abort(ended)
   }
 
-  /** Or it was never finished. */
+  /** Or a release before 0.4.0 never finished it. */
   #hasEnded({ expiresMs, shown, inbox }: Link): boolean {
     return (shown ?? inbox) === undefined || (expiresMs !== undefined && expiresMs <= this.#deps.clock.nowMs())
   }
