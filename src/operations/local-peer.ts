@@ -239,7 +239,7 @@ export class LocalPeer implements Peer {
   readonly pinList: Peer['pinList'] = (options) => this.#trash.pinList(options)
   readonly pinOrphans: Peer['pinOrphans'] = (options = {}) =>
     this.#operations.run(options, async (signal) => ({
-      orphans: await manageOrphans(this.#needMember(), { ...options, signal }),
+      orphans: await manageOrphans(this.#needMember(), () => this.#needFolders(), { ...options, signal }),
     }))
 
   gc(options: LongOptions = {}): Promise<Collected> {

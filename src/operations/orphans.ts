@@ -2,13 +2,18 @@
 // about one of them. src/pins/reconcile/orphans.ts explains how they arise.
 import type { OrphanInfo } from '../api/pins.ts'
 import type { Abortable } from '../base/abort.ts'
+import type { AllFolders } from '../folders/all-folders.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Components } from '../node/assemble.ts'
 import { PinsError } from '../pins/errors.ts'
+import { pinSetPrefix } from '../pins/group-keys.ts'
 import type { Orphan, Ruled } from '../pins/messages.ts'
 import type { Pins } from '../pins/types.ts'
 
 type Pools = Pick<Components, 'pins' | 'vault'>
+
+/** The retention period went with the record, and the default could end versions that the folder was meant to keep. */
+const unknownKeepMs = 100 * 365 * 86_400_000
 
 export function orphansHere(components: Pools): Orphan[] {
   return allPins(components).flatMap((pins) => pins.orphansHere())
@@ -17,6 +22,7 @@ export function orphansHere(components: Pools): Orphan[] {
 /** Returns the orphans that remain. Throws REQUEST_INVALID for an unknown ID, and PINS_UNREACHED if the decision did not take effect. */
 export async function manageOrphans(
   components: Pools,
+  folders: () => AllFolders,
   { restore, release, signal }: Abortable & { restore?: string | undefined; release?: string | undefined },
 ): Promise<OrphanInfo[]> {
   if (restore !== undefined && release !== undefined)
@@ -29,6 +35,7 @@ export async function manageOrphans(
       'REQUEST_INVALID',
       "no machine that answers has an orphan with this ID; 'potluck pin orphans' lists them",
     )
+  if (restore !== undefined) await restoreName(folders, id, before, { signal })
   const answers = await ask(components, { id, action: restore === undefined ? 'release' : 'restore' }, { signal })
   const after = infosOf(answers)
   const hasAnswered = ({ peerId }: OrphanInfo): boolean => answers.some((byPeer) => byPeer.has(peerId))
@@ -39,6 +46,24 @@ export async function manageOrphans(
       { retryable: true },
     )
   return after
+}
+
+/** A plain folder's own record may be gone too, and nobody could open its groups. */
+async function restoreName(
+  folders: () => AllFolders,
+  id: string,
+  orphans: OrphanInfo[],
+  options: Abortable,
+): Promise<void> {
+  let name = orphans.find((one) => one.id === id && one.label && !one.cid)?.label
+  if (name === undefined || id.startsWith(pinSetPrefix)) return
+  const known = await Array.fromAsync(folders().known(options))
+  if (known.some(({ ids }) => ids.includes(id))) return
+  while (known.some((folder) => folder.name === name && !folder.isEnded)) name += '-restored'
+  await folders().ended.restore(
+    { name, ids: [id], keepMs: unknownKeepMs, atMs: 0, states: [], sparedMs: undefined },
+    options,
+  )
 }
 
 function allPins({ pins, vault }: Pools): Pins[] {

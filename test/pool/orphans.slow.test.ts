@@ -3,15 +3,28 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { seededRandom } from '../../src/base/random.ts'
 import { ContentMaker } from '../../src/sim/pins/content.ts'
-import { dayMs, hourMs, worldOf } from './world.ts'
+import { poolFolder } from '../../src/sim/pool/workload.ts'
+import { dayMs, fileOf, hourMs, worldOf } from './world.ts'
+
+async function returnAlone(world, away) {
+  const { cluster, call, pass } = world
+  const lost = world.filter((machine) => machine !== away)
+  await call(cluster.stop(away.peer))
+  for (const { peer } of lost) cluster.wipe(peer)
+  cluster.skip(365 * dayMs)
+  await cluster.startAll([away.peer])
+  await pass()
+  for (const { peer } of lost) await call(away.program.peer.forget(peer.peer))
+  await pass(hourMs, 3)
+}
 
 test('the last machine keeps its replicas unpublished until an admin releases or restores them', async () => {
   using world = await worldOf([{}, {}, {}, {}, {}], { copies: 2 })
   const { cluster, call, pass } = world
-  const [lost, away] = [world.slice(0, -1), world.at(-1)]
+  const away = world.at(-1)
   const maker = new ContentMaker(seededRandom(1))
   const dags = Array.from({ length: 12 }, () => maker.make({ leavesMost: 16 }))
-  for (const dag of dags) await call(lost[0].program.pin(dag, { copies: 2 }))
+  for (const dag of dags) await call(world[0].program.pin(dag, { copies: 2 }))
   await pass(0, 2)
   const users = Map.groupBy(
     dags.flatMap(({ blocks }) => blocks),
@@ -22,13 +35,7 @@ test('the last machine keeps its replicas unpublished until an admin releases or
     blocks.filter(({ cid }) => users.get(cid.toString()).length === 1 && machine.holds(cid)).length
   const stored = () => dags.map((dag) => blocksAt(away, dag))
   const before = stored()
-  await call(cluster.stop(away.peer))
-  for (const { peer } of lost) cluster.wipe(peer)
-  cluster.skip(365 * dayMs)
-  await cluster.startAll([away.peer])
-  await pass()
-  for (const { peer } of lost) await call(away.program.peer.forget(peer.peer))
-  await pass(hourMs, 3)
+  await returnAlone(world, away)
   assert.deepEqual(stored(), before)
 
   const admin = await world.add({})
@@ -58,4 +65,29 @@ test('the last machine keeps its replicas unpublished until an admin releases or
   assert.deepEqual([fewer.length, more.length], [1, 1])
   assert.notEqual(fewer[0], more[0])
   assert.equal(blocksAt(admin, more[0]), blocksAt(away, more[0]))
+})
+
+test('a folder that is restored from its orphans can be opened with its versions, beside one that has taken its name', async () => {
+  using world = await worldOf([{ role: 'whole' }, {}, {}, {}, {}, {}], { copies: 2 })
+  const { call, pass } = world
+  const [earlier, later] = [fileOf('earlier'), fileOf('later')]
+  for (const { bytes } of [earlier, later]) await call(world[0].program.put('photo', bytes))
+  await pass(0, 2)
+  await returnAlone(
+    world,
+    world.slice(1).find((machine) => machine.holds(later.cid)),
+  )
+  const admin = await world.add({})
+  await pass(dayMs, 2)
+  const { peer } = admin.program
+  const [{ id, label }] = (await call(peer.pinOrphans())).orphans
+  assert.equal(label, poolFolder.name)
+
+  await call(peer.folders.create(label))
+  assert.deepEqual(await call(peer.pinOrphans({ restore: id })), { orphans: [] })
+  const restored = { ...poolFolder, name: `${label}-restored` }
+  await call(admin.program.open(restored, 'whole'))
+  await pass(20 * dayMs, 3)
+  assert.equal(admin.disk.tree.get('photo'), `${later.cid}`)
+  assert.equal(await call(admin.program.readAll(restored, [{ path: 'photo', cid: earlier.cid }])), undefined)
 })
