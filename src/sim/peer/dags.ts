@@ -57,7 +57,9 @@ export class Dags {
     const found = new Map<string, CID>()
     for (let cid = waiting.pop(); cid; cid = waiting.pop()) {
       const key = keyOfBlock(cid)
-      if (found.has(key) || impliedBytes(cid)) continue
+      // A manifest links to a node as if it were a leaf.
+      const known = found.get(key)
+      if ((known && (known.code !== codecs.raw || cid.code === codecs.raw)) || impliedBytes(cid)) continue
       found.set(key, cid)
       if (cid.code !== codecs.raw) waiting.push(...(this.#node(cid)?.links ?? []))
     }
