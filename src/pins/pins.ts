@@ -118,8 +118,8 @@ class OpenPins implements Pins {
     // Groups that were written here keep their blocks too.
     await local.releaseProven(local.keys(groupPrefix + pinSetPrefix), { signal })
     if (!kept) return true
-    // The root stays with a replica.
-    const reason = holdings.get(key) ? superseded : await reasonToDrop(this.#parts, key, { signal })
+    // The root stays with a replica, unless that has never been complete and is given up.
+    const reason = holdings.get(key)?.wasHeld ? superseded : await reasonToDrop(this.#parts, key, { signal })
     if (!reason) return false
     // Pinned anew meanwhile, it stays for that.
     if (holdings.ownPin(key) !== kept) return false

@@ -94,8 +94,11 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
 }
 
 /** Why this member's account of the copies may be too good. `away`: members whose failure the asker has noticed. */
-function doubtOf({ holder, records, presence }: ServeDeps, away: readonly PeerId[] = []): Doubt | undefined {
+function doubtOf(
+  { holder, records, presence, reconciler }: ServeDeps,
+  away: readonly PeerId[] = [],
+): Doubt | undefined {
   if (holder.losses.isRunning) return 'damage'
-  if (!records.isInformed()) return 'records'
+  if (!records.isInformed() || reconciler.isSeekingOrphans) return 'records'
   return away.some((peer) => presence.seesPeer(peer)) ? 'presence' : undefined
 }

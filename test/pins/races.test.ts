@@ -137,3 +137,18 @@ test('what is unpinned while it is being pinned is either pinned and here, or ne
   await store.gc()
   assert.equal((await world.status(dag)) !== undefined, (await world.holders(dag)).length > 0)
 })
+
+test('a replica needs a proof if the own copy goes while its record is being read', async () => {
+  await using world = await World.of(['a', 'b', 'c'])
+  const [dag, { pins, store }] = [world.dag(), world.peer('a')]
+  await world.pin('a', dag, { copies: 3 })
+  await world.rest()
+  const reasons: string[] = []
+  store.pins.guard((_name, _root, { kind }) => void reasons.push(kind))
+  let reads = 0
+  // The first read is that of the new request.
+  world.records.slowly = async () => void (++reads === 2 && (await pins.letGo(dag.root)))
+  await world.pin('a', dag, { copies: 2, offload: true })
+  await world.rest(180_000)
+  assert.deepEqual(reasons, ['proven'])
+})

@@ -79,6 +79,11 @@ export class Reconciler extends WakeableWorker {
     this.wake()
   }
 
+  /** True after a long absence and a loss of members, until it is known which copies still have records. */
+  get isSeekingOrphans(): boolean {
+    return this.#lossAtMs !== undefined && this.orphans.unconfirmed.size > 0
+  }
+
   /** Queues a check of copies that may no longer be needed. */
   release(keys: readonly string[]): void {
     const { holdings } = this.#deps
@@ -220,7 +225,9 @@ export class Reconciler extends WakeableWorker {
     const reason = decision.provenFor
       ? await reasonToRelease(this.#deps, decision.provenFor, report, { signal })
       : ended
-    if (reason) await this.#release(check, copies, decision, reason)
+    // The decision may have relied on the other local copy, which can go at any time.
+    const isOtherGone = (copies.own && !holdings.ownPin(key)) || (copies.replica && !holdings.has(copies.replica))
+    if (reason && (decision.provenFor || !isOtherGone)) await this.#release(check, copies, decision, reason)
     else this.#retry(check)
   }
 
