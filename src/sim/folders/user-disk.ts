@@ -159,7 +159,13 @@ export class UserDisk {
     }
     // The clock of a machine that has crashed stands still.
     const files = this.#files.process(() => sleep(clock, 1 + 4 * this.#random.unit()))
-    return await Disk.open({ ...deps, files, home, asides: home, clock, random, log }, options)
+    // A change that the program has not seen yet moves with a directory that it renames.
+    const rename: typeof files.rename = (from, to) => {
+      const [before, after] = [from, to].map((path) => `${path.slice(this.root.length + 1)}/`) as [string, string]
+      for (const done of [...this.#done]) if (done.startsWith(before)) this.#done.add(after + done.slice(before.length))
+      return files.rename(from, to)
+    }
+    return await Disk.open({ ...deps, files: { ...files, rename }, home, asides: home, clock, random, log }, options)
   }
 
   #check({ path, now, copyOfMs }: Edit): void {
