@@ -1,5 +1,6 @@
 // Keeps the folders that are open here in agreement with the members' definitions: it follows a rename or a merge, and closes a
 // folder that has ended. Unrelated folders that meet under one name, after a join or a partition, get distinct names here.
+
 import type { Abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
@@ -9,6 +10,7 @@ import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import type { Membership, Table } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import type { Pins } from '../pins/types.ts'
 import type { Defined, Definition, Origin } from './definitions.ts'
 import { FoldersError, unknownFolder } from './errors.ts'
 import type { FolderGuard } from './guard.ts'
@@ -21,7 +23,8 @@ import { isWithdrawn, relisted, type Withdrawn, withdrawnFolders } from './withd
 export interface FolderNamesDeps {
   records: FolderRecords
   table: Table
-  membership: Pick<Membership, 'self'>
+  membership: Membership
+  pins: Pick<Pins, 'pool'>
   machine: () => string
   /** True for an invited machine that has met no member yet, and so cannot tell which names are free. */
   isJoining?: () => boolean
@@ -39,6 +42,9 @@ interface Folders {
   readonly guard: FolderGuard
 }
 
+/** For a folder whose period was lost with its record. The default could end versions that it was meant to keep. */
+const unknownKeepMs = 100 * 365 * 86_400_000
+
 export class FolderNames implements Worker {
   readonly name = 'names of folders'
   /** By former name, the folders that got another one since this peer went online. */
@@ -48,6 +54,9 @@ export class FolderNames implements Worker {
   readonly #deps: FolderNamesDeps
   readonly #folders: Folders
   readonly #turns = new Turns()
+  /** The members at the last step, and the folders whose records were found since one was lost; undefined before that. */
+  #members: ReadonlySet<string> = new Set()
+  #found: Set<string> | undefined
 
   constructor(deps: FolderNamesDeps, folders: Folders) {
     this.#deps = deps
@@ -69,6 +78,7 @@ export class FolderNames implements Worker {
     const { records, table } = this.#deps
     const { guard } = this.#folders
     const isListed = await this.relist({ signal })
+    await this.#restoreLost({ signal })
     const all = this.#folders.all()
     for (const folder of all) {
       const { name } = folder.options
@@ -85,6 +95,35 @@ export class FolderNames implements Worker {
     if (!isListed) return { next: 'later', delayMs: times.folderBusyMs }
     const areKnown = all.every(({ isKnown }) => isKnown)
     return areKnown ? whileActive(times.folderHeadsEveryMs) : { next: 'later', delayMs: times.folderAgainMs }
+  }
+
+  /** A folder's record may be lost with its owners while its groups survive. Without it nobody could open or remove them. */
+  async #restoreLost(options: Abortable): Promise<void> {
+    const { records, membership, pins } = this.#deps
+    const members = new Set<string>(membership.view().members.map(({ peer }) => peer))
+    if (!this.#members.isSubsetOf(members)) this.#found = new Set()
+    this.#members = members
+    for (const { id, name, by } of pins.pool.coordinatedFolders()) {
+      if (this.#found ? this.#found.has(id) : members.has(by)) continue
+      const found = (await records.find(name, options)) ?? (await records.renamed(id, options))
+      if (found === 'unreached') continue
+      if (!found && !(await records.ended(options)).some(({ ids }) => ids.includes(id)))
+        await this.restore({ id, name }, options)
+      this.#found = (this.#found ?? new Set()).add(id)
+    }
+  }
+
+  /** Writes the record of a folder that has groups, unless it has one. It gets another name if its own is taken. */
+  async restore({ id, name }: { id: string; name: string }, options: Abortable): Promise<void> {
+    const { records, log } = this.#deps
+    const all = await Array.fromAsync(records.list(options))
+    if (all.some(({ ids }) => ids.includes(id))) return
+    const origin = { ...this.origin(true), machine: 'restored' }
+    const to = all.some((other) => other.name === name)
+      ? await this.#freeName(name, { id, keepMs: 0, origin }, options)
+      : name
+    log.warn(`the record of the folder '${to}' was lost; it is written again`)
+    await records.set(to, { id, keepMs: unknownKeepMs }, (await records.get(to, options))?.version, options)
   }
 
   /** What the members know of a folder now. */

@@ -12,9 +12,6 @@ import type { Pins } from '../pins/types.ts'
 
 type Pools = Pick<Components, 'pins' | 'vault'>
 
-/** The retention period went with the record, and the default could end versions that the folder was meant to keep. */
-const unknownKeepMs = 100 * 365 * 86_400_000
-
 export function orphansHere(components: Pools): Orphan[] {
   return allPins(components).flatMap((pins) => pins.orphansHere())
 }
@@ -35,7 +32,8 @@ export async function manageOrphans(
       'REQUEST_INVALID',
       "no machine that answers has an orphan with this ID; 'potluck pin orphans' lists them",
     )
-  if (restore !== undefined) await restoreName(folders, id, before, { signal })
+  const name = before.find((one) => one.id === restore && !one.cid && !id.startsWith(pinSetPrefix) && one.label)?.label
+  if (name !== undefined) await folders().plain.names.restore({ id, name }, { signal })
   const answers = await ask(components, { id, action: restore === undefined ? 'release' : 'restore' }, { signal })
   const after = infosOf(answers)
   const hasAnswered = ({ peerId }: OrphanInfo): boolean => answers.some((byPeer) => byPeer.has(peerId))
@@ -46,24 +44,6 @@ export async function manageOrphans(
       { retryable: true },
     )
   return after
-}
-
-/** A plain folder's own record may be gone too, and nobody could open its groups. */
-async function restoreName(
-  folders: () => AllFolders,
-  id: string,
-  orphans: OrphanInfo[],
-  options: Abortable,
-): Promise<void> {
-  let name = orphans.find((one) => one.id === id && one.label && !one.cid)?.label
-  if (name === undefined || id.startsWith(pinSetPrefix)) return
-  const known = await Array.fromAsync(folders().known(options))
-  if (known.some(({ ids }) => ids.includes(id))) return
-  while (known.some((folder) => folder.name === name && !folder.isEnded)) name += '-restored'
-  await folders().ended.restore(
-    { name, ids: [id], keepMs: unknownKeepMs, atMs: 0, states: [], sparedMs: undefined },
-    options,
-  )
 }
 
 function allPins({ pins, vault }: Pools): Pins[] {

@@ -81,7 +81,7 @@ export async function openParts(
   calls = scope.use(await deps.openCalls({ protocol, answer: answerCalls(serving) }))
   const history = new History({ ...common, groups })
   const kept = new KeptCopies(common)
-  const pool = new Pool({ ...common, groups, local, holder, kept, pinSets, history })
+  const pool = new Pool({ ...common, coordinator, groups, local, holder, kept, pinSets, history })
   const audits = new AuditWorker({ ...common, coordinator })
   const sweeper = scope.use(new CustodySweeper({ ...common, groups }))
   const replicating = [coordinator, holder, holder.diskWatch, reconciler, audits]

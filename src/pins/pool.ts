@@ -6,12 +6,13 @@ import type { Abortable } from '../base/abort.ts'
 import { chunksOf } from '../base/parallel.ts'
 import { type Block, keyOfBlock } from '../core/block.ts'
 import { BlockIndex } from '../core/block-index.ts'
+import type { PeerId } from '../core/peer.ts'
 import type { Table } from '../core/ports.ts'
 import type { Reason } from '../core/roots.ts'
 import { keyIdIn } from '../core/sealed.ts'
 import type { Parts } from './context.ts'
 import type { FolderHooks, FolderSet, ReplicatedFolder, StoredSet } from './folder-set.ts'
-import { prefixOfSet } from './group-keys.ts'
+import { isOfPin, prefixOfSet, setOfKey } from './group-keys.ts'
 import { FolderGroups } from './groups/folder-groups.ts'
 import type { Groups } from './groups/groups.ts'
 import { groupLimits } from './groups/limits.ts'
@@ -31,7 +32,7 @@ import type { Sealing } from './sealing.ts'
 import { removed, restored } from './trash.ts'
 import type { Upgrades } from './upgrades.ts'
 
-type PoolDeps = LiveSetDeps & Pick<Parts, 'history' | 'holder' | 'kept' | 'pinSets'>
+type PoolDeps = LiveSetDeps & Pick<Parts, 'coordinator' | 'history' | 'holder' | 'kept' | 'pinSets'>
 
 export class Pool {
   /** Which members have a block or a copy, and which are here. */
@@ -97,6 +98,15 @@ export class Pool {
 
   async hasGroups(set: string, options: Abortable): Promise<boolean> {
     return (await this.#deps.groups.list(set, options)).values().some(({ wishes }) => wishes.length > 0)
+  }
+
+  /** The plain folders of which this machine coordinates a wanted index group, each with the machine that last appended to that. */
+  coordinatedFolders(): { id: string; name: string; by: PeerId }[] {
+    return [...this.#deps.coordinator.coordinated()].flatMap(({ key, pin: { group, label, wishes } }) =>
+      group?.kind === 'index' && label?.name && !isOfPin(key) && isWanted({ wishes })
+        ? { id: setOfKey(key), name: label.name, by: label.by }
+        : [],
+    )
   }
 
   /** True if the records that can be reached announce a lock. */

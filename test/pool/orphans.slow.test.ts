@@ -68,7 +68,7 @@ test('the last machine keeps its replicas unpublished until an admin releases or
 })
 
 test('a folder that is restored from its orphans can be opened with its versions, beside one that has taken its name', async () => {
-  using world = await worldOf([{ role: 'whole' }, {}, {}, {}, {}, {}], { copies: 2 })
+  using world = await worldOf([{ role: 'whole' }, {}, {}, {}, {}, {}, {}, {}], { copies: 2 })
   const { call, pass } = world
   const [earlier, later] = [fileOf('earlier'), fileOf('later')]
   for (const { bytes } of [earlier, later]) await call(world[0].program.put('photo', bytes))
@@ -90,4 +90,22 @@ test('a folder that is restored from its orphans can be opened with its versions
   await pass(20 * dayMs, 3)
   assert.equal(admin.disk.tree.get('photo'), `${later.cid}`)
   assert.equal(await call(admin.program.readAll(restored, [{ path: 'photo', cid: earlier.cid }])), undefined)
+})
+
+test('a folder whose own record was lost with its owners gets it back from its groups', async () => {
+  using world = await worldOf([{ role: 'whole' }, {}, {}, {}, {}, {}], { copies: 2 })
+  const { cluster, call, pass } = world
+  const photo = fileOf('photo')
+  await call(world[0].program.put('photo', photo.bytes))
+  await pass(0, 2)
+  const ownsName = ({ program }) => program.components.records.local().some(({ key }) => key === 'folder/shared')
+  const lost = world.filter((machine, at) => at === 0 || ownsName(machine))
+  const survivor = world.find((machine) => !lost.includes(machine) && machine.holds(photo.cid))
+  for (const { peer } of lost) cluster.wipe(peer)
+  await pass()
+  for (const { peer } of lost) await call(survivor.program.peer.forget(peer.peer))
+  await pass(0, 4)
+  await call(survivor.program.open(poolFolder, 'whole'))
+  await pass(0, 2)
+  assert.equal(survivor.disk.tree.get('photo'), `${photo.cid}`)
 })
