@@ -3,32 +3,23 @@
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
-import type { Clock } from '../base/clock.ts'
 import { times } from '../core/times.ts'
-import type { Pins } from '../pins/types.ts'
 import type { Definition } from './definitions.ts'
 import { FoldersError } from './errors.ts'
+import type { FoldersDeps } from './folders-deps.ts'
 import type { FolderGuard } from './guard.ts'
-import type { Ended, FolderRecords } from './records.ts'
-import type { StateDeps } from './state.ts'
+import type { Ended } from './records.ts'
 import { keptState } from './state-roots.ts'
-
-export interface EndedDeps {
-  records: FolderRecords
-  store: StateDeps['store']
-  pins: Pick<Pins, 'restore' | 'pool' | 'history' | 'passed'>
-  clock: Clock
-}
 
 export type EndOptions = Abortable & Partial<Pick<Ended, 'sparedMs'>>
 
 export const restorableMs = ({ sparedMs = 0 }: Ended): number => sparedMs + times.trashMs
 
 export class EndedFolders {
-  readonly #deps: EndedDeps
+  readonly #deps: FoldersDeps
   readonly #guard: FolderGuard
 
-  constructor(deps: EndedDeps, guard: FolderGuard) {
+  constructor(deps: FoldersDeps, guard: FolderGuard) {
     this.#guard = guard
     this.#deps = deps
   }

@@ -2,37 +2,19 @@
 // folder that has ended. Unrelated folders that meet under one name, after a join or a partition, get distinct names here.
 
 import type { Abortable } from '../base/abort.ts'
-import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
-import type { Log } from '../base/log.ts'
 import { Turns } from '../base/turns.ts'
 import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
-import type { Membership, Table } from '../core/ports.ts'
 import { times } from '../core/times.ts'
-import type { Pins } from '../pins/types.ts'
 import type { Defined, Definition, Origin } from './definitions.ts'
 import { FoldersError, unknownFolder } from './errors.ts'
+import type { FoldersDeps } from './folders-deps.ts'
 import type { FolderGuard } from './guard.ts'
 import { writerPrefix } from './map/entries.ts'
 import type { OpenFolder } from './open-folder.ts'
 import { whereIs } from './open-options.ts'
-import type { FolderRecords } from './records.ts'
 import { isWithdrawn, relisted, type Withdrawn, withdrawnFolders } from './withdrawn.ts'
-
-export interface FolderNamesDeps {
-  records: FolderRecords
-  table: Table
-  membership: Membership
-  pins: Pick<Pins, 'pool'>
-  machine: () => string
-  /** True for an invited machine that has met no member yet, and so cannot tell which names are free. */
-  isJoining?: () => boolean
-  /** Runs before a folder of this machine gives up its name to another one. It may run more than once. */
-  beforeRename?: (from: string, to: string) => Promise<void>
-  clock: Clock
-  log: Log
-}
 
 interface Folders {
   all(): OpenFolder[]
@@ -51,14 +33,14 @@ export class FolderNames implements Worker {
   readonly renamed = new Map<string, string>()
   /** Hears of records that tell of a conversion. */
   onConverted: (found: Definition) => void = () => {}
-  readonly #deps: FolderNamesDeps
+  readonly #deps: FoldersDeps
   readonly #folders: Folders
   readonly #turns = new Turns()
   /** The members at the last step, and the folders whose records were found since one was lost; undefined before that. */
   #members: ReadonlySet<string> = new Set()
   #found: Set<string> | undefined
 
-  constructor(deps: FolderNamesDeps, folders: Folders) {
+  constructor(deps: FoldersDeps, folders: Folders) {
     this.#deps = deps
     this.#folders = folders
   }

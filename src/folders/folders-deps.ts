@@ -2,20 +2,21 @@
 // Types only; folders.ts uses them.
 import type { Abortable } from '../base/abort.ts'
 import type { Random } from '../base/random.ts'
-import type { Table } from '../core/ports.ts'
+import type { Losses, Table } from '../core/ports.ts'
 import type { Pins } from '../pins/types.ts'
-import type { EndedDeps } from './ended.ts'
-import type { FolderNamesDeps } from './folder-names.ts'
-import type { MapRepairDeps } from './map-repair.ts'
 import type { OpenFolderDeps } from './open-folder.ts'
 import type { Wish } from './open-options.ts'
 
-export interface FoldersDeps extends OpenFolderDeps, Pick<FolderNamesDeps, 'isJoining' | 'beforeRename'> {
-  store: MapRepairDeps['store']
+export interface FoldersDeps extends OpenFolderDeps {
+  store: OpenFolderDeps['store'] & Losses
   /** Which folders are open here. */
   table: Table
-  pins: OpenFolderDeps['pins'] & EndedDeps['pins'] & Pick<Pins, 'requireUpgraded'>
+  pins: OpenFolderDeps['pins'] & Pick<Pins, 'restore' | 'pool' | 'history' | 'passed' | 'requireUpgraded' | 'unpin'>
   random: Random
+  /** True for an invited machine that has met no member yet, and so cannot tell which names are free. */
+  isJoining?: () => boolean
+  /** Runs before a folder of this machine gives up its name to another one. It may run more than once. */
+  beforeRename?: (from: string, to: string) => Promise<void>
 }
 
 export type ShareOptions = Wish & Abortable & { keepMs: number; id?: string | undefined; hasEntries?: boolean }

@@ -2,30 +2,18 @@
 // In a cluster without roles it refuses nothing and writes nothing.
 
 import type { Abortable } from '../base/abort.ts'
-import type { Clock } from '../base/clock.ts'
-import type { Membership, Table } from '../core/ports.ts'
 import { type Action, equalRights, may, type Rights, requireRight } from '../core/rights.ts'
-import type { Pins } from '../pins/types.ts'
 import type { Definition } from './definitions.ts'
-import type { FolderRecords, RetentionSetting } from './records.ts'
+import type { FoldersDeps } from './folders-deps.ts'
+import type { RetentionSetting } from './records.ts'
 import { ReleaseIntent } from './release-intent.ts'
 import { chooseRetention, type Retention, type RetentionChange } from './retention.ts'
 
-export interface GuardDeps {
-  /** Default: everybody is an admin. */
-  rights?: Rights | undefined
-  membership: Pick<Membership, 'self'>
-  records: FolderRecords
-  pins: Pick<Pins, 'history'>
-  table: Table
-  clock: Clock
-}
-
 export class FolderGuard {
-  readonly #deps: GuardDeps
+  readonly #deps: FoldersDeps
   readonly #rights: Rights
 
-  constructor(deps: GuardDeps) {
+  constructor(deps: FoldersDeps) {
     this.#deps = deps
     this.#rights = deps.rights ?? equalRights
   }

@@ -7,28 +7,27 @@ import type { Abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import { lazy } from '../base/lazy.ts'
-import type { Log } from '../base/log.ts'
 import type { Turns } from '../base/turns.ts'
 import { type StepResult, WakeableWorker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
-import type { Fetcher, Membership, Table, TableOperation } from '../core/ports.ts'
-import { equalRights, may, type Rights } from '../core/rights.ts'
+import type { Table, TableOperation } from '../core/ports.ts'
+import { equalRights, may } from '../core/rights.ts'
 import type { Reason } from '../core/roots.ts'
 import { count, flag, message, row, type TypeOf, text } from '../core/shapes.ts'
 import { times } from '../core/times.ts'
 import { isSubject } from '../pins/safety/verdict.ts'
-import type { Pins } from '../pins/types.ts'
 import { closedIndex } from './disk/closed-index.ts'
 import { restorableMs } from './ended.ts'
 import { invalid } from './errors.ts'
+import type { FoldersDeps } from './folders-deps.ts'
 import { includes } from './map/join.ts'
-import type { Ended, FolderRecords } from './records.ts'
+import type { Ended } from './records.ts'
 import { releaseIntentKeys } from './release-intent.ts'
 import { compactionKey } from './replication/hooks.ts'
 import { retentionKey } from './retention.ts'
 import { LocalRoots } from './snapshots/local.ts'
 import { snapshotsKey } from './snapshots/removals.ts'
-import { readState, type StateDeps } from './state.ts'
+import { readState } from './state.ts'
 import { dropState, keptState } from './state-roots.ts'
 import { expiryKeys } from './version-expiry.ts'
 
@@ -51,25 +50,13 @@ export function nowLeft(clock: Clock, { id, name }: Pick<Left, 'id' | 'name'>, h
 /** Written when it is opened again. */
 export const notLeft = (id: string): TableOperation => ({ delete: prefix + id })
 
-export interface LeftDeps {
-  table: Table
-  store: StateDeps['store']
-  records: FolderRecords
-  fetcher: Fetcher
-  membership: Membership
-  pins: Pick<Pins, 'unpin' | 'awayMs' | 'pool' | 'passed'>
-  rights?: Rights | undefined
-  clock: Clock
-  log: Log
-}
-
 export function leftFolders(table: Table): Left[] {
   return Array.from(table.range({ from: prefix, to: 'left0' }), ([, value]) => rows.decode(value))
 }
 
 /** Drops all that this machine keeps of a folder that is not open. */
 export async function forgetFolder(
-  { table, store, pins }: Pick<LeftDeps, 'table' | 'store' | 'pins'>,
+  { table, store, pins }: Pick<FoldersDeps, 'table' | 'store' | 'pins'>,
   id: string,
   reason: Reason,
 ): Promise<void> {
@@ -83,11 +70,11 @@ export async function forgetFolder(
 
 export class LeftFolders extends WakeableWorker {
   readonly name = 'closed folders'
-  readonly #deps: LeftDeps
+  readonly #deps: FoldersDeps
   /** Those in which folders are opened. */
   readonly #turns: Turns
 
-  constructor(deps: LeftDeps, turns: Turns) {
+  constructor(deps: FoldersDeps, turns: Turns) {
     super()
     this.#deps = deps
     this.#turns = turns

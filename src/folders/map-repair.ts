@@ -1,21 +1,16 @@
 // Repairs the maps of open folders after the store has lost blocks. Missing nodes are fetched from other members. If every
 // member is here and none has them, the folder could neither be edited nor merged again, so it starts over from another state.
+
 import type { CID } from 'multiformats/cid'
 import { backOffMs } from '../base/backoff.ts'
-import type { Random } from '../base/random.ts'
 import { type StepResult, WakeableWorker } from '../base/worker.ts'
 import { type Block, codecs } from '../core/block.ts'
-import type { Losses } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { walkBlocks } from '../core/walk.ts'
 import { linksOf } from '../files/unixfs/links.ts'
+import type { FoldersDeps } from './folders-deps.ts'
 import { currentLinksOf } from './map/snapshots.ts'
-import type { OpenFolder, OpenFolderDeps } from './open-folder.ts'
-
-export interface MapRepairDeps extends Pick<OpenFolderDeps, 'records' | 'membership' | 'pins' | 'clock'> {
-  store: OpenFolderDeps['store'] & Losses
-  random: Random
-}
+import type { OpenFolder } from './open-folder.ts'
 
 interface Folders {
   all(): OpenFolder[]
@@ -27,7 +22,7 @@ const mapLinksOf = (block: Block): CID[] => linksOf(block).filter(({ code }) => 
 
 export class MapRepair extends WakeableWorker implements Disposable {
   readonly name = 'repairing the file lists of folders'
-  readonly #deps: MapRepairDeps
+  readonly #deps: FoldersDeps
   readonly #folders: Folders
   readonly #stopListening: () => void
   /** Monotonic time of the next pass; undefined if none is needed. The last process may have left losses. */
@@ -35,7 +30,7 @@ export class MapRepair extends WakeableWorker implements Disposable {
   #attempts = 0
   #damaged: string[] = []
 
-  constructor(deps: MapRepairDeps, folders: Folders) {
+  constructor(deps: FoldersDeps, folders: Folders) {
     super()
     this.#deps = deps
     this.#folders = folders

@@ -8,8 +8,6 @@ import { copies, type Method, type Trip, type World } from './world.ts'
 export interface KademliaOptions {
   /** Nodes asked at a time: alpha. */
   questions: number
-  /** Nodes known at each distance: k, if nobody says otherwise. */
-  perDistance?: number
   /** Goes on until all of the nearest nodes are known, as when a record is to be written. */
   isThorough?: boolean
 }
@@ -20,17 +18,12 @@ export class Kademlia implements Method {
   readonly name: string
   readonly #world: World
   readonly #questions: number
-  readonly #perDistance: number
   readonly #isThorough: boolean
 
-  constructor(
-    world: World,
-    { questions, perDistance = limits.dhtServersPerDistance, isThorough = false }: KademliaOptions,
-  ) {
+  constructor(world: World, { questions, isThorough = false }: KademliaOptions) {
     this.name = `Kademlia, ${questions} at once`
     this.#world = world
     this.#questions = questions
-    this.#perDistance = perDistance
     this.#isThorough = isThorough
   }
 
@@ -39,7 +32,7 @@ export class Kademlia implements Method {
     let known = 0
     for (let bits = 0, left = size; bits < 32 && left > 1; bits++) {
       const [from, to] = this.#world.population.within((ids[node]! ^ (2 ** (31 - bits))) >>> 0, bits + 1)
-      known += Math.min(to - from, this.#perDistance)
+      known += Math.min(to - from, limits.dhtServersPerDistance)
       left -= to - from
     }
     return known
@@ -122,9 +115,9 @@ export class Kademlia implements Method {
     const { population } = this.#world
     const [from, to] = population.within((population.ids[node]! ^ (2 ** (31 - bits))) >>> 0, bits + 1)
     const count = to - from
-    if (count <= this.#perDistance) return Array.from({ length: count }, (_, index) => from + index)
+    if (count <= limits.dhtServersPerDistance) return Array.from({ length: count }, (_, index) => from + index)
     const known: number[] = []
-    for (let draw = 0; known.length < this.#perDistance; draw++) {
+    for (let draw = 0; known.length < limits.dhtServersPerDistance; draw++) {
       const other = from + Math.floor(population.chance(node, bits, draw) * count)
       if (!known.includes(other)) known.push(other)
     }
