@@ -158,7 +158,8 @@ async function handOff(
         phase: 'copying',
         ...done(bytes),
         unit: 'bytes',
-        note: awaited ?? 'to those who hold it from now on',
+        note:
+          awaited ?? 'to those who hold it from now on, and must prove it; a failed proof is tried again each minute',
       })
     await sleep(clock, times.drainPollMs, signal)
   }

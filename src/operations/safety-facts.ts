@@ -76,6 +76,7 @@ export async function safetyFacts(
   const machine = {
     isStorage,
     isOnlyReader: readable.membership.members().every(({ peer, state }) => peer === members.self || state === 'left'),
+    isOnlyPrivateShort: shortages[0]?.pins === 0,
     hasMetNobody: hasMetNobody(components),
     hasLostCatalog,
     unopened: folders?.unopened() ?? [],

@@ -26,6 +26,8 @@ export interface SafetyFacts {
   isStorage?: boolean
   /** All other members are storage machines. */
   isOnlyReader?: boolean
+  /** All that waits for copies is in private folders that are not open here. */
+  isOnlyPrivateShort?: boolean
   offSite?: OffSiteFacts | undefined
   /** Why the others do not count on this machine. */
   exclusion?: Trouble | undefined

@@ -59,11 +59,11 @@ const remedies: { [C in Cause]?: (finding: Finding<C>, facts: SafetyFacts) => Ad
   awaited: () => start,
   blocked: ({ copies: { isUnknown, cause } }, { isStorerAway }) =>
     isUnknown && isStorerAway ? start : cause === 'room' ? makeRoom : { action: 'inspect', text: whoIsAway },
-  pinsShort: (_, { isStorage, waiting }) => {
+  pinsShort: (_, { isStorage, isOnlyPrivateShort, waiting }) => {
     const advice: Advice = waiting?.reasons.some(({ cause }) => cause === 'room')
       ? makeRoom
       : { action: 'inspect', text: whoIsAway }
-    return isStorage ? advice : { ...advice, text: `'potluck pin ls' lists them; ${advice.text}` }
+    return isStorage || isOnlyPrivateShort ? advice : { ...advice, text: `'potluck pin ls' lists them; ${advice.text}` }
   },
   pinsSingle: (_, facts) =>
     facts.isStorage

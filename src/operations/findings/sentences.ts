@@ -55,7 +55,11 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
       : `the folder ${folder} has fewer copies than wanted, and no more are made for now (${why})`,
   single: (finding, context) => `${withAlike(finding, context)} ${alone}${othersAlone(context)}`,
   pinsShort: (_, context) =>
-    afterAwaited(context) + waitingText(context.facts.waiting!, context.facts.isStorage ? 'private folder' : 'pin'),
+    afterAwaited(context) +
+    waitingText(
+      context.facts.waiting!,
+      context.facts.isStorage || context.facts.isOnlyPrivateShort ? 'private folder' : 'pin',
+    ),
   pinsSingle({ count }, context) {
     const noun = context.facts.isStorage ? 'private folder' : 'pin'
     return `${afterAwaited(context)}${counted(count, `${noun} is`, `${noun}s are`)} on one machine alone, and lost if its disk fails`
