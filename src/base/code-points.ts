@@ -1,5 +1,6 @@
 // Text in the order of its code points, which is that of its bytes in UTF-8. JavaScript compares code units, and those of
 // characters past U+FFFF are below U+E000. Nothing here knows of languages.
+import { bisect } from './bisect.ts'
 
 /** Negative if a comes before b, 0 if they are the same. */
 export function compareByCodePoint(a: string, b: string): number {
@@ -18,12 +19,5 @@ function rankOf(unit: number): number {
 
 /** Where in a sorted list the first text is that does not come before another; its length if none is. */
 export function firstAtLeast(keys: readonly string[], wanted: string): number {
-  let low = 0
-  let high = keys.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (compareByCodePoint(keys[middle]!, wanted) < 0) low = middle + 1
-    else high = middle
-  }
-  return low
+  return bisect(0, keys.length, (at) => compareByCodePoint(keys[at]!, wanted) < 0)
 }

@@ -1,5 +1,6 @@
 // The bytes of a file that is being changed, as sorted ranges that each come from the same offsets of a source. A source is a CID or a
 // staging file, and gaps are zeros. A write therefore never has to fetch anything. Pure.
+import { bisect } from '../base/bisect.ts'
 
 export type Extent = readonly [start: number, end: number, source: string]
 
@@ -41,11 +42,5 @@ function joined(extents: readonly Extent[]): Extent[] {
 }
 
 function firstEndingAfter(extents: readonly Extent[], offset: number): number {
-  let [low, high] = [0, extents.length]
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (extents[middle]![1] > offset) high = middle
-    else low = middle + 1
-  }
-  return low
+  return bisect(0, extents.length, (at) => extents[at]![1] <= offset)
 }

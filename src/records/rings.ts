@@ -1,6 +1,8 @@
 // The rings that matter now: the present one, and those before it whose hand-off has not ended. Until it has, calls need a
 // quorum of the owners by each of them. Earlier rings survive a restart; when one may be forgotten is decided by who has
 // said that it holds nothing any more that others own.
+
+import { bisect } from '../base/bisect.ts'
 import { limits, partitionCount } from '../core/limits.ts'
 import type { RingMember, View } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
@@ -208,11 +210,5 @@ export class Rings {
 }
 
 function firstAtLeast(ascending: readonly number[], wanted: number): number {
-  let [low, high] = [0, ascending.length]
-  while (low < high) {
-    const middle = (low + high) >> 1
-    if (ascending[middle]! < wanted) low = middle + 1
-    else high = middle
-  }
-  return low
+  return bisect(0, ascending.length, (at) => ascending[at]! < wanted)
 }

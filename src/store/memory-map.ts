@@ -1,4 +1,6 @@
 // An ordered map in memory, as the database has them: changed through whoever runs its transactions, and read by everybody.
+
+import { bisect } from '../base/bisect.ts'
 import { textOf } from '../base/bytes.ts'
 import type { OrderedMap } from './ordered-map.ts'
 
@@ -93,13 +95,6 @@ export class MemoryMap<Value, Key> implements OrderedMap<Value, Key> {
 
   /** Where the text is in the order, or would be. */
   #place(text: string): number {
-    let low = 0
-    let high = this.#sorted.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#sorted[middle]! < text) low = middle + 1
-      else high = middle
-    }
-    return low
+    return bisect(0, this.#sorted.length, (at) => this.#sorted[at]! < text)
   }
 }

@@ -1,5 +1,7 @@
 // A set of paths in 8 bytes each, for comparing folders of millions of files. It is filled first and asked afterwards. It keeps
 // 48-bit hashes: among a million paths, one in 280 million others is wrongly found.
+
+import { bisect } from '../../base/bisect.ts'
 import { sha256Text } from '../../core/block.ts'
 
 export class PathSet {
@@ -21,12 +23,7 @@ export class PathSet {
     if (!this.#isSorted) this.#hashes.subarray(0, this.#size).sort()
     this.#isSorted = true
     const hash = hashOf(path)
-    let [low, high] = [0, this.#size]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#hashes[middle]! < hash) low = middle + 1
-      else high = middle
-    }
+    const low = bisect(0, this.#size, (at) => this.#hashes[at]! < hash)
     return low < this.#size && this.#hashes[low] === hash
   }
 }

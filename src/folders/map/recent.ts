@@ -1,6 +1,7 @@
 // Finds the latest changes below a directory. Nodes are read in the order of their latest times, and the search ends when no unread
 // node can contain a later change.
 import type { CID } from 'multiformats/cid'
+import { bisect } from '../../base/bisect.ts'
 import { type Change, changesOf, newestFirst } from './changes.ts'
 import { mapLimits } from './limits.ts'
 import { below, type Nodes } from './nodes.ts'
@@ -53,11 +54,6 @@ function rootOf({ path, directory }: Place): Unread {
 
 /** Inserts after equal times, which makes the search depth-first among them. */
 function insert(unread: Unread[], node: Unread): void {
-  let [low, high] = [0, unread.length]
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (unread[middle]!.latestMs <= node.latestMs) low = middle + 1
-    else high = middle
-  }
+  const low = bisect(0, unread.length, (at) => unread[at]!.latestMs <= node.latestMs)
   unread.splice(low, 0, node)
 }

@@ -1,6 +1,8 @@
 // Kademlia (Maymounkov and Mazieres 2002) as the DHT of this program runs it. A node knows some nodes at each distance: all
 // that are near, and k of the many that are far. A lookup asks several nodes at once for those nearest to the key that they
 // know, goes on with the nearest that it has heard of, and ends when the k nearest have answered.
+
+import { bisect } from '../../base/bisect.ts'
 import { limits } from '../../core/limits.ts'
 import { sharedBits } from './population.ts'
 import { copies, type Method, type Trip, type World } from './world.ts'
@@ -143,12 +145,7 @@ class Shortlist {
     const entries = this.#entries
     const { distance } = heard
     if (entries.length === listedMost && distance >= entries.at(-1)!.distance) return
-    let [from, to] = [0, entries.length]
-    while (from < to) {
-      const middle = (from + to) >>> 1
-      if (entries[middle]!.distance < distance) from = middle + 1
-      else to = middle
-    }
+    const from = bisect(0, entries.length, (at) => entries[at]!.distance < distance)
     if (entries[from]?.distance === distance) return
     entries.splice(from, 0, { ...heard, node, state: unasked })
     if (entries.length > listedMost) entries.pop()

@@ -1,6 +1,8 @@
 // The nodes of a simulated network of any size: sorted 32-bit ids and nothing else, 4 bytes a node. What a node knows of the
 // others follows from these ids, so no table is ever written down: whoever asks for a bucket or a finger has it worked out.
 // Chance is a hash of the seed and of what is asked for, so the same question always has the same answer.
+
+import { bisect } from '../../base/bisect.ts'
 import type { Random } from '../../base/random.ts'
 
 const idBits = 32
@@ -36,13 +38,7 @@ export class Population {
   firstFrom(id: number): number {
     if (id >= idCount) return this.size
     const slot = id >>> (idBits - this.#startBits)
-    let [from, to] = [this.#starts[slot]!, this.#starts[slot + 1]!]
-    while (from < to) {
-      const middle = (from + to) >>> 1
-      if (this.ids[middle]! < id) from = middle + 1
-      else to = middle
-    }
-    return from
+    return bisect(this.#starts[slot]!, this.#starts[slot + 1]!, (at) => this.ids[at]! < id)
   }
 
   /** The nodes whose ids begin with the first `bits` bits of `id`: from the first, up to but without the second. */
