@@ -50,7 +50,6 @@ const time = quantity('past', 'milliseconds since 1970')
 
 const located = { name: text(), path: text("directory on the peer's machine") }
 const opened = object(located)
-export type OpenedFolder = TypeOf<typeof opened>
 
 const listed = object({
   name: text(),

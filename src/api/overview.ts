@@ -1,6 +1,6 @@
 // Operations for people who want to look around: what has happened, how space was used, and where something is.
 import type { PeerId } from '../core/peer.ts'
-import { type OptionsOf, operation, positional } from './operation.ts'
+import { operation, positional } from './operation.ts'
 import { risk } from './risk.ts'
 import { count, flag, list, nullable, object, optional, type TypeOf, text, word } from './schema.ts'
 
@@ -92,6 +92,3 @@ export const overviewOperations = {
     result: setting,
   }),
 }
-
-export type ActivityOptions = OptionsOf<typeof overviewOperations.activity>
-export type SearchOptions = OptionsOf<typeof overviewOperations.search>

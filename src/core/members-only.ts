@@ -56,7 +56,7 @@ export function restricted(network: Network, isAllowed: (peer: PeerId) => boolea
   }
 }
 
-function delegating(network: Network): Omit<Network, 'handle'> {
+export function delegating(network: Network): Omit<Network, 'handle'> {
   return {
     self: network.self,
     addresses: () => network.addresses(),

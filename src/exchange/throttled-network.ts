@@ -6,6 +6,7 @@
 import { type Abortable, abortable, linkedController } from '../base/abort.ts'
 import { inParts } from '../base/frames.ts'
 import { limits } from '../core/limits.ts'
+import { delegating } from '../core/members-only.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Channel, Network } from '../core/ports.ts'
 import type { Throttle } from './throttle.ts'
@@ -17,12 +18,7 @@ export interface Throttles {
 
 export function throttledNetwork(network: Network, throttles: Throttles): Network {
   return {
-    self: network.self,
-    addresses: () => network.addresses(),
-    connected: () => network.connected(),
-    connect: (target, options) => network.connect(target, options),
-    onPeer: (listen) => network.onPeer(listen),
-    onDirect: (listen) => network.onDirect(listen),
+    ...delegating(network),
     open: async (peer, protocols, options) =>
       new ThrottledChannel(await network.open(peer, protocols, options), throttles),
     handle: (protocol, options, handler) =>

@@ -1,11 +1,9 @@
 // The cluster's secret of a peer that is made of ports alone: kept in a table, replaced and handed on by the rules of a peer with a
 // home. Simulated members have theirs so.
 import type { Clock } from '../base/clock.ts'
-import type { Log } from '../base/log.ts'
-import type { Random } from '../base/random.ts'
 import type { PeerId } from '../core/peer.ts'
-import type { Membership, Network, Signer, Table } from '../core/ports.ts'
-import { openRotations, type RotationLedger, type Rotations } from '../net/secrets/rotation.ts'
+import type { Table } from '../core/ports.ts'
+import { openRotations, type RotationDeps, type Rotations } from '../net/secrets/rotation.ts'
 import { decodeSecrets, encodeSecrets, type Secrets, secretsOf } from '../net/secrets/secrets.ts'
 import { ValidSecrets } from '../net/secrets/valid-secrets.ts'
 
@@ -30,15 +28,7 @@ export class KeptSecrets {
   }
 
   /** Takes secrets of other members, and hands on. Its worker needs a loop. */
-  openRotations(deps: {
-    ledger?: RotationLedger
-    network: Network
-    membership: Membership
-    signer: Signer
-    clock: Clock
-    random: Random
-    log: Log
-  }): Promise<Rotations> {
+  openRotations(deps: Omit<RotationDeps, 'secrets' | 'adopt'>): Promise<Rotations> {
     return openRotations({
       ...deps,
       secrets: () => this.live.secrets,

@@ -9,7 +9,7 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import type { Log } from '../base/log.ts'
 import { Lru } from '../base/lru.ts'
-import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
+import { type StepResult, WakeableWorker, type Worker, whileActive } from '../base/worker.ts'
 import { inlineBytes } from '../core/block.ts'
 import { dhtKeys } from '../core/dht-key.ts'
 import { limits } from '../core/limits.ts'
@@ -79,24 +79,19 @@ export async function openAnnouncer(ports: AnnouncerDeps): Promise<Announcer> {
   }
 }
 
-class AnnouncingWorker implements Worker {
+class AnnouncingWorker extends WakeableWorker {
   readonly name = 'announcing'
   readonly #deps: AnnouncerDeps
   readonly #roots: Roots
   readonly #phase: number
   #explored: { region: Region; atMs: number } | undefined
   #doing: string | undefined
-  /** Ends the wait for the next step early. */
-  wake: () => void = () => {}
 
   constructor(deps: AnnouncerDeps, { roots, phase }: { roots: Roots; phase: number }) {
+    super()
     this.#deps = deps
     this.#roots = roots
     this.#phase = phase
-  }
-
-  onWork(wake: () => void): void {
-    this.wake = wake
   }
 
   status(): string {
