@@ -174,6 +174,11 @@ export function pinOf({ key, siblings }: Pick<PinRecord, 'key' | 'siblings'>): P
   return merged
 }
 
+/** Such a value may be a request that a later release has written, so the record justifies no release. */
+export function hasUnreadable({ key, siblings }: Pick<PinRecord, 'key' | 'siblings'>): boolean {
+  return siblings.some((sibling) => sibling.value && !pinOf({ key, siblings: [sibling] }))
+}
+
 /** Commutative, associative and idempotent, but for the oldest of very many ended wishes. When one ended twice, the later time holds. */
 export function mergePins(a: Pin, b: Pin): Pin {
   const ended = newestOf(uniqueById([...a.ended, ...b.ended].sort((one, other) => one.atMs - other.atMs)))

@@ -7,6 +7,7 @@ import type { Context } from './context.ts'
 import type { Replica } from './holder/holdings.ts'
 import {
   endOf,
+  hasUnreadable,
   isRemoved,
   isTrash,
   isWanted,
@@ -79,7 +80,7 @@ export async function oldestTrash(deps: Context, needBytes: number, { signal }: 
 async function isStillTrash({ records, holdings }: Context, held: Replica, { signal }: Abortable): Promise<boolean> {
   const record = await records.get(held.key, { ownersOnly: true, signal }).catch(() => undefined)
   signal?.throwIfAborted()
-  if (!record || record.stale) return false
+  if (!record || record.stale || hasUnreadable(record)) return false
   const pin = pinOf(record)
   if (!pin || !isWanted(pin)) return true
   await holdings.heard(held, pin)

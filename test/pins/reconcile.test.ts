@@ -60,9 +60,9 @@ test('a replica stays while its machine is a holder, is asked for it again, or t
   fc.assert(property, runs)
 })
 
-test('a record that cannot be read changes nothing', () => {
-  const property = fc.property(copies, facts, (local, known) => {
-    assert.equal(decide(local, recordOf([Uint8Array.of(1)]), known).action, 'keep')
+test('a record with a value that cannot be read changes nothing', () => {
+  const property = fc.property(copies, fc.array(pins, { maxLength: 1 }), facts, (local, readable, known) => {
+    assert.equal(decide(local, recordOf([Uint8Array.of(1), ...readable.map(encodePin)]), known).action, 'keep')
   })
   fc.assert(property, runs)
 })

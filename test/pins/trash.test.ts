@@ -6,7 +6,7 @@ import type { PinInfo } from '../../src/api/pins.ts'
 import { sleep } from '../../src/base/clock.ts'
 import type { PeerId } from '../../src/core/peer.ts'
 import { copiesOf, decodePin, encodePin, isTrash, isWanted, mergePins, type Pin, pinKey } from '../../src/pins/pin.ts'
-import { removed, restored } from '../../src/pins/trash.ts'
+import { oldestTrash, removed, restored } from '../../src/pins/trash.ts'
 import { World } from './world.ts'
 
 const minuteMs = 60_000
@@ -147,6 +147,16 @@ test('what was restored makes no room for anything, also where that has not been
   await world.pin('A', other, { copies: 1 })
   await world.rest(5 * minuteMs)
   assert.deepEqual(await world.holders(restored), ['B'])
+})
+
+test('trash makes no room while its record cannot be read', async () => {
+  const replica = { key: 'pin/any', pin: { wishes: [{ id: 'a.1', expiresMs: 1 }] }, wasHeld: true, sizeBytes: 7 }
+  const evictedWith = (value) => {
+    const records = { get: async (key) => ({ key, siblings: [{ value }] }) }
+    return oldestTrash({ holdings: { all: () => [replica] }, records }, 1, {})
+  }
+  assert.deepEqual(await evictedWith(undefined), [replica])
+  assert.deepEqual(await evictedWith(Uint8Array.of(1)), [])
 })
 
 test('removals and restores that did not see each other merge to the same, whoever merges, also by way of the last release', () => {

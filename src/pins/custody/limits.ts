@@ -1,5 +1,7 @@
 // The limits and times of custody and snapshots, each with its reason.
 // They apply only in a cluster that has restricted roles.
+import { times } from '../../core/times.ts'
+
 const minuteMs = 60_000
 const hourMs = 60 * minuteMs
 const dayMs = 24 * hourMs
@@ -17,7 +19,7 @@ export const custodyLimits = {
 
 export const custodyTimes = {
   /** The shortest period for a folder whose retention no admin has stated. */
-  folderMs: 30 * dayMs,
+  folderMs: times.folderKeepMs,
   /** Removals of the same block within this time share an entry, which therefore lasts this much longer. */
   bucketMs: hourMs,
   /** How far the clocks of an admin and a holder may differ. */

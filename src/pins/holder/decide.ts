@@ -1,5 +1,5 @@
 // The holder's decisions: whether to accept a request, what to do after a fetch has failed, and what to report. Pure; holder.ts owns
-// the state and executes them.
+// the state and executes them. src/pins/reconcile/decide.ts decides when a complete copy is released.
 import type { CID } from 'multiformats/cid'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'

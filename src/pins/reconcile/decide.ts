@@ -2,11 +2,12 @@
 //
 // A machine can have two copies under one key: a *replica*, which it holds for the cluster, and its *own copy* of what was pinned
 // here. They share their blocks. The last of them is released only if the record shows that all pin requests have ended, or if
-// all holders pass an audit at that moment (release-proof.ts). A missing record never releases anything by itself.
+// all holders pass an audit at that moment (release-proof.ts). The exceptions are a replica in the trash that was never complete, and
+// a copy without a record that an admin releases. src/core/roots.ts lists every reason for a release, also those of other callers.
 import type { PeerId } from '../../core/peer.ts'
 import { compareRevisions } from '../groups/record.ts'
 import type { Replica } from '../holder/holdings.ts'
-import { copiesOf, isGroup, isTrash, mergePins, type Pin, pinOf, turnsOf } from '../pin.ts'
+import { copiesOf, hasUnreadable, isGroup, isTrash, mergePins, type Pin, pinOf, turnsOf } from '../pin.ts'
 import type { ReadRecord } from '../ports.ts'
 
 export interface LocalCopies {
@@ -65,8 +66,7 @@ export function decide(
 ): Decision {
   const { self, own } = copies
   const pin = pinOf(record)
-  // A later release may have written a request that this one cannot read.
-  if (!pin && record.siblings.some(({ value }) => value)) return keep
+  if (hasUnreadable(record)) return keep
   const lost = pin && lostUpdate(copies, pin)
   if (lost) return { action: 'publish', pin: { ...mergePins(pin, lost), holders: pin.holders } }
 

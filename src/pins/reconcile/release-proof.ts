@@ -7,7 +7,7 @@ import type { Reason } from '../../core/roots.ts'
 import type { Context } from '../context.ts'
 import { askCoordinators } from '../coordinator/reports.ts'
 import type { CoordinatorReport } from '../messages.ts'
-import { decodePin, isTrash, type Pin, pinOf } from '../pin.ts'
+import { decodePin, hasUnreadable, isTrash, type Pin, pinOf } from '../pin.ts'
 import { allProve, pickOf } from '../proof.ts'
 
 type ReleaseProofDeps = Context<'coordinator' | 'pinSets'>
@@ -36,6 +36,6 @@ export async function reasonToDrop(
   const report = (await askCoordinators(deps, [key], options)).get(key)
   const record = await deps.records.get(key, { ...options, ownersOnly: true })
   const pin = pinOf(record)
-  if (!pin || record.stale) return undefined
+  if (!pin || record.stale || hasUnreadable(record)) return undefined
   return isTrash(pin) ? { kind: 'ended' } : await reasonToRelease(deps, pin, report, options)
 }
