@@ -12,12 +12,13 @@ import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { BlockReader } from '../core/ports.ts'
 import { times } from '../core/times.ts'
-import type { Parts } from './context.ts'
+import type { Context } from './context.ts'
+import type { Coordinator } from './coordinator/coordinator.ts'
 import { noteAuditBegun, noteAuditFailed, noteAuditPassed, type TrackedPin } from './coordinator/tracked-pin.ts'
 import { groupTimes } from './groups/limits.ts'
 import { anySample, askForProof, type ProofDeps, pickOf, proofOf, type Verdict } from './proof.ts'
 
-export type AuditDeps = Omit<ProofDeps, 'store'> & Pick<Parts, 'holdings' | 'coordinator' | 'presence'>
+export type AuditDeps = Omit<ProofDeps, 'store'> & Pick<Context, 'holdings' | 'presence'> & { coordinator: Coordinator }
 
 interface Audited {
   driven: TrackedPin

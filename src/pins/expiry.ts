@@ -5,12 +5,12 @@ import { abortable } from '../base/abort.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Member } from '../core/member.ts'
 import { times } from '../core/times.ts'
-import type { Parts } from './context.ts'
+import type { Context } from './context.ts'
 import { stagedWishId } from './groups/record.ts'
 import type { Pin } from './pin.ts'
 import { type Deadline, hasEnded } from './trash.ts'
 
-type Deps = Pick<Parts, 'membership' | 'presence'>
+type Deps = Pick<Context, 'membership' | 'presence'>
 
 /** An add may have finished while its machine was cut off, and that machine may have deleted its own copy by then. */
 export function hasExpiredWish({ presence }: Deps, { wishes }: Pin, deadline: Deadline): boolean {
@@ -25,7 +25,7 @@ export function mayBeRemoved({ membership, presence }: Deps, { ended }: Pin, now
 
 /** True if most members are seen, and another clock has been heard unless there is none. Asks up to `most` members. */
 export async function mayEndWishes(
-  deps: Deps & Pick<Parts, 'peers' | 'time' | 'log'>,
+  deps: Deps & Pick<Context, 'peers' | 'time' | 'log'>,
   most: number,
   signal: AbortSignal,
 ): Promise<boolean> {

@@ -8,9 +8,10 @@ import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import { times } from '../core/times.ts'
 import { chooseHolders } from './choose.ts'
-import type { Parts } from './context.ts'
+import type { Context } from './context.ts'
 import { walkOfPin } from './coordinator/situation.ts'
 import type { TrackedPin } from './coordinator/tracked-pin.ts'
+import type { Parts } from './parts.ts'
 import { copiesOf, offloadersOf, type Pin } from './pin.ts'
 
 /** Who had room for so many of a size has room for one, whatever has come since. */
@@ -45,14 +46,17 @@ export async function isPlenty(
 }
 
 /** False where too few members are here for the copies of a pin: however long one waits, the others say nothing. */
-export function isWaitingWorthIt({ membership, presence }: Pick<Parts, 'membership' | 'presence'>, pin: Pin): boolean {
+export function isWaitingWorthIt(
+  { membership, presence }: Pick<Context, 'membership' | 'presence'>,
+  pin: Pin,
+): boolean {
   const isHere = (peer: PeerId) => peer === membership.self || presence.seesPeer(peer)
   return membership.view().members.filter(({ peer, capacity }) => capacity > 0 && isHere(peer)).length >= copiesOf(pin)
 }
 
 /** Looks until it is known whether a pin gets its copies, and no longer than a moment. */
 export async function lookAhead(
-  { clock }: Pick<Parts, 'clock'>,
+  { clock }: Pick<Context, 'clock'>,
   look: () => Promise<PinInfo | undefined>,
   { signal }: Abortable,
 ): Promise<PinInfo | undefined> {

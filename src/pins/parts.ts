@@ -3,12 +3,13 @@
 
 import type { CID } from 'multiformats/cid'
 import type { Scope } from '../base/scope.ts'
+import type { Worker } from '../base/worker.ts'
 import type { Calls } from '../core/ports.ts'
 import { prefixed } from '../core/prefixed.ts'
 import { equalRights } from '../core/rights.ts'
 import { AuditWorker } from './audit.ts'
 import { ClusterTime } from './cluster-time.ts'
-import type { Parts } from './context.ts'
+import type { Context } from './context.ts'
 import { Coordinator } from './coordinator/coordinator.ts'
 import { tellCoordinators } from './coordinator/reports.ts'
 import { Custody } from './custody/custody.ts'
@@ -36,6 +37,20 @@ import { ProvenTime } from './time/proven-time.ts'
 import { Upgrades } from './upgrades.ts'
 
 const protocol = '/potluck/replicas/1.0.0'
+
+/** Each part uses only those before it. */
+export interface Parts extends Context {
+  coordinator: Coordinator
+  holder: Holder
+  groups: Groups
+  local: LocalGroups
+  pinSets: PinSets
+  reconciler: Reconciler
+  history: History
+  kept: KeptCopies
+  pool: Pool
+  workers: Worker[]
+}
 
 /** `register` writes a record for a root that is kept here already. */
 export async function openParts(

@@ -10,7 +10,8 @@ import type { PeerId } from '../core/peer.ts'
 import type { Table } from '../core/ports.ts'
 import type { Reason } from '../core/roots.ts'
 import { keyIdIn } from '../core/sealed.ts'
-import type { Parts } from './context.ts'
+import type { Coordinator } from './coordinator/coordinator.ts'
+import type { History } from './custody/history.ts'
 import type { FolderHooks, FolderSet, ReplicatedFolder, StoredSet } from './folder-set.ts'
 import { isOfPin, prefixOfSet, setOfKey } from './group-keys.ts'
 import { FolderGroups } from './groups/folder-groups.ts'
@@ -20,9 +21,11 @@ import type { LiveSetDeps } from './groups/live-set.ts'
 import { coveredRow, LiveSet } from './groups/live-set.ts'
 import { localRange, localRows } from './groups/local-groups.ts'
 import { readManifest } from './groups/manifest.ts'
+import type { PinSets } from './groups/pin-sets.ts'
 import { roleChange, withPlacement } from './groups/placement.ts'
 import { SealedIndex, type SealedIndexDeps } from './groups/sealed-index.ts'
 import type { SetBuilder, SetOptions } from './groups/set-builder.ts'
+import type { Holder } from './holder/holder.ts'
 import type { KeptCopies } from './kept-copies.ts'
 import { announcedRow } from './locks/formats.ts'
 import type { Locks } from './locks/locks.ts'
@@ -32,7 +35,13 @@ import type { Sealing } from './sealing.ts'
 import { removed, restored } from './trash.ts'
 import type { Upgrades } from './upgrades.ts'
 
-type PoolDeps = LiveSetDeps & Pick<Parts, 'coordinator' | 'history' | 'holder' | 'kept' | 'pinSets'>
+type PoolDeps = LiveSetDeps & {
+  coordinator: Coordinator
+  history: History
+  holder: Holder
+  kept: KeptCopies
+  pinSets: PinSets
+}
 
 export class Pool {
   /** Which members have a block or a copy, and which are here. */

@@ -8,13 +8,12 @@ import { type Member, sleepersOf, votersOf } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership, Table } from '../core/ports.ts'
 import { times } from '../core/times.ts'
-import type { Parts } from './context.ts'
-import type { PinsSettings } from './ports.ts'
+import type { PinsDeps, PinsSettings } from './ports.ts'
 
 const prefix = 'away/'
 const prefixEnd = 'away0'
 
-type PresenceDeps = Pick<Parts, 'membership' | 'clock' | 'standby'> & { table: Table }
+type PresenceDeps = Pick<PinsDeps, 'membership' | 'clock' | 'standby'> & { table: Table }
 
 /** A member that is away for longer is replaced. */
 type Graces = Pick<PinsSettings, 'graceMs' | 'sleepMs'>

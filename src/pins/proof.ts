@@ -12,12 +12,12 @@ import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { LinksOf } from '../core/ports.ts'
 import { times } from '../core/times.ts'
-import type { Parts } from './context.ts'
+import type { Context } from './context.ts'
 import { sampleManifest } from './groups/manifest.ts'
 import type { Pin } from './pin.ts'
 
 export type ProofDeps = Pick<
-  Parts,
+  Context,
   'membership' | 'store' | 'fetcher' | 'linksOf' | 'peers' | 'clock' | 'random' | 'log'
 >
 

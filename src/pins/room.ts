@@ -6,10 +6,16 @@
 import type { CID } from 'multiformats/cid'
 import { textOf } from '../base/bytes.ts'
 import type { HeldCount, Lease } from '../core/ports.ts'
-import type { Parts } from './context.ts'
+import type { Custody } from './custody/custody.ts'
+import type { Holdings } from './holder/holdings.ts'
+import type { Locks } from './locks/locks.ts'
+import type { PinsDeps } from './ports.ts'
 
-type RoomDeps = Pick<Parts, 'store' | 'holdings' | 'diskFreeBytes' | 'onLetGo'> &
-  Partial<Pick<Parts, 'custody' | 'locks'>>
+type RoomDeps = Pick<PinsDeps, 'store' | 'diskFreeBytes' | 'onLetGo'> & {
+  holdings: Holdings
+  custody?: Custody
+  locks?: Locks
+}
 
 /** `later`: there may be room when what is on its way has come, or what was let go has gone. */
 export type Verdict = 'fits' | 'later' | 'full'

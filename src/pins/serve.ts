@@ -7,19 +7,23 @@ import type { AnswerCall } from '../core/ports.ts'
 import { requireRight } from '../core/rights.ts'
 import { answerAudit } from './audit.ts'
 import type { Context } from './context.ts'
+import type { Coordinator } from './coordinator/coordinator.ts'
 import { reportOn } from './coordinator/reports.ts'
 import { custodyOf, snapshotsAt } from './custody/answers.ts'
 import { PinsError } from './errors.ts'
+import type { PinSets } from './groups/pin-sets.ts'
+import type { Holder } from './holder/holder.ts'
 import { type Answer, answers, type Doubt, type Request, requests } from './messages.ts'
 import { onOneSiteHere } from './one-site.ts'
 import { pinKey } from './pin.ts'
+import type { Reconciler } from './reconcile/reconciler.ts'
 import { waitingHere } from './shortage.ts'
 import { poolLevel } from './upgrades.ts'
 
 /** About what one place takes in a message. */
 const bytesOfPlace = 256
 
-export type ServeDeps = Context<'coordinator' | 'holder' | 'reconciler' | 'pinSets'>
+export type ServeDeps = Context & { coordinator: Coordinator; holder: Holder; reconciler: Reconciler; pinSets: PinSets }
 
 export function answerCalls(deps: ServeDeps): AnswerCall {
   return async (bytes, from) => {

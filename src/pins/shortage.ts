@@ -9,6 +9,7 @@ import { votersOf } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import { times } from '../core/times.ts'
 import type { Context } from './context.ts'
+import type { Coordinator } from './coordinator/coordinator.ts'
 import { askCoordinators, type ReportDeps, reportOn } from './coordinator/reports.ts'
 
 import { isOfPin, setOfKey } from './group-keys.ts'
@@ -18,7 +19,7 @@ import { copiesOf, decodePinOf, isWanted } from './pin.ts'
 import type { Shortage } from './ports.ts'
 import { hasPossibleCopies, untrackedText } from './safety/verdict.ts'
 
-type ShortageDeps = Context<'coordinator'> & { list: () => AsyncIterable<PinInfo> }
+type ShortageDeps = Context & { coordinator: Coordinator; list: () => AsyncIterable<PinInfo> }
 
 /** Of the pins and groups that this peer drives; the commonest reasons first. */
 export function waitingHere(

@@ -7,9 +7,11 @@ import { sleep } from '../base/clock.ts'
 import { type StepResult, WakeableWorker } from '../base/worker.ts'
 import type { Member } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
-import type { Context } from './context.ts'
 import { PinsError } from './errors.ts'
 import { groupTimes } from './groups/limits.ts'
+import type { Peers } from './peers.ts'
+import type { PinsDeps } from './ports.ts'
+import type { Presence } from './presence.ts'
 
 /** What a release understands; later releases raise it. */
 const levels = { groups: 1, roles: 2, form3: 3, conversion: 4 }
@@ -17,7 +19,10 @@ export const poolLevel = levels.conversion
 /** Of a member's record, and of the local row that remembers it. */
 const prefix = 'level/'
 
-type UpgradesDeps = Pick<Context, 'membership' | 'presence' | 'peers' | 'records' | 'table' | 'readableTable' | 'clock'>
+type UpgradesDeps = Pick<PinsDeps, 'membership' | 'records' | 'table' | 'readableTable' | 'clock'> & {
+  presence: Presence
+  peers: Peers
+}
 
 export class Upgrades extends WakeableWorker {
   readonly name = 'releases of members'

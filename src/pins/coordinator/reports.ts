@@ -9,7 +9,7 @@ import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
 import { formatSize, formatTime } from '../../core/units.ts'
-import type { Parts } from '../context.ts'
+import type { Context } from '../context.ts'
 import type { Cause, CoordinatorReport, ReportedHolder, Told } from '../messages.ts'
 import { copiesOf, encodePin, type Pin } from '../pin.ts'
 import type { Presence } from '../presence.ts'
@@ -18,7 +18,7 @@ import type { Coordinator } from './coordinator.ts'
 import type { Plan } from './plan.ts'
 import type { TrackedPin } from './tracked-pin.ts'
 
-export type ReportDeps = Pick<Parts, 'coordinator' | 'presence' | 'peers' | 'log'>
+export type ReportDeps = Pick<Context, 'presence' | 'peers' | 'log'> & { coordinator: Coordinator }
 
 /** A key that no owner reports on is left out. */
 export async function askCoordinators(

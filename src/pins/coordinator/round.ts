@@ -5,7 +5,7 @@ import { sentenceOf } from '../../base/errors.ts'
 import { chunksOf } from '../../base/parallel.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Parts } from '../context.ts'
+import type { Context } from '../context.ts'
 import type { HolderProgress, HoldRequest } from '../messages.ts'
 import { encodePin } from '../pin.ts'
 import type { Decision } from './decide.ts'
@@ -24,7 +24,7 @@ export interface Outcome {
   isMoving: boolean
 }
 
-export type RoundDeps = Pick<Parts, 'records' | 'peers' | 'clock' | 'log'>
+export type RoundDeps = Pick<Context, 'records' | 'peers' | 'clock' | 'log'>
 
 type Round = RoundDeps & { outcome: Outcome; signal: AbortSignal }
 type Asked = { peer: PeerId; tracked: TrackedPin; request: HoldRequest }

@@ -9,17 +9,18 @@ import { TurnsByKey } from '../../base/turns.ts'
 import { keyOfBlock } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { TableOperation } from '../../core/ports.ts'
-import type { Reason } from '../../core/roots.ts'
-import type { Context } from '../context.ts'
+import type { Rights } from '../../core/rights.ts'
+import type { NamedRoots, Reason } from '../../core/roots.ts'
 import { isOfPin, prefixOfSet } from '../group-keys.ts'
 import { compareManifests } from '../groups/manifest.ts'
 import type { Pin } from '../pin.ts'
+import type { PinsDeps } from '../ports.ts'
 import { type CustodyEntry, entries, type Observed, observations, rowsBelow, wholeMs } from './formats.ts'
 import { Journal } from './journal.ts'
 import { custodyLimits, custodyTimes } from './limits.ts'
 import { compareRanks, isSafeMove, observe, parseCid, rankOf } from './rules.ts'
 
-type CustodyDeps = Pick<Context, 'rights' | 'table' | 'named' | 'store' | 'clock'>
+type CustodyDeps = Pick<PinsDeps, 'table' | 'store' | 'clock'> & { rights: Rights; named: NamedRoots }
 
 /** A copy on this machine. `isHeld`: it counts against the capacity. */
 export interface Copy {

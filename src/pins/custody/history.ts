@@ -6,8 +6,8 @@ import type { Abortable } from '../../base/abort.ts'
 import { eachOf } from '../../base/parallel.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { may, type Role } from '../../core/rights.ts'
-import type { Context } from '../context.ts'
 import { isOfPin } from '../group-keys.ts'
+import type { GroupsContext } from '../groups/groups.ts'
 import { groupLimits } from '../groups/limits.ts'
 import { lockReleasePrefix, lockReleases } from '../locks/formats.ts'
 import { isReleasableMode, lastSerial } from '../locks/notices.ts'
@@ -42,9 +42,9 @@ export interface Snapshots {
 const trusted: readonly Role[] = ['admin', 'storage', 'member']
 
 export class History {
-  readonly #deps: Context<'groups'>
+  readonly #deps: GroupsContext
 
-  constructor(deps: Context<'groups'>) {
+  constructor(deps: GroupsContext) {
     this.#deps = deps
   }
 

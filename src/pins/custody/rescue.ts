@@ -6,7 +6,7 @@ import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { limits } from '../../core/limits.ts'
 import { addPin } from '../adding.ts'
-import type { Parts } from '../context.ts'
+import type { Parts } from '../parts.ts'
 import { restore } from '../removing.ts'
 
 /** See `Pins.restore`. A pin in the trash may have forged manifests too. */

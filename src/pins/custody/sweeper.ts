@@ -4,8 +4,8 @@
 import { sentenceOf } from '../../base/errors.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import { counted } from '../../core/units.ts'
-import type { Context } from '../context.ts'
 import { isGroupKey, isOfPin, setOfKey } from '../group-keys.ts'
+import type { GroupsContext } from '../groups/groups.ts'
 import { LockExpiry } from '../locks/expiry.ts'
 import {
   claimedPeriodKey,
@@ -26,7 +26,7 @@ const isOfFolder = (key: string): boolean => isGroupKey(key) && !isOfPin(key)
 
 export class CustodySweeper implements Worker, Disposable {
   readonly name = 'custody of removed content'
-  readonly #deps: Context<'groups'>
+  readonly #deps: GroupsContext
   readonly #due = new Set<string>()
   readonly #stops: (() => void)[]
   readonly #locks: LockExpiry
@@ -34,7 +34,7 @@ export class CustodySweeper implements Worker, Disposable {
   #sweptAtMs = Number.NEGATIVE_INFINITY
   #wake = (): void => {}
 
-  constructor(deps: Context<'groups'>) {
+  constructor(deps: GroupsContext) {
     this.#deps = deps
     this.#locks = new LockExpiry(deps, () => this.#wake())
     deps.custody.onChange = (key) => this.#checkSoon(key)

@@ -13,6 +13,7 @@ import type { RingMember } from '../../core/member.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { BlockReader, Lease } from '../../core/ports.ts'
 import type { Context } from '../context.ts'
+import type { Coordinator } from '../coordinator/coordinator.ts'
 import { askCoordinators } from '../coordinator/reports.ts'
 import { PinsError } from '../errors.ts'
 import type { Probed } from '../folder-set.ts'
@@ -28,7 +29,10 @@ import { type Contents, readManifest } from './manifest.ts'
 import { groupBytesOf, initialPlaces } from './placement.ts'
 import { compareRevisions, type Placement } from './record.ts'
 
-interface GroupsDeps extends Context<'coordinator'> {
+export type GroupsContext = Context & { groups: Groups }
+
+interface GroupsDeps extends Context {
+  coordinator: Coordinator
   /** Has this peer compare its copies of these groups with their records now. */
   release: (keys: string[]) => void
   sealing?: Sealing

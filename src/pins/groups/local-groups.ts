@@ -11,7 +11,6 @@ import { limits } from '../../core/limits.ts'
 import { type Reason, superseded } from '../../core/roots.ts'
 import { bytes, flag, message, row } from '../../core/shapes.ts'
 import { counted } from '../../core/units.ts'
-import type { Context } from '../context.ts'
 import { PinsError } from '../errors.ts'
 import { isOfPin } from '../group-keys.ts'
 import type { Notice } from '../locks/notices.ts'
@@ -19,6 +18,7 @@ import { decodePinOf, encodePin, type GroupPin, isWanted } from '../pin.ts'
 import type { GuardedCopy } from '../protection.ts'
 import { byHolders } from '../safety/deletion.ts'
 import type { GroupState } from '../safety/verdict.ts'
+import type { GroupsContext } from './groups.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import { readManifest } from './manifest.ts'
 import { withNotices } from './record.ts'
@@ -42,7 +42,7 @@ export const localRows = message(
 
 export class LocalGroups extends WakeableWorker {
   readonly name = 'waiting for proofs of new groups'
-  readonly #deps: Context<'groups'>
+  readonly #deps: GroupsContext
   readonly #all = new Map<string, LocalGroup>()
   /** With the monotonic time at which their driver is asked next, and how often it has been asked since their last change. */
   readonly #pending = new Map<string, { dueMs: number; attempts: number }>()
@@ -51,13 +51,13 @@ export class LocalGroups extends WakeableWorker {
   readonly #turns = new TurnsByKey<string>()
   #writtenBytes = 0
 
-  private constructor(deps: Context<'groups'>) {
+  private constructor(deps: GroupsContext) {
     super()
     this.#deps = deps
   }
 
   /** Releases before 0.4.0 wrote a row and its root separately. A crash of theirs is repaired here. */
-  static async open(deps: Context<'groups'>): Promise<LocalGroups> {
+  static async open(deps: GroupsContext): Promise<LocalGroups> {
     const local = new LocalGroups(deps)
     for (const [name, value] of [...deps.table.range(localRange)]) {
       const key = name.slice(prefix.length)

@@ -11,6 +11,7 @@ import type { PeerId } from '../../core/peer.ts'
 import { counted } from '../../core/units.ts'
 import { hasAllBlocks, walkBlocks } from '../../core/walk.ts'
 import type { Context } from '../context.ts'
+import type { Coordinator } from '../coordinator/coordinator.ts'
 import { PinsError } from '../errors.ts'
 import { keysOfSet, setOfKey } from '../group-keys.ts'
 import {
@@ -29,12 +30,14 @@ import {
 import { allProve, pickOf } from '../proof.ts'
 import { byHolders } from '../safety/deletion.ts'
 import { type GroupState, holdersOf, isUntracked } from '../safety/verdict.ts'
+import type { Groups } from './groups.ts'
 import { groupLimits, groupTimes } from './limits.ts'
+import type { LocalGroups } from './local-groups.ts'
 import { isStuck } from './maintenance.ts'
 import { type GroupSet, stagedWishId } from './record.ts'
 import { SetBuilder, type SetOptions } from './set-builder.ts'
 
-type PinSetsDeps = Context<'coordinator' | 'groups' | 'local'>
+type PinSetsDeps = Context & { coordinator: Coordinator; groups: Groups; local: LocalGroups }
 
 export class PinSets extends WakeableWorker {
   readonly name = 'pins that are held as groups'

@@ -13,11 +13,15 @@ import { keysOfSet, pinSetPrefix, prefixOfSet } from '../group-keys.ts'
 import { type GroupPin, mergePins, type Wish, withoutWishes } from '../pin.ts'
 import { type GroupState, isReplicated } from '../safety/verdict.ts'
 import type { Entry } from '../sealing.ts'
+import type { Groups } from './groups.ts'
 import { groupLimits, groupTimes } from './limits.ts'
+import type { LocalGroups } from './local-groups.ts'
 import { buildManifest, bytesOf, entryOf, noContents } from './manifest.ts'
 import { type GroupSet, type Placement, stagedWishId } from './record.ts'
 
-export type SetBuilderDeps = Omit<Context<'groups' | 'local'>, 'store'> & { store: BlockStore & Losses }
+export type SetBuilderDeps = Omit<Context & { groups: Groups; local: LocalGroups }, 'store'> & {
+  store: BlockStore & Losses
+}
 
 export interface SetOptions extends Abortable {
   copies: number

@@ -8,12 +8,22 @@ import { decode, encode } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
 import { equals } from 'uint8arrays/equals'
 import { TurnsByKey } from '../../base/turns.ts'
+import type { PeerId } from '../../core/peer.ts'
 import type { TableOperation } from '../../core/ports.ts'
-import { type Reason, type RootEdit, type RootsChange, releasesOf, superseded } from '../../core/roots.ts'
-import type { Context } from '../context.ts'
+import {
+  type NamedRoots,
+  type Reason,
+  type RootEdit,
+  type RootsChange,
+  releasesOf,
+  superseded,
+} from '../../core/roots.ts'
+import type { Custody } from '../custody/custody.ts'
 import { rowsBelow } from '../custody/formats.ts'
 import { groupPrefix, isGroupKey } from '../group-keys.ts'
+import type { Locks } from '../locks/locks.ts'
 import { cidOfKey, decodePin, encodePin, mergePins, type Pin, pinKey, pinPrefix } from '../pin.ts'
+import type { PinsDeps } from '../ports.ts'
 import type { GuardedCopy } from '../protection.ts'
 
 /** A pin or group that this machine holds or is fetching. */
@@ -44,7 +54,12 @@ export interface PendingRequest {
   readonly hadRoot: boolean
 }
 
-type HoldingsDeps = Pick<Context, 'table' | 'roots' | 'named' | 'self'> & Partial<Pick<Context, 'custody' | 'locks'>>
+type HoldingsDeps = Pick<PinsDeps, 'table' | 'roots'> & {
+  named: NamedRoots
+  self: PeerId
+  custody?: Custody
+  locks?: Locks
+}
 
 const [replicaPrefix, ownPrefix, pendingPrefix] = ['held/', 'kept/', 'pending/']
 const recheckRow = 'doubted'

@@ -1,22 +1,22 @@
 // Ends the locks of this machine: those that have run out by its proven time or its `lock.max`, and the governance locks and holds
 // that an admin has released. It runs as part of the custody sweeper.
-import type { Context } from '../context.ts'
 import { wholeMs } from '../custody/formats.ts'
 import { custodyTimes } from '../custody/limits.ts'
 import { valuesOf } from '../custody/rules.ts'
+import type { GroupsContext } from '../groups/groups.ts'
 import { withNotices } from '../groups/record.ts'
 import { type LockedGroup, type LockRelease, lockReleasePrefix, lockReleases, type Seen } from './formats.ts'
 import { idOfNotice, inForce, isReleasableMode } from './notices.ts'
 import { isReleased, remainingMs } from './rules.ts'
 
 export class LockExpiry implements Disposable {
-  readonly #deps: Context<'groups'>
+  readonly #deps: GroupsContext
   readonly #wake: () => void
   readonly #releases = new Map<string, LockRelease[]>()
   #readAtMs = Number.NEGATIVE_INFINITY
   #stop: (() => void) | undefined
 
-  constructor(deps: Context<'groups'>, wake: () => void) {
+  constructor(deps: GroupsContext, wake: () => void) {
     this.#deps = deps
     this.#wake = wake
     deps.locks.onChange = wake

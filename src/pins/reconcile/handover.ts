@@ -6,14 +6,17 @@ import { sentenceOf } from '../../base/errors.ts'
 import { chunksOf } from '../../base/parallel.ts'
 import { limits } from '../../core/limits.ts'
 import type { Context } from '../context.ts'
+import type { Coordinator } from '../coordinator/coordinator.ts'
 import { askCoordinators } from '../coordinator/reports.ts'
+import type { PinSets } from '../groups/pin-sets.ts'
+import type { Holder } from '../holder/holder.ts'
 import type { Replica } from '../holder/holdings.ts'
 import type { CoordinatorReport } from '../messages.ts'
 import { cidOfKey, decodePinOf, isTrash, type Pin } from '../pin.ts'
 import { allProve } from '../proof.ts'
 import { reasonToDrop } from './release-proof.ts'
 
-export type HandoverDeps = Context<'coordinator' | 'pinSets' | 'holder'>
+export type HandoverDeps = Context & { coordinator: Coordinator; pinSets: PinSets; holder: Holder }
 
 export class Handover {
   readonly #deps: HandoverDeps

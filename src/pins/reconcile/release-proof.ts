@@ -5,12 +5,14 @@ import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Reason } from '../../core/roots.ts'
 import type { Context } from '../context.ts'
+import type { Coordinator } from '../coordinator/coordinator.ts'
 import { askCoordinators } from '../coordinator/reports.ts'
+import type { PinSets } from '../groups/pin-sets.ts'
 import type { CoordinatorReport } from '../messages.ts'
 import { decodePin, hasUnreadable, isTrash, type Pin, pinOf } from '../pin.ts'
 import { allProve, pickOf } from '../proof.ts'
 
-type ReleaseProofDeps = Context<'coordinator' | 'pinSets'>
+type ReleaseProofDeps = Context & { coordinator: Coordinator; pinSets: PinSets }
 
 /** Undefined unless all requests have ended, or the holders are enough and all pass an audit. */
 export async function reasonToRelease(

@@ -7,7 +7,10 @@ import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
-import type { Context } from '../context.ts'
+import type { ClusterTime } from '../cluster-time.ts'
+import type { Peers } from '../peers.ts'
+import type { PinsDeps } from '../ports.ts'
+import type { Presence } from '../presence.ts'
 import { advanced, compared, expiredBeforeMs, type Reckoning, startReckoning, unprovenMs } from './reckoning.ts'
 
 export interface PassedTime {
@@ -19,7 +22,7 @@ export interface PassedTime {
   expiredBeforeMs(periodMs: number): number
 }
 
-type Deps = Pick<Context, 'clock' | 'table' | 'time' | 'membership' | 'presence' | 'peers'>
+type Deps = Pick<PinsDeps, 'clock' | 'table' | 'membership'> & { time: ClusterTime; presence: Presence; peers: Peers }
 
 const row = 'passed-time'
 

@@ -1,3 +1,5 @@
+// Judges a conversion: every machine goes on in the private folder with all that any of them wrote, the plain copies are gone,
+// and no plaintext has gone where it may not.
 import { differencesOf } from '../folders/ending.ts'
 import type { Judged } from '../judged.ts'
 import { Dags } from '../peer/dags.ts'

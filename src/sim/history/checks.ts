@@ -12,7 +12,7 @@ import type { Judged } from '../judged.ts'
 import type { Peer } from '../peer/program.ts'
 import { pick } from '../random.ts'
 import type { Shared } from './record.ts'
-import type { HistoryWorkload } from './workload.ts'
+import type { HistoryView } from './view.ts'
 
 const finalRestores = 4
 
@@ -33,11 +33,11 @@ export async function rowOf({ nodes, state }: SharedState, path: string): Promis
   return row
 }
 
-function usersOf({ stage, machines }: HistoryWorkload): Peer[] {
+function usersOf({ stage, machines }: HistoryView): Peer[] {
   return stage.ledger.members().filter(({ name }) => machines.get(name).role !== 'holder')
 }
 
-export async function checkVersions(view: HistoryWorkload, judged: Judged): Promise<void> {
+export async function checkVersions(view: HistoryView, judged: Judged): Promise<void> {
   const { record, machines, realMs } = view
   const users = usersOf(view)
   // A machine whose clock is behind keeps the versions that have expired for the others.
@@ -78,14 +78,14 @@ export async function checkVersions(view: HistoryWorkload, judged: Judged): Prom
   await view.name.check(users[0]!, judged)
 }
 
-export async function checkRestores(view: HistoryWorkload, judged: Judged): Promise<void> {
+export async function checkRestores(view: HistoryView, judged: Judged): Promise<void> {
   for (let count = 0; count < finalRestores; count++)
     await restoreAndCheck(view, pick(view.stage.random, usersOf(view)), judged, { isHealed: true })
 }
 
 /** Restores a file to the time of a random version. Until all is healed the restore may fail, but not give something else. */
 export async function restoreAndCheck(
-  view: HistoryWorkload,
+  view: HistoryView,
   peer: Peer,
   judged: Judged,
   { isHealed = false } = {},

@@ -6,7 +6,7 @@ import { differencesOf } from '../folders/ending.ts'
 import type { Peer, PeerProgram } from '../peer/program.ts'
 import { pick } from '../random.ts'
 import type { Shared } from './record.ts'
-import type { HistoryWorkload } from './workload.ts'
+import type { HistoryView } from './view.ts'
 
 export type Part = 'machine' | 'home' | 'files'
 
@@ -22,14 +22,14 @@ interface Snapshot {
 const checker = 'an older disk is not shared'
 
 export class Snapshots {
-  readonly #workload: HistoryWorkload
+  readonly #workload: HistoryView
   readonly #taken = new Map<Peer, Snapshot[]>()
   /** Machines whose folder's disk has gone back, with what it has that must not be reported. */
   readonly #doubtful = new Map<Peer, ReadonlyMap<string, string | null | undefined>>()
   /** Machines that have been rolled back. */
   readonly #disturbed = new Set<Peer>()
 
-  constructor(workload: HistoryWorkload) {
+  constructor(workload: HistoryView) {
     this.#workload = workload
   }
 

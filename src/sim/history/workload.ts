@@ -16,17 +16,17 @@ import { isCurrentIn, restoreAndCheck, rowOf } from './checks.ts'
 import { GrowingName } from './name.ts'
 import { type Moment, type Shared, VersionRecord } from './record.ts'
 import { Snapshots } from './snapshots.ts'
+import type { HistoryView } from './view.ts'
 
 const paths = ['a', 'b', 'c', 'd/a', 'd/b']
 const burst = { saves: limits.folderVersionsLast + 12, everyMs: 450 }
 
-export class HistoryWorkload implements Workload {
+export class HistoryWorkload implements Workload, HistoryView {
   readonly stage: Stage
   readonly machines: Machines
   readonly record: VersionRecord
   readonly name: GrowingName
   readonly snapshots: Snapshots
-  /** By machine, the versions and the words of the name that its home was last seen to have. */
   readonly kept = new Map<string, ReadonlySet<Shared | string>>()
   readonly #shape: NonNullable<Shape['history']>
   readonly #texts = new Map<string, string>()
@@ -43,7 +43,6 @@ export class HistoryWorkload implements Workload {
     this.snapshots = new Snapshots(this)
   }
 
-  /** Simulated time, with what was skipped. No machine's clock affects it. */
   get realMs(): number {
     return this.stage.cluster.time.nowMs + this.stage.cluster.skippedMs
   }
