@@ -17,7 +17,8 @@ import { folderLimits } from '../../src/folders/limits.ts'
 import { FolderRecords } from '../../src/folders/records.ts'
 import { statusOfFolder } from '../../src/folders/status.ts'
 import { PinsError } from '../../src/pins/errors.ts'
-import type { Records, ShownSibling } from '../../src/records/types.ts'
+import type { Records } from '../../src/records/records.ts'
+import type { ShownSibling } from '../../src/records/types.ts'
 import { openMemoryStore } from '../../src/store/memory.ts'
 import { MemoryDisk } from '../../src/store/memory-disk.ts'
 import type { Store } from '../../src/store/open.ts'
@@ -86,6 +87,7 @@ function emptyPool() {
     open: () => set,
     replicate: () => ({ ...set, worker, isActive: false }),
     gate: () => handle,
+    coordinatedFolders: () => [],
     upgrades: { pending: () => ['B'], isOutdated: () => true },
     ...{ remove: nothing, restore: nothing, resign: nothing, forget: nothing },
   }
