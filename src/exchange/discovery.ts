@@ -11,7 +11,7 @@ import type { FindProviders } from '../core/ports.ts'
 import { exchangeLimits } from './limits.ts'
 import type { Want, Wants } from './wants.ts'
 
-export interface DiscoveryDeps {
+export interface SearchContext {
   self: PeerId
   root: CID
   wants: Wants
@@ -20,6 +20,9 @@ export interface DiscoveryDeps {
   clock: Clock
   log: Log
   signal: AbortSignal
+}
+
+export interface DiscoveryDeps extends SearchContext {
   onFound: (peer: PeerInfo) => void
   /** A search for the root begins. */
   onSearch: () => void

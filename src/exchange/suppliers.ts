@@ -1,31 +1,20 @@
 // The suppliers of one fetch: dials the peers that discovery finds, replaces suppliers that have nothing more to give, and
 // widens the search when a block is unavailable. What is asked of them and what becomes of their answers is up to the session.
 import type { CID } from 'multiformats/cid'
-import type { Clock } from '../base/clock.ts'
-import type { Log } from '../base/log.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
-import type { FetchOptions, FetchReport, FindProviders } from '../core/ports.ts'
+import type { FetchOptions, FetchReport } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { formatTime } from '../core/units.ts'
-import { Discovery, searchAgainMostMs } from './discovery.ts'
+import { Discovery, type SearchContext, searchAgainMostMs } from './discovery.ts'
 import type { ExchangeError } from './errors.ts'
 import { hopeless, waiting } from './hopeless.ts'
 import { exchangeLimits } from './limits.ts'
 import { Providers } from './providers.ts'
 import type { Silence } from './silence.ts'
 import type { SupplierLine } from './supplier-line.ts'
-import type { Wants } from './wants.ts'
 
-export interface SuppliersDeps {
-  self: PeerId
-  root: CID
-  wants: Wants
+export interface SuppliersDeps extends SearchContext {
   silence: Silence
-  findProviders: FindProviders
-  members: () => readonly PeerInfo[]
-  clock: Clock
-  log: Log
-  signal: AbortSignal
   /** Dials a peer and passes the result to `add`. */
   connect: (provider: PeerInfo) => Promise<void>
   onClosed: (line: SupplierLine) => void

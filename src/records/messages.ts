@@ -170,7 +170,6 @@ const envelope: Shape<TypeOf<typeof plainEnvelope> & TypeOf<typeof sender>> = {
     return { ...plain, ...sender.read((packed as Record<string, unknown>[])[2]!.sender ?? {}, refuse) }
   },
 }
-export type Envelope = TypeOf<typeof envelope>
 
 export const bounds = { bytesMax: limits.callBytesMax, refuse: invalid }
 /** Reading throws RECORD_INVALID. */

@@ -3,6 +3,7 @@
 import { parseTime } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Output } from '../output.ts'
+import { shareOf } from './sim-lookup.ts'
 
 export const networkFlags: [flag: string, explain: string][] = [
   [
@@ -27,7 +28,7 @@ export async function simNetwork(output: Output, signal: AbortSignal, flags: Rec
     nodes,
     processes: within('processes', text('processes', '4'), { least: 1, most: Math.min(processesMax, nodes) }),
     seed: within('seed', text('seed', '1'), { least: 0, most: 2 ** 32 - 1 }),
-    churnPerMinute: share(text('churn', '10%/min')),
+    churnPerMinute: shareOf('churn', text('churn', '10%/min').replace(/\/min\s*$/, ''), 100),
     churnMs: within('minutes', text('minutes', '1'), { least: 0, most: minutesMax, whole: false }) * parseTime('1m'),
     restMs: parseTime('15s'),
     settleMs: parseTime('10s'),
@@ -49,11 +50,4 @@ function within(
   if (!isRight)
     throw new NodeError('REQUEST_INVALID', `--${flag} takes a number from ${least} to ${most}, and '${text}' is none`)
   return value
-}
-
-/** '10%/min', or '10%': parts of 1 in a minute. */
-function share(text: string): number {
-  const percent = Number(/^(\d+(?:\.\d+)?)%(?:\/min)?$/.exec(text.trim())?.[1])
-  if (percent >= 0 && percent <= 100) return percent / 100
-  throw new NodeError('REQUEST_INVALID', `--churn takes a share of the peers, 0% to 100%/min, and '${text}' is none`)
 }

@@ -16,21 +16,6 @@ import { networkFlags, simNetwork } from './sim-network.ts'
 import { scaleFlags, simScale } from './sim-scale.ts'
 import { simSweep, sweepFlags } from './sim-sweep.ts'
 
-const wholePeer = [
-  'peer',
-  'claims',
-  'pins',
-  'folders',
-  'disks',
-  'history',
-  'household',
-  'pool',
-  'conversion',
-  'locks',
-  'rights',
-  'kits',
-]
-
 export const registerSim: Register = (parent) =>
   define(parent, {
     name: 'sim',
@@ -82,8 +67,9 @@ export const registerSim: Register = (parent) =>
     ],
     async action({ output, signal }, [name = ''], flags) {
       countBuffersAsHeap()
+      const { presets } = await import('../../sim/peer/presets.ts')
       if (name === 'records') await simRecords(output, signal, flags)
-      else if (wholePeer.includes(name)) await simPeers(name as PresetName, output, signal, flags)
+      else if (Object.hasOwn(presets, name)) await simPeers(name as PresetName, output, signal, flags)
       else if (name === 'members') await simMembers(output, signal, flags)
       else if (name === 'network') await simNetwork(output, signal, flags)
       else if (name === 'lookup') await simLookup(output, signal, flags)

@@ -15,6 +15,7 @@ import type { OnlineDeps } from '../../node/online.ts'
 import { requireNoMount } from '../mounts/places.ts'
 import { requireFlag, requireTimeOrSnapshot } from './arguments.ts'
 import type { FolderFilesDeps } from './files.ts'
+import { pathOf } from './files.ts'
 import { type LockedDeps, restoreCopy } from './locked.ts'
 import { restoreInPlace } from './restore.ts'
 
@@ -29,7 +30,7 @@ export function folderHistory(
       operations.stream(options, async function* (signal) {
         using handle = await needFolders().read(name, signal)
         const { nodes, state } = handle.folder.state
-        const found = await historyWithBucket(nodes, state, { most, names: namesOf(file) })
+        const found = await historyWithBucket(nodes, state, { most, names: pathOf(file) })
         yield* found.map(changeOf)
       }),
     diff: (name, sinceMs, { snapshot, ...options } = {}) =>
@@ -46,7 +47,7 @@ export function folderHistory(
     restore: (name, atMs, { file, output, ...options } = {}) =>
       operations.run(options, async (signal) => {
         requireTimeOrSnapshot('atMs', atMs, options.snapshot)
-        const request = { ...options, names: namesOf(file), atMs: atMs ?? 0, signal }
+        const request = { ...options, names: pathOf(file), atMs: atMs ?? 0, signal }
         requireFlag('locked', options.locked)
         requireFlag('affectedOnly', options.affectedOnly)
         if (options.affectedOnly && (options.snapshot === undefined || output !== undefined))
@@ -64,8 +65,8 @@ export function folderHistory(
       }),
     purge: (name, file, options = {}) =>
       operations.run(options, async (signal) => {
-        const versions = await needFolders().history.purge(name, namesOf(file), signal)
-        const snapshots = await snapshotsAfterPurge(needFolders(), name, namesOf(file), signal)
+        const versions = await needFolders().history.purge(name, pathOf(file), signal)
+        const snapshots = await snapshotsAfterPurge(needFolders(), name, pathOf(file), signal)
         const folder = needFolders().get(name)
         const isLocked = folder?.replication.set.hasNotices
         const left = { ...(isLocked && { locked: true }), ...(folder?.state.state.bucket && { objectVersions: true }) }
@@ -90,11 +91,6 @@ async function snapshotsAfterPurge(
       .map((one) => one.name)
     return { ...(snapshots.length > 0 && { snapshots }), ...(lockedSnapshots.length > 0 && { lockedSnapshots }) }
   })
-}
-
-/** `a/b/`, as shells complete it, and `./a/b` too. */
-function namesOf(file: string | undefined): string[] {
-  return (file ?? '').split('/').filter((name) => name !== '' && name !== '.')
 }
 
 export function changeOf({ what, atMs, sizeBytes, cid, ...change }: Change): FolderChange {
