@@ -3,7 +3,7 @@
 import type { Abortable } from '../base/abort.ts'
 import type { Random } from '../base/random.ts'
 import type { Losses, Table } from '../core/ports.ts'
-import type { Pins } from '../pins/types.ts'
+import type { Pins } from '../pins/pins.ts'
 import type { OpenFolderDeps } from './open-folder.ts'
 import type { Wish } from './open-options.ts'
 

@@ -3,7 +3,7 @@ import { join, resolve } from 'node:path'
 import type { Abortable } from '../base/abort.ts'
 import { shellWord } from '../base/shell-word.ts'
 import type { Keeps } from '../pins/folder-set.ts'
-import type { Pins } from '../pins/types.ts'
+import type { Pins } from '../pins/pins.ts'
 import { FoldersError } from './errors.ts'
 import type { DiskOptions } from './types.ts'
 

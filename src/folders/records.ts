@@ -12,7 +12,8 @@ import type { Keeps } from '../pins/folder-set.ts'
 import { prefixOfSet } from '../pins/group-keys.ts'
 import { pinOf } from '../pins/pin.ts'
 import { requireName } from '../records/names.ts'
-import type { Found, Records } from '../records/types.ts'
+import type { Records } from '../records/records.ts'
+import type { Found } from '../records/types.ts'
 import {
   type Defined,
   type Definition,

@@ -6,10 +6,8 @@
 // component too: it is no member, has no members, and everything here stays quiet.
 
 import { type Abortable, withDeadline } from '../base/abort.ts'
-import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import { Listeners } from '../base/listeners.ts'
-import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
 import type { Worker } from '../base/worker.ts'
@@ -17,29 +15,23 @@ import type { ActivityDeps } from '../core/activities.ts'
 import { limits } from '../core/limits.ts'
 import type { Member, MemberState, Presence, Trouble, View } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
-import type { Admission, AnswerCall, Broadcast, Calls, Membership, Network, Signer, Table } from '../core/ports.ts'
+import type { Admission, AnswerCall, Broadcast, Calls, Membership, Network } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { type ClaimEntry, isZone } from './claim.ts'
 import { MembersError } from './errors.ts'
 import { Handshakes } from './handshake.ts'
-import { type Admissions, claimedAddresses, MemberList, type OnNews } from './member-list.ts'
+import { claimedAddresses, MemberList, type MemberListDeps, type OnNews } from './member-list.ts'
 import { protocol, type Request, requests, rumours, topic } from './messages.ts'
 import { Probing } from './probing.ts'
 import { forgotten, otherSecret, sentenceOfTrouble, usedTwice } from './problems.ts'
 import { claimsToTell, Reconciling } from './reconciling.ts'
 import { membershipText } from './status-text.ts'
 
-export interface MembersDeps extends ActivityDeps {
+export interface MembersDeps extends ActivityDeps, MemberListDeps {
   network: Network
   broadcast: Broadcast
-  signer: Signer
   admission: Admission
-  admissions?: Admissions
-  /** What is known of the members of this cluster; another cluster needs another table. */
-  table: Table
-  clock: Clock
   random: Random
-  log: Log
   openCalls: (options: { protocol: string; answer: AnswerCall }) => Promise<Calls>
 }
 
@@ -52,39 +44,6 @@ export interface MembersOptions {
   presence?: Presence | '' | undefined
 }
 
-export interface Members extends Membership, AsyncDisposable {
-  /** To be run by whoever opened this; without them nobody is met or probed. */
-  readonly workers: readonly Worker[]
-  /** `none` for a machine without the secret; whoever was `forgotten` is so for ever. */
-  readonly standing: 'member' | 'forgotten' | 'none'
-  /** News that this peer still passes on: 0 when its part of the cluster has come to rest. */
-  readonly newsLeft: number
-  /** One sentence about this peer's place in the cluster. */
-  status(): string
-  forgetting(): Trouble
-  /** Exchanges member lists with a proven member now. */
-  compareWith(peer: PeerId, options: Abortable): Promise<void>
-  /** Another place, or other room, from now on; durable and told when it resolves. Throws as `openMembers` does. */
-  move(to: MembersOptions): Promise<void>
-  /** Out of the ring from now on, still serving; durable and told when it resolves. Throws NOT_JOINED. */
-  beginLeave(): Promise<void>
-  /** Gone, until the next start with this identity. Throws NOT_JOINED. */
-  finishLeave(): Promise<void>
-  isForgotten(peer: PeerId): boolean
-  /** A request to this member has failed. An idle peer probes it at once. */
-  noteUnanswered(peer: PeerId): void
-  /** Those that were forgotten while the cluster had no roles. */
-  formerPeers(): PeerId[]
-  /** What is wrong with this peer itself and only people can mend. */
-  readonly trouble: Trouble | undefined
-  /** To be told each time that another machine has answered with the identity of this peer, and where. */
-  meetCopy(place: string): void
-  /** Connected members of the release of December 2026, which refuse each other while three secrets are valid. */
-  olderPeers(): PeerId[]
-  /** Puts a member out of the cluster, for ever; durable and told when it resolves. Throws MEMBER_UNKNOWN, FORGET_SELF, NOT_JOINED. */
-  forget(peer: PeerId): Promise<void>
-}
-
 /** Joins, or comes back, with a higher incarnation than ever before. Throws ZONE_INVALID, CAPACITY_INVALID, what Table throws. */
 export async function openMembers(deps: MembersDeps, options: MembersOptions): Promise<Members> {
   const { zone, capacity } = options
@@ -92,7 +51,7 @@ export async function openMembers(deps: MembersDeps, options: MembersOptions): P
   const addresses = claimedAddresses(deps.network.addresses())
   const presence = options.presence || undefined
   const list = new MemberList(deps, { state: 'joined', zone, capacity, addresses, presence })
-  const members = new ClusterMembers(deps, list)
+  const members = new Members(deps, list)
   await members.open()
   return members
 }
@@ -104,8 +63,9 @@ function checkOptions(zone: string, capacity: number): void {
     throw new MembersError('CAPACITY_INVALID', `a capacity is a whole number of bytes, 0 or more, not ${capacity}`)
 }
 
-class ClusterMembers implements Members {
+export class Members implements Membership, AsyncDisposable {
   readonly self: PeerId
+  /** To be run by whoever opened this; without them nobody is met or probed. */
   readonly workers: readonly Worker[]
   readonly #deps: MembersDeps
   readonly #memberList: MemberList
@@ -210,11 +170,13 @@ class ClusterMembers implements Members {
     return this.#listeners.add(listen)
   }
 
+  /** `none` for a machine without the secret; whoever was `forgotten` is so for ever. */
   get standing(): 'member' | 'forgotten' | 'none' {
     if (!this.#deps.admission.proof()) return 'none'
     return this.isForgotten(this.self) ? 'forgotten' : 'member'
   }
 
+  /** News that this peer still passes on: 0 when its part of the cluster has come to rest. */
   get newsLeft(): number {
     return this.#probing.newsLeft
   }
@@ -223,24 +185,29 @@ class ClusterMembers implements Members {
     return this.#memberList.isForgotten(peer)
   }
 
+  /** A request to this member has failed. An idle peer probes it at once. */
   noteUnanswered(peer: PeerId): void {
     if (this.#deps.activity?.isIdle) this.#probing.lost(peer)
   }
 
+  /** Those that were forgotten while the cluster had no roles. */
   formerPeers(): PeerId[] {
     return [...this.#memberList.entries.values()].flatMap(({ kind, peer }) => (kind === 'forgotten' ? [peer] : []))
   }
 
+  /** What is wrong with this peer itself and only people can mend. */
   get trouble(): Trouble | undefined {
     const refusing = this.#memberList.claims().find(({ peer }) => this.#handshakes.hasOtherSecret(peer))
     const isOut = refusing !== undefined && this.#handshakes.provenPeers().length === 0
     return this.#copyTrouble() ?? (isOut ? this.#otherSecret(refusing.peer, false) : undefined)
   }
 
+  /** To be told each time that another machine has answered with the identity of this peer, and where. */
   meetCopy(place: string): void {
     this.#memberList.meetCopy(place)
   }
 
+  /** Connected members of the release of December 2026, which refuse each other while three secrets are valid. */
   olderPeers(): PeerId[] {
     return this.#handshakes.provenPeers().filter((peer) => this.#handshakes.isOlder(peer))
   }
@@ -249,16 +216,19 @@ class ClusterMembers implements Members {
     return forgotten(this.#memberList.forgottenBy)
   }
 
+  /** One sentence about this peer's place in the cluster. */
   status(): string {
     if (this.standing === 'none') return 'this peer relays for a cluster and is not a member of it'
     if (this.standing === 'forgotten') return sentenceOfTrouble(this.forgetting())
     return membershipText(this.self, [...this.#listing().values()])
   }
 
+  /** Exchanges member lists with a proven member now. */
   compareWith(peer: PeerId, options: Abortable): Promise<void> {
     return this.#reconciling.with(peer, options)
   }
 
+  /** Another place, or other room, from now on; durable and told when it resolves. Throws as `openMembers` does. */
   async move({ zone, capacity, ...options }: MembersOptions): Promise<void> {
     const presence = options.presence || undefined
     checkOptions(zone, capacity)
@@ -268,14 +238,17 @@ class ClusterMembers implements Members {
     await this.#tellSome()
   }
 
+  /** Out of the ring from now on, still serving; durable and told when it resolves. Throws NOT_JOINED. */
   async beginLeave(): Promise<void> {
     await this.#leave('leaving')
   }
 
+  /** Gone, until the next start with this identity. Throws NOT_JOINED. */
   async finishLeave(): Promise<void> {
     await this.#leave('left')
   }
 
+  /** Puts a member out of the cluster, for ever; durable and told when it resolves. Throws MEMBER_UNKNOWN, FORGET_SELF, NOT_JOINED. */
   async forget(peer: PeerId): Promise<void> {
     if (!this.#memberList.own) throw new MembersError('NOT_JOINED', 'only a member can forget another')
     await this.#memberList.forget(peer)

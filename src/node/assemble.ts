@@ -13,11 +13,10 @@ import type { Envelopes } from '../core/rights.ts'
 import { type Exchange, openExchange } from '../exchange/exchange.ts'
 import { SealedBlocks } from '../folders/private/sealed-blocks.ts'
 import type { Members } from '../members/members.ts'
-import { openPins } from '../pins/pins.ts'
-import type { PinsDeps, Roots } from '../pins/ports.ts'
-import type { Pins } from '../pins/types.ts'
+import { openPins, type Pins } from '../pins/pins.ts'
+import type { PinsDeps, PinsSettings, Roots } from '../pins/ports.ts'
 import { Names } from '../records/names.ts'
-import type { Records } from '../records/types.ts'
+import type { Records } from '../records/records.ts'
 import { FolderKeys } from '../rights/keys.ts'
 import type { Ledger } from '../rights/ledger.ts'
 import { type Announcer, openAnnouncer } from '../routing/announcer.ts'
@@ -63,21 +62,9 @@ export interface Ports extends ClusterPorts {
   spoil?: (real: PinsDeps) => PinsDeps
 }
 
-export interface Settings extends ClusterOptions {
+export interface Settings extends ClusterOptions, PinsSettings {
   /** Serve blocks and ask for them among members only. */
   private: boolean
-  /** A holder that is away for longer is replaced. */
-  graceMs: number
-  /** The same for one that sleeps. */
-  sleepMs?: number | undefined
-  /** Contents being fetched at a time, to hold them. */
-  concurrency: number
-  /** What is unpinned can be restored for so long; default: not at all. */
-  trashMs?: number
-  /** The longest lock that it enforces. */
-  lockMaxMs?: number | undefined
-  /** A fixed group size, for simulations. */
-  groupBytes?: number | undefined
   /** Bytes per second for that; undefined: as many as nobody else wants. */
   backgroundRate?: number | undefined
 }

@@ -1,36 +1,25 @@
 // Where the components of a cluster meet: members, and the records that they keep for each other. It takes ports and opens no file
 // and no socket, so that production and simulation are wired alike.
 
-import type { Clock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
-import type { Log } from '../base/log.ts'
-import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
 import { runWorkers, type WorkerLoop } from '../base/worker.ts'
-import type { ActivityDeps } from '../core/activities.ts'
 import { CoreError } from '../core/block.ts'
 import { openCalls } from '../core/calls/calls.ts'
 import { membersOnly, restricted } from '../core/members-only.ts'
 import type { PeerId } from '../core/peer.ts'
-import type { Admission, AnswerCall, Broadcast, Calls, Network, Signer, Table } from '../core/ports.ts'
-import { type Members, type MembersOptions, openMembers } from '../members/members.ts'
-import { openRecords } from '../records/records.ts'
+import type { Admission, AnswerCall, Calls, Table } from '../core/ports.ts'
+import { type Members, type MembersDeps, type MembersOptions, openMembers } from '../members/members.ts'
+import { openRecords, type Records } from '../records/records.ts'
 import { type Rules, realRules } from '../records/rules.ts'
-import type { Permits, Records } from '../records/types.ts'
+import type { Permits } from '../records/types.ts'
 import { Ledger, type LedgerLinks } from '../rights/ledger.ts'
 import { permitsReadable } from '../rights/permits.ts'
 import { LedgerSync, ledgerProtocol } from '../rights/sync.ts'
 import { type Circle, openCircles } from './circles.ts'
 
-export interface ClusterPorts extends ActivityDeps {
-  network: Network
-  broadcast: Broadcast
-  signer: Signer
-  admission: Admission
+export interface ClusterPorts extends Omit<MembersDeps, 'table' | 'openCalls' | 'admissions'> {
   tables: { members: Table; records: Table }
-  clock: Clock
-  random: Random
-  log: Log
   /** Replaces rules of the records; only a test of the tests does. */
   rules?: (real: Rules) => Rules
 }

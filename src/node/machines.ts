@@ -15,7 +15,8 @@ import { times } from '../core/times.ts'
 import { counted } from '../core/units.ts'
 import { isMachineName } from '../home/config.ts'
 import type { Members } from '../members/members.ts'
-import type { Found, Listed, Records } from '../records/types.ts'
+import type { Records } from '../records/records.ts'
+import type { Found, Listed } from '../records/types.ts'
 
 export interface MachinesDeps {
   members: Pick<Members, 'self' | 'standing' | 'members' | 'onChange'>

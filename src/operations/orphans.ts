@@ -8,7 +8,7 @@ import type { Components } from '../node/assemble.ts'
 import { PinsError } from '../pins/errors.ts'
 import { pinSetPrefix } from '../pins/group-keys.ts'
 import type { Orphan, Ruled } from '../pins/messages.ts'
-import type { Pins } from '../pins/types.ts'
+import type { Pins } from '../pins/pins.ts'
 
 type Pools = Pick<Components, 'pins' | 'vault'>
 

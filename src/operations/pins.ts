@@ -21,9 +21,9 @@ import type { Components } from '../node/assemble.ts'
 import { requireMember } from '../node/membership.ts'
 import { rootsOf } from '../node/roots.ts'
 import { PinsError } from '../pins/errors.ts'
+import type { Pins } from '../pins/pins.ts'
 import type { Roots } from '../pins/ports.ts'
-
-import type { PinOptions, Pins, WaitOptions } from '../pins/types.ts'
+import type { PinOptions, WaitOptions } from '../pins/types.ts'
 import { upgradeText } from '../pins/upgrades.ts'
 
 import type { Store } from '../store/open.ts'

@@ -34,17 +34,17 @@ import type { GroupState } from './safety/verdict.ts'
 import { waitingAnywhere } from './shortage.ts'
 import { infoOf } from './status.ts'
 import type { PassedTime } from './time/proven-time.ts'
-import type { PinOptions, Pins, UnpinOptions, WaitOptions } from './types.ts'
+import type { PinOptions, UnpinOptions, WaitOptions } from './types.ts'
 
 /** Opens this peer's part in keeping pins. Its workers run only when something runs them. */
 export async function openPins(deps: PinsDeps, options: PinsSettings): Promise<Pins> {
   await using opening = new Scope()
-  let pins: OpenPins | undefined
+  let pins: Pins | undefined
   const parts = await openParts(deps, options, {
     scope: opening,
     register: (cid, signal) => pins!.register(cid, { signal }),
   })
-  pins = new OpenPins(parts, opening.move())
+  pins = new Pins(parts, opening.move())
   return pins
 }
 
@@ -55,10 +55,14 @@ interface Looked {
   states?: GroupState[]
 }
 
-class OpenPins implements Pins {
+export class Pins implements AsyncDisposable {
+  /** Groups, for folders and for content that is added as a stream. */
   readonly pool: Pool
+  /** What holders keep against writers that are not admins. */
   readonly history: History
+  /** The time by which anything expires. */
   readonly passed: PassedTime
+  /** Driving, holding and auditing. They run only when something runs them. */
   readonly workers: Worker[]
   readonly #parts: Parts
   readonly #scope: Scope
@@ -72,6 +76,11 @@ class OpenPins implements Pins {
     this.#scope = scope
   }
 
+  /**
+   * Asks the cluster to keep a DAG, all of whose blocks are here and in a lease, and keeps it here until `letGo`. Durable
+   * here and written to the records when it resolves. A second pin of the same adds to the first: most copies, latest end.
+   * When it throws, nothing more is kept than before, but for what records say of writes that failed. Throws COPIES_INVALID.
+   */
   async pin(cid: CID, options: PinOptions): Promise<PinInfo> {
     return await this.#statusAfter(await addPin(this.#parts, cid, options), options.signal)
   }
@@ -81,24 +90,32 @@ class OpenPins implements Pins {
     await this.pin(cid, { sizeBytes: await this.#parts.measure(cid, { signal }), signal })
   }
 
+  /**
+   * Nobody need keep it any more; `isFinal`: not even in the trash, if there is one. False if no record says that it is kept. Throws
+   * PINS_UNREACHED when that is not known, and ROLE_REFUSED.
+   */
   unpin(cid: CID, options: UnpinOptions = {}): Promise<boolean> {
     return unpin(this.#parts, cid, options)
   }
 
+  /** True for what is in the trash alone. */
   async isRemoved(cid: CID, options: Abortable = {}): Promise<boolean> {
     const pin = pinOf(await this.#parts.records.get(pinKey(cid), options))
     return pin !== undefined && isTrash(pin)
   }
 
+  /** Brings back what is in the trash, or on an admin in custody. False if it is not. Throws PINS_UNREACHED when that is not known. */
   restore(cid: CID, options: Abortable = {}): Promise<boolean> {
     const parts = this.#parts
     return parts.history.mayRelease ? restoreAsAdmin(parts, cid, options) : restore(parts, cid, options)
   }
 
+  /** Copies on this machine that had no record after a long absence. */
   orphansHere(): Orphan[] {
     return this.#parts.reconciler.orphans.list()
   }
 
+  /** The same for each machine that answers, after it has applied the ruling. Machines of earlier releases do not answer. */
   async orphans(ruling: Ruled | undefined, { signal }: Abortable): Promise<Map<PeerId, readonly Orphan[]>> {
     const { peers, groups, membership } = this.#parts
     const found = new Map<PeerId, readonly Orphan[]>()
@@ -110,6 +127,10 @@ class OpenPins implements Pins {
     return found
   }
 
+  /**
+   * Drops the copy that `pin` keeps here; this peer may still be a holder. False if those that shall hold it could not prove
+   * just now that they do: then it stays.
+   */
   async letGo(cid: CID, { signal }: Abortable = {}): Promise<boolean> {
     const { holdings, local } = this.#parts
     const key = pinKey(cid)
@@ -126,6 +147,7 @@ class OpenPins implements Pins {
     return true
   }
 
+  /** Undefined if the cluster does not keep it. Asks whoever drives it. */
   async status(cid: CID, options: Abortable = {}): Promise<PinInfo | undefined> {
     return (await this.#look(cid, options))?.info
   }
@@ -155,6 +177,7 @@ class OpenPins implements Pins {
     return { pin, states, info: infoOfSet(this.#parts, pin, states) }
   }
 
+  /** Which blocks of a pin no member that is here has; undefined if it has a copy of each, or is no pin. `isStalled`: it is not merely new. */
   async losses(cid: CID, options: Abortable & { isStalled?: boolean } = {}): Promise<Losses | undefined> {
     const { groups } = this.#parts
     const { pin, info, states } = (await this.#look(cid, options)) ?? {}
@@ -167,6 +190,10 @@ class OpenPins implements Pins {
     return probedLosses(groups, peers, options)
   }
 
+  /**
+   * The status of what has just been pinned here, after a moment in which members can say that they have no room for it;
+   * undefined, at once, if all that are asked first have plenty.
+   */
   async outlook(cid: CID, { signal }: Abortable = {}): Promise<PinInfo | undefined> {
     const parts = this.#parts
     const key = pinKey(cid)
@@ -177,10 +204,12 @@ class OpenPins implements Pins {
     return isWaitingWorthIt(parts, pin) ? await lookAhead(parts, look, { signal }) : await look()
   }
 
-  waiting(options: Parameters<Pins['waiting']>[0] = {}): Promise<Shortage> {
+  /** What waits for copies, anywhere in the cluster. Takes no longer than a moment. `except`: IDs of folders to leave out. */
+  waiting(options: Abortable & { except?: readonly string[]; hasSites?: boolean } = {}): Promise<Shortage> {
     return waitingAnywhere({ ...this.#parts, list: () => this.list(options) }, options)
   }
 
+  /** All pins of the cluster, or all that is in its trash, in the order of their CIDs. Throws PINS_UNREACHED at the end if some may be missing. */
   async *list({
     signal,
     removed = false,
@@ -218,6 +247,7 @@ class OpenPins implements Pins {
     )
   }
 
+  /** Resolves when `count` members hold it. Throws COPIES_UNAVAILABLE when so many never can, NOT_KEPT when it is unpinned. */
   async wait(cid: CID, count: number, { signal, onProgress, onStalled }: WaitOptions = {}): Promise<PinInfo> {
     const { clock } = this.#parts
     let possibleAtMs = clock.monotonicMs()
@@ -262,10 +292,12 @@ class OpenPins implements Pins {
     return states.reduce<number>((least, state) => Math.min(least, possibleOf(state)), limits.membersMax)
   }
 
+  /** What is called like this, or was before it was removed; the newest first, and some at most. */
   called(label: string, options: Abortable = {}): Promise<PinInfo[]> {
     return pinsCalled(this.#parts, label, options)
   }
 
+  /** Members that are named as its holders, and those that pinned it; nobody if it is no pin. */
   async *holders(cid: CID, { signal }: Abortable = {}): AsyncGenerator<PeerInfo> {
     const { coordinator, records, groups, pinSets } = this.#parts
     const key = pinKey(cid)
@@ -275,23 +307,38 @@ class OpenPins implements Pins {
     if (pin.set) yield* groups.reachable(await pinSets.holders(pin.set, { signal }))
   }
 
+  /** What a change of members would move. Reads all pins of the cluster. */
   preview(change: Change, options: Abortable = {}): Promise<Preview> {
     return previewAll(this.#parts, change, options)
   }
 
+  /** The smaller of the unused capacity and the free disk space. */
   freeBytes(): Promise<number> {
     return this.#parts.room.freeBytes()
   }
 
+  /** For how long a member has been away; 0 if it is here, infinite if it is no member any more. */
   awayMs(peer: PeerId): number {
     return this.#parts.presence.awayMs(peer)
   }
 
-  space(peer: PeerId, options: Abortable = {}): ReturnType<Pins['space']> {
+  /**
+   * What a member says that it holds and is about to hold, and what it has left: the smaller of its unused capacity and free disk
+   * space. Earlier releases do not say that.
+   */
+  space(peer: PeerId, options: Abortable = {}): Promise<{ usedBytes: number; freeBytes: number | undefined }> {
     return this.#parts.peers.ask(peer, { kind: 'used' }, 'noted', options)
   }
 
-  change({ copies, capacity, graceMs, sleepMs, concurrency, lockMaxMs }: Parameters<Pins['change']>[0]): void {
+  /** Other settings from now on. */
+  change({
+    copies,
+    capacity,
+    graceMs,
+    sleepMs,
+    concurrency,
+    lockMaxMs,
+  }: Omit<PinsSettings, 'trashMs' | 'groupBytes'>): void {
     const { coordinator, room, presence, holder, locks } = this.#parts
     locks.maxMs = lockMaxMs ?? locks.maxMs
     coordinator.copies = copies
@@ -301,25 +348,30 @@ class OpenPins implements Pins {
     holder.wake()
   }
 
+  /** Throws UPGRADE_NEEDED, naming the feature and the members that run a release without groups. */
   requireUpgraded(feature: string, options: Abortable = {}): Promise<void> {
     return this.#parts.upgrades.require(feature, options)
   }
 
+  /** Blocks of this peer have rotted or gone, and are fetched again. Resolves once the copies that they broke count no more. */
   mend(): Promise<void> {
     this.#parts.holder.recheckAll()
     return this.#parts.holder.losses.finished()
   }
 
+  /** Bytes that this peer holds and that others, who shall hold them instead, have not confirmed yet. */
   bytesToHandOver(): number {
     const { reconciler, local } = this.#parts
     if (!this.#isLeaving) return 0
     return local.unproven().reduce((sum, { pin }) => sum + pin.sizeBytes, reconciler.handover.remaining().sizeBytes)
   }
 
+  /** True when it holds nothing that others should and could: a member that leaves waits for this. */
   drained(): boolean {
     return this.#parts.reconciler.handover.remaining().keys.length === 0 && this.#parts.local.unproven().length === 0
   }
 
+  /** Has others prove once more, now, what `drained` counts on. */
   proveDrained({ signal }: Abortable = {}): Promise<boolean> {
     return this.#parts.reconciler.handover.proveAgain({ signal })
   }

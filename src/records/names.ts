@@ -6,13 +6,13 @@ import type { Abortable } from '../base/abort.ts'
 import { Lru } from '../base/lru.ts'
 import { limits } from '../core/limits.ts'
 import { RecordsError } from './errors.ts'
+import type { Records } from './records.ts'
 import type {
   Found,
   GetOptions,
   Level,
   PutOptions,
   PutResult,
-  Records,
   RemoveOptions,
   ShownSibling,
   StaleOptions,
@@ -74,15 +74,11 @@ export class Names {
       yield { prefix: each.prefix.slice(prefix.length), policy: each.isStrict ? 'strict' : 'available' }
   }
 
-  /** Names that begin with the prefix, in order. Calls `onUnreached` with members that did not answer. */
-  async *list(
-    start: string,
-    { r, signal, onUnreached }: StaleOptions & { onUnreached?: (peers: string[]) => void } = {},
-  ): AsyncGenerator<NameInfo> {
+  /** Names that begin with the prefix, in order. */
+  async *list(start: string, { r, signal }: StaleOptions = {}): AsyncGenerator<NameInfo> {
     let after: string | undefined
     do {
       const page = await this.#records.list(prefix + start, { r, signal, ...(after !== undefined && { after }) })
-      if (page.unreached.length > 0) onUnreached?.(page.unreached)
       for (const found of page.entries) yield infoOf({ ...found, acks: 0, wanted: 0 })
       after = page.next
     } while (after !== undefined)

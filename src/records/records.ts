@@ -1,12 +1,14 @@
 // Records: keys with versioned values, kept by as many owners as the cluster's copies say, readable and writable through
 // any member. This file puts the parts together and is the only one that others open.
 
-import { abortable } from '../base/abort.ts'
+import { type Abortable, abortable } from '../base/abort.ts'
 import { copyOf } from '../base/bytes.ts'
 import { sentenceOf } from '../base/errors.ts'
 import { Scope } from '../base/scope.ts'
+import type { Worker } from '../base/worker.ts'
 import { partitionOf } from '../core/keyspace.ts'
 import { limits } from '../core/limits.ts'
+import type { PeerId } from '../core/peer.ts'
 import { Acceptor } from './acceptor.ts'
 import { AntiEntropyWorker } from './anti-entropy.ts'
 import { BatchSigner } from './batch-signer.ts'
@@ -40,7 +42,24 @@ import { Transfer } from './strict/transfer.ts'
 import { votesOf } from './strict/votes.ts'
 import { MachineLabels } from './strict/voting.ts'
 import { TombstoneCollector } from './tombstones.ts'
-import type { PutResult, Records, RecordsDeps, RecordsOptions, RemoveOptions } from './types.ts'
+import type {
+  Found,
+  GetOptions,
+  GetResult,
+  Listed,
+  ListOptions,
+  LocalRecord,
+  PastWrite,
+  PutOptions,
+  PutResult,
+  RecordsDeps,
+  RecordsOptions,
+  RecordsStatus,
+  Recovery,
+  RemoveOptions,
+  StaleOptions,
+  Votes,
+} from './types.ts'
 import { Verifier } from './verifier.ts'
 import { emptySet, type Version, versionOf, type Write } from './version.ts'
 import { Watchers } from './watchers.ts'
@@ -138,7 +157,7 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
   const all = { ...components, coordinator, handOff, catchUp, reconfigurer, layoutWorker }
   const voting = options.isAvailableOnly ? [] : [layoutWorker]
   const workers = [hints, antiEntropy, handOff, new TombstoneCollector(components), catchUp, ...voting]
-  return new OpenRecords({ ...all, strict: new StrictOperations(all), workers }, opening.move())
+  return new Records({ ...all, strict: new StrictOperations(all), workers }, opening.move())
 }
 
 type Components = Awaited<ReturnType<typeof openStorage>> & {
@@ -171,12 +190,13 @@ type OpenComponents = Components & {
   reconfigurer: Reconfigurer
   layoutWorker: LayoutWorker
   strict: StrictOperations
-  workers: Records['workers']
+  workers: Worker[]
 }
 
-class OpenRecords implements Records {
-  readonly workers: Records['workers']
-  readonly votes: Records['votes']
+export class Records implements AsyncDisposable {
+  /** Hints, anti-entropy and hand-off. They run only when something runs them. */
+  readonly workers: Worker[]
+  readonly votes: Votes
   readonly #components: OpenComponents
   readonly #scope: Scope
 
@@ -187,7 +207,8 @@ class OpenRecords implements Records {
     this.votes = votesOf(components)
   }
 
-  async get(key: string, options: Parameters<Records['get']>[1] = {}): ReturnType<Records['get']> {
+  /** The value of a key. Throws KEY_INVALID, QUORUM_UNAVAILABLE. */
+  async get(key: string, options: GetOptions = {}): Promise<GetResult> {
     requireKey(key)
     const { coordinator, layouts, strict } = this.#components
     const { r: level, strict: isStrict = false, ownersOnly = false, amongVoters, signal } = options
@@ -209,7 +230,11 @@ class OpenRecords implements Records {
     }
   }
 
-  async put(key: string, value: Uint8Array, options: RemoveOptions = {}): Promise<PutResult> {
+  /**
+   * Writes a value of at most `limits.recordValueBytesMax` bytes. Throws KEY_INVALID, VALUE_TOO_LARGE, VERSION_INVALID,
+   * VERSION_MISMATCH, TOO_MANY_SIBLINGS, QUORUM_UNAVAILABLE. After QUORUM_UNAVAILABLE the write may still happen.
+   */
+  async put(key: string, value: Uint8Array, options: PutOptions = {}): Promise<PutResult> {
     if (value.byteLength > limits.recordValueBytesMax)
       throw new RecordsError(
         'VALUE_TOO_LARGE',
@@ -218,47 +243,55 @@ class OpenRecords implements Records {
     return await this.#write(key, value, options)
   }
 
+  /** Removes a key: a write without a value. Throws like `put`. */
   async remove(key: string, options: RemoveOptions = {}): Promise<PutResult> {
     return await this.#write(key, undefined, options)
   }
 
-  async list(prefix: string, options: Parameters<Records['list']>[1] = {}): ReturnType<Records['list']> {
+  /** Keys that begin with `prefix`, from all members that hold partitions. */
+  async list(prefix: string, options: ListOptions = {}): Promise<Listed> {
     if (prefix !== '') requireKey(prefix)
     return await this.#components.strict.list(prefix, options)
   }
 
-  async history(key: string, options: Parameters<Records['history']>[1] = {}): ReturnType<Records['history']> {
+  /** Versions that were replaced, newest first: as many as the replicas keep. */
+  async history(key: string, options: StaleOptions = {}): Promise<PastWrite[]> {
     requireKey(key)
     if (options.r !== 'one' && this.#components.layouts.policyOf(key)) await this.get(key, { signal: options.signal })
     return await historyOf(this.#components, key, this.#components.rings.owners(partitionOf(key)), options)
   }
 
-  policies(): ReturnType<Records['policies']> {
+  /** The policies known to this member, sorted by prefix. The longest matching prefix applies. */
+  policies(): readonly { prefix: string; isStrict: boolean }[] {
     return this.#components.layouts.current?.policies ?? []
   }
 
-  async setPolicy(
-    prefix: string,
-    isStrict: boolean,
-    { signal }: Parameters<Records['setPolicy']>[2] = {},
-  ): ReturnType<Records['setPolicy']> {
+  /** Returns the members that have not heard of it yet. Throws KEY_INVALID, MEMBERS_OUTDATED, QUORUM_UNAVAILABLE. */
+  async setPolicy(prefix: string, isStrict: boolean, { signal }: Abortable = {}): Promise<PeerId[]> {
     requireKey(prefix)
     return await this.#components.strict.setPolicy(prefix, isStrict, signal)
   }
 
-  recover({ acceptLoss, signal }: Parameters<Records['recover']>[0]): ReturnType<Records['recover']> {
+  /** Reports whether a majority is lost; with `acceptLoss` the remaining members take over. Throws QUORUM_UNAVAILABLE. */
+  recover({ acceptLoss, signal }: Abortable & { acceptLoss?: boolean | undefined }): Promise<Recovery> {
     return abortable(this.#components.reconfigurer.recover(acceptLoss === true), signal)
   }
 
-  watch(prefix: string, listener: Parameters<Records['watch']>[1]): () => void {
+  /** Calls back with every new version of keys that begin with `prefix`, once each; the returned function stops that. */
+  watch(prefix: string, listener: (found: Found) => void): () => void {
     return this.#components.watchers.add(prefix, listener)
   }
 
-  follow(prefix: string, listener: Parameters<Records['follow']>[1]): () => void {
+  /**
+   * Calls back with every key of this replica that begins with `prefix`, now, and again with each change of one here; with no
+   * siblings when it goes to others. What only others keep is not followed. The returned function stops that.
+   */
+  follow(prefix: string, listener: (found: Found) => void): () => void {
     return this.#components.followers.add(prefix, listener)
   }
 
-  *local(): ReturnType<Records['local']> {
+  /** Everything that this replica has, without asking anybody. */
+  *local(): Iterable<LocalRecord> {
     const { replica } = this.#components
     for (const key of replica.keys('', undefined)) {
       const stored = replica.read(key)
@@ -268,10 +301,12 @@ class OpenRecords implements Records {
     }
   }
 
+  /** Hints that this peer keeps for others. */
   pendingHints(): number {
     return this.#components.replica.hints.size
   }
 
+  /** True when this peer holds nothing that others should: a member that leaves waits for this. */
   drained(): boolean {
     const { handOff, replica, rings, readiness, layoutWorker } = this.#components
     if (!rings.stays && !layoutWorker.isReleased()) return false
@@ -279,6 +314,7 @@ class OpenRecords implements Records {
     return replica.changing().every((key) => rings.isOwner(partitionOf(key)))
   }
 
+  /** False while this peer may lack records that a member which is here has, or has some that such a member waits for. */
   isInformed(): boolean {
     const { membership, replica, rings, handOff, catchUp } = this.#components
     const away = membership.members().filter(({ state, liveness }) => state !== 'left' && liveness === 'dead')
@@ -287,7 +323,8 @@ class OpenRecords implements Records {
     return catchUp.hasHeardAll && !isHandingOver && !hasHints
   }
 
-  change({ copies }: Parameters<Records['change']>[0]): void {
+  /** Each key has so many owners from now on. */
+  change({ copies }: Pick<RecordsOptions, 'copies'>): void {
     const { rings, handOff, catchUp, layoutWorker } = this.#components
     rings.copies = copies
     catchUp.wake()
@@ -295,7 +332,7 @@ class OpenRecords implements Records {
     handOff.wake()
   }
 
-  status(): ReturnType<Records['status']> {
+  status(): RecordsStatus {
     const { replica, rings, dots, handOff, layouts } = this.#components
     return {
       store: dots.store,

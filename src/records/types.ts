@@ -4,7 +4,6 @@ import type { Abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
-import type { Worker } from '../base/worker.ts'
 import type { ActivityDeps } from '../core/activities.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { AnswerCall, Broadcast, Calls, Membership, Signer, Table } from '../core/ports.ts'
@@ -222,47 +221,4 @@ export interface RecordsStatus {
   ringsUnsettled: number
   /** This peer was invited, and has not heard of any other member yet. */
   hasMetNobody: boolean
-}
-
-export interface Records extends AsyncDisposable {
-  /** The value of a key. Throws KEY_INVALID, QUORUM_UNAVAILABLE. */
-  get(key: string, options?: GetOptions): Promise<GetResult>
-  /**
-   * Writes a value of at most `limits.recordValueBytesMax` bytes. Throws KEY_INVALID, VALUE_TOO_LARGE, VERSION_INVALID,
-   * VERSION_MISMATCH, TOO_MANY_SIBLINGS, QUORUM_UNAVAILABLE. After QUORUM_UNAVAILABLE the write may still happen.
-   */
-  put(key: string, value: Uint8Array, options?: PutOptions): Promise<PutResult>
-  /** Removes a key: a write without a value. Throws like `put`. */
-  remove(key: string, options?: RemoveOptions): Promise<PutResult>
-  /** Keys that begin with `prefix`, from all members that hold partitions. */
-  list(prefix: string, options?: ListOptions): Promise<Listed>
-  /** Versions that were replaced, newest first: as many as the replicas keep. */
-  history(key: string, options?: StaleOptions): Promise<PastWrite[]>
-  /** The policies known to this member, sorted by prefix. The longest matching prefix applies. */
-  policies(): readonly { prefix: string; isStrict: boolean }[]
-  /** Returns the members that have not heard of it yet. Throws KEY_INVALID, MEMBERS_OUTDATED, QUORUM_UNAVAILABLE. */
-  setPolicy(prefix: string, isStrict: boolean, options?: Abortable): Promise<PeerId[]>
-  /** Reports whether a majority is lost; with `acceptLoss` the remaining members take over. Throws QUORUM_UNAVAILABLE. */
-  recover(options: Abortable & { acceptLoss?: boolean | undefined }): Promise<Recovery>
-  readonly votes: Votes
-  /** Calls back with every new version of keys that begin with `prefix`, once each; the returned function stops that. */
-  watch(prefix: string, listener: (found: Found) => void): () => void
-  /**
-   * Calls back with every key of this replica that begins with `prefix`, now, and again with each change of one here; with no
-   * siblings when it goes to others. What only others keep is not followed. The returned function stops that.
-   */
-  follow(prefix: string, listener: (found: Found) => void): () => void
-  /** Everything that this replica has, without asking anybody. */
-  local(): Iterable<LocalRecord>
-  /** Hints that this peer keeps for others. */
-  pendingHints(): number
-  /** True when this peer holds nothing that others should: a member that leaves waits for this. */
-  drained(): boolean
-  /** Each key has so many owners from now on. */
-  change(options: Pick<RecordsOptions, 'copies'>): void
-  /** Hints, anti-entropy and hand-off. They run only when something runs them. */
-  readonly workers: Worker[]
-  status(): RecordsStatus
-  /** False while this peer may lack records that a member which is here has, or has some that such a member waits for. */
-  isInformed(): boolean
 }

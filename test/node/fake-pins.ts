@@ -5,8 +5,9 @@ import type { PinInfo, PlaceInfo } from '../../src/api/pins.ts'
 import type { Abortable } from '../../src/base/abort.ts'
 import type { PeerId } from '../../src/core/peer.ts'
 import type { Reporting } from '../../src/core/progress.ts'
+import type { Pins } from '../../src/pins/pins.ts'
 import type { Change } from '../../src/pins/ports.ts'
-import type { PinOptions, Pins } from '../../src/pins/types.ts'
+import type { PinOptions } from '../../src/pins/types.ts'
 
 export class FakePins implements Pins {
   readonly pins = new Map<string, PinInfo>()

@@ -4,7 +4,8 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { RecordsError } from '../../records/errors.ts'
-import type { Found, PutOptions, Records } from '../../records/types.ts'
+import type { Records } from '../../records/records.ts'
+import type { Found, PutOptions } from '../../records/types.ts'
 import { emptyRegister, joinRegisters, type Register, registerPrefix, registers } from './register.ts'
 
 export interface Read {

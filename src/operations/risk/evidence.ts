@@ -6,7 +6,8 @@ import { isGroup, isWanted, type Pin, pinOf } from '../../pins/pin.ts'
 import type { Pool } from '../../pins/pool.ts'
 import { type Exposure, exposureOfCopies, levels, type Scenario } from '../../pins/safety/exposure.ts'
 import type { GroupState } from '../../pins/safety/verdict.ts'
-import type { Found, RecordCopy, Records } from '../../records/types.ts'
+import type { Records } from '../../records/records.ts'
+import type { Found, RecordCopy } from '../../records/types.ts'
 
 export interface Check extends Scenario {
   self: PeerId
