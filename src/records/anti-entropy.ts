@@ -3,7 +3,6 @@
 // hints and repairs is found in the end. One co-owner a step, in turn.
 
 import { sameBytes } from '../base/bytes.ts'
-import type { Clock } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import type { ActivityDeps } from '../core/activities.ts'
@@ -25,7 +24,6 @@ export interface AntiEntropyDeps extends ActivityDeps {
   replica: Replica
   readiness: Readiness
   peers: Peers
-  clock: Clock
   random: Random
 }
 

@@ -1,7 +1,6 @@
 // The worker that delivers hints: once an owner is alive again it gets every record that it has missed, as it is now. A hint
 // goes only when the owner has said that it keeps the record; being delivered twice does no harm.
 
-import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import { type StepResult, WakeableWorker } from '../base/worker.ts'
@@ -23,7 +22,6 @@ export interface HintsDeps {
   rings: Rings
   replica: Replica
   peers: Peers
-  clock: Clock
   log: Log
 }
 

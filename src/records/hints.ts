@@ -37,10 +37,6 @@ export class Hints {
     return [...(this.#keysOf.get(owner) ?? [])].slice(0, most)
   }
 
-  keys(): IterableIterator<string> {
-    return this.#ownersOf.keys()
-  }
-
   ownersOf(key: string): ReadonlySet<PeerId> | undefined {
     return this.#ownersOf.get(key)
   }

@@ -32,10 +32,6 @@ export class KeyRing {
     this.#envelopes = envelopes
   }
 
-  get size(): number {
-    return this.#keys.size
-  }
-
   read(statements: readonly Statement[]): void {
     for (const statement of statements) {
       const { id, author, content } = statement

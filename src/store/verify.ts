@@ -31,7 +31,6 @@ export type Examined = Verified & { upTo: Uint8Array | undefined }
 
 interface VerifyDeps {
   catalog: Catalog
-  files: BlockFiles
   reader: BlockReader
 }
 

@@ -1,7 +1,6 @@
 // What the replication of a folder needs of the folder and of the peer.
 // Types only; they are structural, so that the folder can own its replication without an import cycle.
 
-import type { Log } from '../../base/log.ts'
 import type { Table } from '../../core/ports.ts'
 import type { Rights } from '../../core/rights.ts'
 import type { ReplicatedFolder } from '../../pins/folder-set.ts'
@@ -29,5 +28,4 @@ export interface ReplicationDeps extends KeepingDeps {
   rights?: Rights | undefined
   headroom?: Headroom
   table: Table
-  log: Log
 }

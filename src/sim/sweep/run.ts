@@ -8,12 +8,13 @@ import { type Random, seededRandom } from '../../base/random.ts'
 import { WorkerLoop } from '../../base/worker.ts'
 import { sha256Code } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Table, TableOperation } from '../../core/ports.ts'
+import type { Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { type Announcer, openAnnouncer } from '../../routing/announcer.ts'
 import { PeerClock, SimulatedTime } from '../clock.ts'
+import { overriding } from '../overriding.ts'
 import { fork } from '../random.ts'
 import { isSampled, SweptServers } from './servers.ts'
 
@@ -57,36 +58,6 @@ const stepMs = 10 * minuteMs
 const addedAtOnce = 5_000
 const firstSweepLimitMs = 24 * hourMs
 
-/** The table, and whether it is writing: time must stand still meanwhile. */
-class TimedTable implements Table {
-  readonly #table: Table
-  #writing: Promise<void> = Promise.resolve()
-  writes = 0
-
-  constructor(table: Table) {
-    this.#table = table
-  }
-
-  get(key: string): Uint8Array | undefined {
-    return this.#table.get(key)
-  }
-
-  range(bounds: { from?: string; to?: string; limit?: number }): Iterable<[string, Uint8Array]> {
-    return this.#table.range(bounds)
-  }
-
-  write(operations: TableOperation[]): Promise<void> {
-    this.writes++
-    const write = this.#table.write(operations).finally(() => this.writes--)
-    this.#writing = Promise.allSettled([this.#writing, write]).then(() => {})
-    return write
-  }
-
-  settled(): Promise<void> {
-    return this.#writing
-  }
-}
-
 export interface Room {
   freeMemoryBytes: number
   freeDiskBytes: number
@@ -126,7 +97,9 @@ class Sweep {
   readonly #clock = new PeerClock(this.#time)
   readonly #random: Random
   readonly #servers: SweptServers
-  readonly #table: TimedTable
+  readonly #table: Table
+  /** Time must stand still while the table is writing. */
+  readonly #writes = new Set<Promise<void>>()
   readonly #self: PeerId
   readonly #sample: Uint8Array[] = []
   readonly #result: SweepResult
@@ -142,7 +115,13 @@ class Sweep {
     this.#options = options
     this.#random = seededRandom(seed)
     this.#servers = new SweptServers({ clock: this.#clock, random: fork(this.#random) }, servers)
-    this.#table = new TimedTable(options.table)
+    this.#table = overriding(options.table, {
+      write: (operations) => {
+        const write: Promise<void> = options.table.write(operations).finally(() => this.#writes.delete(write))
+        this.#writes.add(write)
+        return write
+      },
+    })
     this.#self = '12D3KooWEyoppNCUx8Yx66oV9fJnriXwCcXwDDUA2kj6vnc6iDEp' as PeerId
     const none = { firstSweepMs: 0, memoryBytesPerCid: 0, searches: 0, found: 0 }
     this.#result = { cids, servers, replaced, seed, lookups: [], streams: [], ...none, newRoots: [], holders: [] }
@@ -258,10 +237,10 @@ class Sweep {
     const untilMs = this.#time.nowMs + limitMs
     while (this.#time.nowMs < untilMs && !isDone()) {
       this.#options.signal.throwIfAborted()
-      await this.#table.settled()
-      await this.#time.run(untilMs - this.#time.nowMs, () => this.#table.writes > 0 || isDone())
+      await Promise.allSettled(this.#writes)
+      await this.#time.run(untilMs - this.#time.nowMs, () => this.#writes.size > 0 || isDone())
     }
-    await this.#table.settled()
+    await Promise.allSettled(this.#writes)
   }
 
   #port() {
