@@ -56,6 +56,7 @@ export class AntiEntropyWorker implements Worker {
           ? `has the same records as ${peer}`
           : `repaired ${counted(partitions, 'partition')} with ${peer}`
     } else this.#doing = 'no other owner is there to compare with'
+    if (readiness.isLastOwner) await readiness.met(true)
     await readiness.compared(peer)
     if (readiness.isIncomplete) return { next: 'later', delayMs: times.fillEveryMs, idleMs: times.idlePollMs }
     // Not in step with everybody else.

@@ -51,8 +51,10 @@ export class HandOffWorker extends WakeableWorker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { rings } = this.#deps
+    const { rings, readiness } = this.#deps
     await rings.update()
+    // Before another owner joins: a peer that still counted as absent would not hand over its records.
+    if (readiness.isLastOwner) await readiness.met(true)
     const { epoch } = rings
     let waiting = 0
     const partitions = this.toHandOver()

@@ -42,6 +42,14 @@ export class Readiness {
     return this.#wasAway
   }
 
+  /** True if the other owners have gone. There is none to meet, so any member will do, or none if it is the last. */
+  get isLastOwner(): boolean {
+    const { membership } = this.#deps
+    const others = membership.members().filter(({ peer, state }) => peer !== membership.self && state !== 'left')
+    if (this.#lastMs === undefined || others.some(({ capacity }) => capacity > 0)) return false
+    return others.length === 0 || others.some(({ peer }) => membership.proven(peer))
+  }
+
   /** True for a peer that was invited and has heard of nobody yet: nobody would hear that it leaves either. */
   get hasMetNobody(): boolean {
     return this.#isInvited && this.isIncomplete && this.#deps.membership.claims().length < 2
