@@ -206,6 +206,17 @@ test('links survive a restart, and what they show is kept until they end', async
   assert.deepEqual([kept.size, table.size], [0, 0])
 })
 
+test('a clock that is a year ahead closes a link, and deletes nothing', async () => {
+  const { url } = await links.create(String(photos.cid), { expiresMs: clock.nowMs() + 60_000 })
+  const [roots, yearMs] = [kept.size, 365 * 86_400_000]
+  clock.jump(yearMs)
+  assert.ok((await links.step(new AbortController().signal)).delayMs > 0)
+  assert.equal((await visit(`${url}/`)).status, 404)
+  clock.jump(-yearMs)
+  assert.deepEqual([(await visit(`${url}/`)).status, kept.size], [200, roots])
+  await links.remove(url)
+})
+
 test('a link that is made while others are brought up to date stays', async () => {
   await links.create('photos')
   await clock.advance(1)

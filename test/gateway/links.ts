@@ -75,7 +75,9 @@ export async function openLinks() {
   } as unknown as LinksDeps['opening']
   const store = { table: () => table as never, pins }
   const pinned = { status: async (cid: CID) => (cid.equals(file.cid) ? { label: 'notes.txt' } : undefined) }
-  const peer = { online: { components: { pins: pinned } } } as unknown as LinksDeps['peer']
+  const zeroMs = clock.nowMs() - clock.monotonicMs()
+  const passed = { expiredBeforeMs: (periodMs) => zeroMs + clock.monotonicMs() - periodMs }
+  const peer = { online: { components: { pins: { ...pinned, passed } } } } as unknown as LinksDeps['peer']
   const deps = { store, reading, operations: new Operations(), opening, peer, clock, random: seededRandom(1) }
   const links = new Links(deps)
   const thumbnails = { of: async (_: unknown, size: string) => Buffer.from(`a ${size} thumbnail`) }

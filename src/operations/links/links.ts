@@ -16,6 +16,7 @@ import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { normalizeRef } from '../../core/input/pasted-ref.ts'
 import { limits } from '../../core/limits.ts'
 import { lastName, parseRef, type Ref } from '../../core/ref.ts'
+import type { Reason } from '../../core/roots.ts'
 import { times } from '../../core/times.ts'
 import { lastDateMs } from '../../core/units.ts'
 import { resolvePath } from '../../files/read/resolve.ts'
@@ -35,7 +36,7 @@ export interface LinksDeps extends ReceivingDeps {
   /** Who can open the links of this machine. */
   opening: Opening
   /** Knows what people call their pins, while it is online. */
-  peer: { readonly online: { components: { pins: Pick<Pins, 'status'> } } | undefined }
+  peer: { readonly online: { components: { pins: Pick<Pins, 'status' | 'passed'> } } | undefined }
   clock: Clock
   random: Random
 }
@@ -77,7 +78,7 @@ export class Links extends WakeableWorker implements PeerLinks {
       if (password === '') throw new NodeError('REQUEST_INVALID', 'a password has at least one character')
       if ([ref, name ?? ''].some((text) => text.length > limits.refCharactersMax))
         throw new NodeError('REQUEST_INVALID', `a REF or a name has at most ${limits.refCharactersMax} characters`)
-      if (this.#kept.all().length >= limits.linksMax)
+      if (this.#active().length >= limits.linksMax)
         throw new NodeError(
           'REQUEST_INVALID',
           `there are ${limits.linksMax} links already; 'potluck link rm' ends some`,
@@ -119,7 +120,7 @@ export class Links extends WakeableWorker implements PeerLinks {
 
   list: PeerLinks['list'] = (options = {}) => {
     const { operations, opening } = this.#deps
-    const links = () => this.#kept.all().filter((link) => !this.#hasEnded(link))
+    const links = () => this.#active()
     const receiving = this.#receiving
     return operations.stream(options, async function* (signal) {
       const all = links()
@@ -216,10 +217,14 @@ export class Links extends WakeableWorker implements PeerLinks {
       // It may have been removed since this step began.
       const link = this.#kept.get(secret)
       if (!link) continue
-      if (this.#hasEnded(link)) await this.#end(link)
-      else if (link.follows) await this.#follow(link, signal)
+      // A wrong clock closes a link, but only proven time deletes it: its content may be stored nowhere else.
+      const periodMs = (link.expiresMs ?? link.madeMs) - link.madeMs
+      const provenMs =
+        (this.#deps.peer.online?.components.pins.passed.expiredBeforeMs(periodMs) ?? -Infinity) + periodMs
+      if (this.#hasEnded(link, provenMs)) await this.#end(link, { kind: 'expired' })
+      else if (link.follows && !this.#hasEnded(link)) await this.#follow(link, signal)
     }
-    const ends = this.#kept.all().flatMap(({ expiresMs }) => expiresMs ?? [])
+    const ends = this.#active().flatMap(({ expiresMs }) => expiresMs ?? [])
     const nextMs = Math.min(...ends.map((endMs) => endMs - clock.nowMs()), times.linksFollowEveryMs)
     return { next: 'later', delayMs: Math.max(nextMs, 0) }
   }
@@ -262,10 +267,10 @@ export class Links extends WakeableWorker implements PeerLinks {
     return status?.label ?? ''
   }
 
-  async #end(link: Pick<Link, 'secret'>): Promise<void> {
+  async #end(link: Pick<Link, 'secret'>, reason: Reason = { kind: 'withdrawn' }): Promise<void> {
     this.#ending.add(link.secret)
     try {
-      await this.#deps.store.pins.release([keptAs(link)], { kind: 'withdrawn' }, this.#kept.removal(link))
+      await this.#deps.store.pins.release([keptAs(link)], reason, this.#kept.removal(link))
     } finally {
       this.#ending.delete(link.secret)
     }
@@ -273,9 +278,13 @@ export class Links extends WakeableWorker implements PeerLinks {
     for (const controller of this.#open.get(link.secret) ?? []) controller.abort(ended)
   }
 
+  #active(): Link[] {
+    return this.#kept.all().filter((link) => !this.#hasEnded(link))
+  }
+
   /** Or a release before 0.4.0 never finished it. */
-  #hasEnded({ expiresMs, shown, inbox }: Link): boolean {
-    return (shown ?? inbox) === undefined || (expiresMs !== undefined && expiresMs <= this.#deps.clock.nowMs())
+  #hasEnded({ expiresMs, shown, inbox }: Link, nowMs = this.#deps.clock.nowMs()): boolean {
+    return (shown ?? inbox) === undefined || (expiresMs !== undefined && expiresMs <= nowMs)
   }
 }
 
