@@ -159,7 +159,10 @@ async function handOff(
         ...done(bytes),
         unit: 'bytes',
         note:
-          awaited ?? 'to those who hold it from now on, and must prove it; a failed proof is tried again each minute',
+          awaited ??
+          (pins.orphansHere().length > 0
+            ? "(waits until 'potluck pin orphans' lists none)"
+            : 'to its new holders, which must prove it'),
       })
     await sleep(clock, times.drainPollMs, signal)
   }

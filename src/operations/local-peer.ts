@@ -21,6 +21,7 @@ import type { Collected, PinInfo, PinOptions, PreviewInfo, Verified } from '../a
 import type { Abortable } from '../base/abort.ts'
 import { sleep } from '../base/clock.ts'
 import { Scope } from '../base/scope.ts'
+import { Turns } from '../base/turns.ts'
 import { runWorkers } from '../base/worker.ts'
 import { Activities } from '../core/activities.ts'
 import type { PeerId } from '../core/peer.ts'
@@ -81,6 +82,7 @@ export class LocalPeer implements Peer {
   readonly #deps: OnlineDeps
   readonly #scope = new Scope()
   readonly #operations = new Operations()
+  readonly #rulings = new Turns()
   readonly #startedMs: number
   readonly routing: RoutingIndex
   readonly reading: Reading
@@ -239,7 +241,9 @@ export class LocalPeer implements Peer {
   readonly pinList: Peer['pinList'] = (options) => this.#trash.pinList(options)
   readonly pinOrphans: Peer['pinOrphans'] = (options = {}) =>
     this.#operations.run(options, async (signal) => ({
-      orphans: await manageOrphans(this.#needMember(), () => this.#needFolders(), { ...options, signal }),
+      orphans: await this.#rulings.run(() =>
+        manageOrphans(this.#needMember(), () => this.#needFolders(), { ...options, signal }),
+      ),
     }))
 
   gc(options: LongOptions = {}): Promise<Collected> {

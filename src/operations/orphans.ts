@@ -1,5 +1,7 @@
 // `pin orphans`: the copies without a record on all machines that answer, of plain and of private content, and an admin's decision
 // about one of them. src/pins/reconcile/orphans.ts explains how they arise.
+
+import { CID } from 'multiformats/cid'
 import type { OrphanInfo } from '../api/pins.ts'
 import type { Abortable } from '../base/abort.ts'
 import type { AllFolders } from '../folders/all-folders.ts'
@@ -16,7 +18,7 @@ export function orphansHere(components: Pools): Orphan[] {
   return allPins(components).flatMap((pins) => pins.orphansHere())
 }
 
-/** Returns the orphans that remain. Throws REQUEST_INVALID for an unknown ID, and PINS_UNREACHED if the decision did not take effect. */
+/** Returns the orphans that remain. Throws REF_NOT_FOUND for an unknown ID, and PINS_UNREACHED if the decision did not take effect. */
 export async function manageOrphans(
   components: Pools,
   folders: () => AllFolders,
@@ -29,9 +31,17 @@ export async function manageOrphans(
   if (id === undefined) return before
   if (!before.some((orphan) => orphan.id === id))
     throw new NodeError(
-      'REQUEST_INVALID',
+      'REF_NOT_FOUND',
       "no machine that answers has an orphan with this ID; 'potluck pin orphans' lists them",
     )
+  // Only some of its records may have been lost.
+  const cid = before.find((one) => one.id === release && one.cid)?.cid
+  const known = release === undefined ? [] : await Array.fromAsync(folders().known({ signal }))
+  const user = cid
+    ? (await components.pins.status(CID.parse(cid), { signal }))?.cid
+    : known.find(({ ids }) => ids.includes(id))?.name
+  if (user !== undefined)
+    throw new NodeError('REQUEST_INVALID', `'${user}' still exists and may need this orphan; use --restore instead`)
   const name = before.find((one) => one.id === restore && !one.cid && !id.startsWith(pinSetPrefix) && one.label)?.label
   if (name !== undefined) await folders().plain.names.restore({ id, name }, { signal })
   const answers = await ask(components, { id, action: restore === undefined ? 'release' : 'restore' }, { signal })

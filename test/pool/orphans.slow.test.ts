@@ -55,7 +55,7 @@ test('the last machine keeps its replicas unpublished until an admin releases or
   const replicated = dags.map((dag) => blocksAt(admin, dag))
   const [released, restored] = orphans.toSorted((a, b) => b.size - a.size)
   const refused = { code: 'REQUEST_INVALID' }
-  await assert.rejects(orphansAfter({ release: 'unknown' }), refused)
+  await assert.rejects(orphansAfter({ release: 'unknown' }), { code: 'REF_NOT_FOUND' })
   await assert.rejects(orphansAfter({ release: released.id, restore: released.id }), refused)
   await orphansAfter({ release: released.id })
   assert.equal((await orphansAfter({ restore: restored.id })).length, orphans.length - 2)
@@ -84,7 +84,10 @@ test('a folder that is restored from its orphans can be opened with its versions
   assert.equal(label, poolFolder.name)
 
   await call(peer.folders.create(label))
-  assert.deepEqual(await call(peer.pinOrphans({ restore: id })), { orphans: [] })
+  const [first, second] = await call(
+    Promise.allSettled([peer.pinOrphans({ restore: id }), peer.pinOrphans({ release: id })]),
+  )
+  assert.deepEqual([first.value, second.reason?.code], [{ orphans: [] }, 'REF_NOT_FOUND'])
   const restored = { ...poolFolder, name: `${label}-restored` }
   await call(admin.program.open(restored, 'whole'))
   await pass(20 * dayMs, 3)
@@ -108,4 +111,32 @@ test('a folder whose own record was lost with its owners gets it back from its g
   await call(survivor.program.open(poolFolder, 'whole'))
   await pass(0, 2)
   assert.equal(survivor.disk.tree.get('photo'), `${photo.cid}`)
+})
+
+test('the orphans of a folder that still exists are not released', async () => {
+  using world = await worldOf([{ role: 'whole' }, {}, {}, {}, {}, {}, {}, {}], { copies: 2 })
+  const photo = fileOf('photo')
+  await world.call(world[0].program.put('photo', photo.bytes))
+  await world.pass(0, 2)
+  const away = world.slice(1).find((machine) => machine.holds(photo.cid))
+  await returnAlone(world, away)
+  const { peer, online } = away.program
+  const [{ id, label }] = (await world.call(peer.pinOrphans())).orphans
+  await world.call(online.folders.plain.names.restore({ id, name: label }, {}))
+  await assert.rejects(world.call(peer.pinOrphans({ release: id })), /'shared' still exists/)
+})
+
+test('a machine that has returned alone hands all its records to those that join', async () => {
+  using world = await worldOf([{}, {}], { copies: 2 })
+  const names = Array.from({ length: 20 }, (_, at) => `folder-${at}`)
+  for (const name of names.slice(0, 10)) await world.call(world[0].program.peer.folders.create(name))
+  await world.pass(0, 2)
+  await returnAlone(world, world[0])
+  for (const name of names.slice(10)) await world.call(world[0].program.peer.folders.create(name))
+  world[0].program.components.records.change({ copies: 1 })
+  const joined = await world.add({})
+  joined.program.components.records.change({ copies: 1 })
+  await world.pass(0, 3)
+  const known = await world.call(Array.fromAsync(joined.program.online.folders.known(), ({ name }) => name))
+  assert.deepEqual(new Set(names).difference(new Set(known)), new Set())
 })
