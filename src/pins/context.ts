@@ -1,4 +1,6 @@
 // What the parts of replication on one peer share: the ports, and the state that parts.ts opens before all others.
+
+import type { Turns } from '../base/turns.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { BlockStore } from '../core/ports.ts'
 import type { Rights } from '../core/rights.ts'
@@ -29,4 +31,6 @@ export interface Context extends PinsDeps {
   upgrades: Upgrades
   time: ClusterTime
   passed: ProvenTime
+  /** Audits of every block take turns: many at once would time out on a slow disk. */
+  fullAudits: Turns
 }

@@ -3,6 +3,7 @@
 
 import type { CID } from 'multiformats/cid'
 import type { Scope } from '../base/scope.ts'
+import { Turns } from '../base/turns.ts'
 import type { Worker } from '../base/worker.ts'
 import type { Calls } from '../core/ports.ts'
 import { prefixed } from '../core/prefixed.ts'
@@ -84,7 +85,7 @@ export async function openParts(
   scope.defer(() => passed.store().catch(() => {}))
   scope.defer(() => custody.journal.storePresence().catch(() => {}))
   const shared = { self, readable, onLetGo, time, passed, presence, holdings, room, peers, upgrades, rights, custody }
-  const common = { ...deps, ...shared, locks, named, trashMs }
+  const common = { ...deps, ...shared, locks, named, trashMs, fullAudits: new Turns() }
   const coordinator: Coordinator = new Coordinator(common, options)
   const holder = new Holder({ ...common, tell: (told) => tellCoordinators(common, coordinator, told) }, options)
   const groups = new Groups({ ...common, coordinator, release: (keys) => reconciler.release(keys) }, options)

@@ -13,7 +13,7 @@ import type { PeerId } from '../core/peer.ts'
 import type { LinksOf } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import type { Context } from './context.ts'
-import { sampleManifest } from './groups/manifest.ts'
+import { readManifest, sampleManifest } from './groups/manifest.ts'
 import type { Pin } from './pin.ts'
 
 export type ProofDeps = Pick<
@@ -46,6 +46,40 @@ export function proofOf(nonce: Uint8Array, bytes: Uint8Array): Uint8Array {
 }
 
 /**
+ * True if the other holders prove their copies now, so that the one here may go. Nothing could repair the copy of an only holder
+ * afterwards, so it must prove every block that is here.
+ */
+export async function holdersProve(
+  deps: Context,
+  pin: Pin,
+  holders: readonly PeerId[],
+  { signal }: Abortable,
+): Promise<boolean> {
+  const [root, others] = [CID.parse(pin.cid), holders.filter((peer) => peer !== deps.self)]
+  if (!(await allProve(deps, root, others, { pick: pickOf(pin, deps.random), signal }))) return false
+  if (holders.length > 1) return true
+  return await deps.fullAudits.run(async () => {
+    const listed = pin.group && (await liveBlocks(deps, root, others, signal))
+    return await allProve(deps, root, others, { whole: true, listed, signal })
+  })
+}
+
+/** This machine may have only an earlier revision of the manifest. */
+function liveBlocks(
+  { clock, fetcher, membership }: ProofDeps,
+  root: CID,
+  holders: PeerId[],
+  signal?: AbortSignal,
+): Promise<CID[]> {
+  const hints = holders.flatMap((peer) => membership.member(peer) ?? [])
+  const read = async (signal: AbortSignal): Promise<CID[]> => {
+    await using session = fetcher.session(root, undefined, { hints, signal })
+    return (await readManifest(session, root, { signal })).live.map(({ cid }) => cid)
+  }
+  return withDeadline(clock, times.auditBlockMs, `getting the manifest ${root}`, read, { signal })
+}
+
+/**
  * True if there is somebody to ask and everybody who is asked proves it now: for as many blocks as one audit takes, or with
  * `whole` for every block that can be read here. Where none can, nobody is believed for that: one is fetched from others.
  */
@@ -53,7 +87,12 @@ export async function allProve(
   deps: ProofDeps,
   root: CID,
   members: readonly PeerId[],
-  { whole = false, pick, signal }: Abortable & { whole?: boolean; pick?: PickBlock | undefined },
+  {
+    whole = false,
+    pick,
+    listed,
+    signal,
+  }: Abortable & { whole?: boolean; listed?: CID[] | undefined; pick?: PickBlock | undefined },
 ): Promise<boolean> {
   if (members.length === 0) return false
   const eachProves = async (samples: readonly Sample[]) => {
@@ -63,7 +102,7 @@ export async function allProve(
     return verdicts.every((verdict) => verdict === 'proven')
   }
   if (pick) return await eachProves([await anySample(deps, root, members, signal, pick)])
-  for await (const blocks of blocksHere(deps, root, signal)) {
+  for await (const blocks of blocksHere(deps, listed ?? root, signal)) {
     if (blocks.length === 0 && !whole) return await eachProves([await anySample(deps, root, members, signal)])
     if (!(await eachProves(blocks))) return false
     if (!whole) break
@@ -146,15 +185,15 @@ function linksIn(block: Block, linksOf: LinksOf): CID[] {
   }
 }
 
-/** Blocks at and below the root, as many at a time as one audit takes, the root first. What cannot be read here is passed over. */
+/** The blocks of a list, or a root and then those below it, as many at a time as one audit takes. What cannot be read here is passed over. */
 async function* blocksHere(
   { store, linksOf, random }: Pick<ProofDeps, 'store' | 'linksOf' | 'random'>,
-  root: CID,
+  from: CID | CID[],
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Block[], undefined> {
   let blocks: Block[] = []
-  const found = new Set([root.toString()])
-  const open = [root]
+  const found = new Set<string>()
+  const open = [from].flat()
   while (open.length > 0) {
     const at = Math.floor(random.unit() * open.length)
     const cid = open[at]!
@@ -164,7 +203,7 @@ async function* blocksHere(
     signal?.throwIfAborted()
     if (!block) continue
     blocks.push(block)
-    for (const link of cid.code === codecs.raw ? [] : linksOf(block)) {
+    for (const link of cid.code === codecs.raw || Array.isArray(from) ? [] : linksOf(block)) {
       if (found.has(link.toString())) continue
       found.add(link.toString())
       open.push(link)

@@ -43,7 +43,7 @@ function withShorthands(program, { clock }) {
 }
 
 /** `machines`: the role and capacity of each. The first shares the folder, unless it is a holder. */
-export async function worldOf(machines, { copies = 3 } = {}) {
+export async function worldOf(machines, { copies = 3, ...options } = {}) {
   const [disks, spaces] = [new Map(), new Map()]
   const start = async (ports) => {
     const disk = disks.get(ports.name) ?? new UserDisk(ports, new Map(), { isPlain: true })
@@ -51,6 +51,7 @@ export async function worldOf(machines, { copies = 3 } = {}) {
     disk.attach(ports)
     return withShorthands(
       await PeerProgram.start(Object.assign(ports, { space: () => spaces.get(ports.name)?.() }), {
+        ...options,
         copies,
         disks: [disk],
       }),

@@ -27,7 +27,7 @@ import {
   pinPrefix,
   withoutWishes,
 } from '../pin.ts'
-import { allProve, pickOf } from '../proof.ts'
+import { holdersProve } from '../proof.ts'
 import { byHolders } from '../safety/deletion.ts'
 import { type GroupState, holdersOf, isUntracked } from '../safety/verdict.ts'
 import type { Groups } from './groups.ts'
@@ -151,13 +151,11 @@ export class PinSets extends WakeableWorker {
 
   /** True if the holders of every group prove their copies now. */
   async isProven(set: GroupSet, options: Abortable): Promise<boolean> {
-    const { membership, random } = this.#deps
     const states = await this.states(set, options)
     if (!states.every((state) => state.report?.enough && holdersOf(state).length > 0)) return false
     for (const state of states) {
-      const others = holdersOf(state).filter((peer) => peer !== membership.self)
-      const proving = { ...options, pick: pickOf(state.pin!, random) }
-      if (others.length > 0 && !(await allProve(this.#deps, CID.parse(state.pin!.cid), others, proving))) return false
+      const hasOthers = holdersOf(state).some((peer) => peer !== this.#deps.self)
+      if (hasOthers && !(await holdersProve(this.#deps, state.pin!, holdersOf(state), options))) return false
     }
     return true
   }

@@ -10,7 +10,7 @@ import { askCoordinators } from '../coordinator/reports.ts'
 import type { PinSets } from '../groups/pin-sets.ts'
 import type { CoordinatorReport } from '../messages.ts'
 import { decodePin, hasUnreadable, isTrash, type Pin, pinOf } from '../pin.ts'
-import { allProve, pickOf } from '../proof.ts'
+import { holdersProve } from '../proof.ts'
 
 type ReleaseProofDeps = Context & { coordinator: Coordinator; pinSets: PinSets }
 
@@ -25,7 +25,7 @@ export async function reasonToRelease(
   if (pin.set) return (await deps.pinSets.isProven(pin.set, { signal })) ? { kind: 'grouped' } : undefined
   if (!report?.enough || (pin.group && decodePin(report.pin).cid !== pin.cid)) return undefined
   const [root, provers] = [CID.parse(pin.cid), pin.holders.filter((peer) => peer !== deps.membership.self)]
-  const isProven = await allProve(deps, root, provers, { pick: pickOf(pin, deps.random), signal })
+  const isProven = await holdersProve(deps, pin, provers, { signal })
   return isProven ? { kind: 'proven', root, provers } : undefined
 }
 
