@@ -11,11 +11,10 @@ import type { PeerId } from '../core/peer.ts'
 import { newIdentity, peerIdOf } from '../net/identity.ts'
 import { Coordinator } from '../pins/coordinator/coordinator.ts'
 import type { TrackedPin } from '../pins/coordinator/tracked-pin.ts'
-import type { Answer, Request } from '../pins/messages.ts'
 import { encodePin, pinKey, withWish } from '../pins/pin.ts'
 import type { PinRecord } from '../pins/ports.ts'
 import { viewOf } from '../placement/ring.ts'
-import { coordinatorPorts } from '../sim/scale/coordinator-ports.ts'
+import { coordinatorPorts, heldAnswer } from '../sim/scale/coordinator-ports.ts'
 import { answerParent } from './role.ts'
 
 export interface PlanningCommand {
@@ -120,7 +119,7 @@ class World {
       clock,
       members: this.#members,
       view: () => this.#view,
-      answer: answerTo,
+      answer: (request) => heldAnswer(request, clock, pinBytes),
       write: (key, value) => coordinator.follow(recordOf(key, value)),
       onCall: () => this.onCall(),
     })
@@ -146,15 +145,4 @@ class World {
 
 function recordOf(key: string, value?: Uint8Array): PinRecord {
   return { key, siblings: value ? [{ value }] : [], context: 'of the only writer' }
-}
-
-function answerTo(request: Request): Answer {
-  const head = { nowMs: clock.nowMs(), usedBytes: 0 }
-  if (request.kind !== 'hold')
-    return { ...head, kind: 'noted', level: undefined, freeBytes: undefined, isDamaged: false }
-  return {
-    ...head,
-    kind: 'progress',
-    progress: request.pins.map(() => ({ state: 'held', doneBytes: pinBytes, why: undefined, root: undefined })),
-  }
 }

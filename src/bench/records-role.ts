@@ -1,7 +1,6 @@
 // One of the processes of `bench records`: a member of a small cluster on this machine that writes, reads, watches and notices
 // as its parent says. How a member is made is in one place, `openMember`; everything else goes through what it gives.
-import { withDeadline } from '../base/abort.ts'
-import { sleep, systemClock } from '../base/clock.ts'
+import { systemClock } from '../base/clock.ts'
 import { silentLog } from '../base/log.ts'
 import { systemRandom } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
@@ -17,6 +16,7 @@ import { countBuffersAsHeap } from '../node/heap.ts'
 import type { Records } from '../records/records.ts'
 import { openStore } from '../store/open.ts'
 import { closedLoop, openLoop } from './load.ts'
+import { until } from './others/program.ts'
 import { answerParent } from './role.ts'
 
 /** What is done over and over; `table` and `echo` are the limits of this machine for writes and reads. */
@@ -57,8 +57,6 @@ interface BenchMember {
 
 const copies = 3
 const valueBytes = 100
-const gatherMs = 60_000
-const pollMs = 10
 const value = new Uint8Array(valueBytes).fill(120)
 const newsPrefix = 'news/'
 
@@ -78,7 +76,7 @@ async function answer(command: RecordsCommand): Promise<RecordsAnswer> {
   const member = own!
   switch (command.do) {
     case 'gather':
-      await until(`${command.members} members have met`, gatherMs, () => haveMet(member, command.members))
+      await until(`${command.members} members have met`, async () => haveMet(member, command.members))
       return {}
     case 'closed':
       return { perSecond: await closedLoop(systemClock, command, () => work(member, command.work)) }
@@ -92,7 +90,7 @@ async function answer(command: RecordsCommand): Promise<RecordsAnswer> {
     case 'watched':
       return { tookMs: await watched(command.count, command.waitMs) }
     case 'notice':
-      await until('a killed member is shown dead', gatherMs, () => {
+      await until('a killed member is shown dead', async () => {
         return member.membership.member(command.peer)?.liveness === 'dead'
       })
       return { noticedMs: systemClock.nowMs() }
@@ -168,12 +166,6 @@ async function work({ membership, records, table, echo }: BenchMember, what: Wor
 
 /** How long each news took; one that has not come counts as the whole wait. */
 async function watched(count: number, waitMs: number): Promise<number[]> {
-  await until('all news have come', waitMs, () => newsMs.length >= count).catch(() => {})
+  await until('all news have come', async () => newsMs.length >= count, waitMs).catch(() => {})
   return [...newsMs, ...Array.from({ length: Math.max(0, count - newsMs.length) }, () => waitMs)]
-}
-
-async function until(what: string, limitMs: number, holds: () => boolean): Promise<void> {
-  await withDeadline(systemClock, limitMs, `waiting until ${what}`, async (signal) => {
-    while (!holds()) await sleep(systemClock, pollMs, signal)
-  })
 }

@@ -3,14 +3,12 @@
 // user gets.
 import { randomFillSync } from 'node:crypto'
 import type { Status } from '../api/peer.ts'
-import { withDeadline } from '../base/abort.ts'
-import { sleep, systemClock } from '../base/clock.ts'
 import type { Config } from '../home/config.ts'
 import { Home } from '../home/home.ts'
 import { countBuffersAsHeap } from '../node/heap.ts'
 import type { LocalPeer } from '../operations/local-peer.ts'
 import { openPeer } from '../operations/open.ts'
-import { secondsOf } from './others/program.ts'
+import { secondsOf, until } from './others/program.ts'
 import { answerParent } from './role.ts'
 
 export type RepairCommand =
@@ -47,8 +45,6 @@ export interface Look {
   bytesReceived: number
 }
 
-const pollMs = 50
-const gatherMs = 60_000
 const addedAtATime = 4
 const pieceBytes = 1 << 20
 
@@ -130,10 +126,4 @@ async function statusOf(own: LocalPeer): Promise<Status> {
 function lookAt({ replicas, bytesReceived = 0 }: Status): Look {
   const { pins = 0, heldBytes = 0, reservedBytes = 0, underReplicated = 0 } = replicas ?? {}
   return { pins, heldBytes, reservedBytes, underReplicated, bytesReceived }
-}
-
-async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
-  await withDeadline(systemClock, gatherMs, `waiting until ${what}`, async (signal) => {
-    while (!(await holds())) await sleep(systemClock, pollMs, signal)
-  })
 }

@@ -5,6 +5,7 @@ import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import type { Peer } from '../api/operations.ts'
 import { CodedError } from '../base/errors.ts'
+import { NodeError } from '../home/errors.ts'
 import { expandPath } from '../home/local-path.ts'
 import { Context, type GlobalOptions } from './context.ts'
 
@@ -122,4 +123,11 @@ export function onAnyPeer(doing: string, action: PeerAction): Action {
     await using peer = await context.anyPeer(doing)
     await action({ peer, output: context.output, signal: context.signal }, ...given)
   }
+}
+
+export function count(what: string, text: string): number {
+  const value = Number(text)
+  if (!Number.isInteger(value) || value < 1)
+    throw new NodeError('REQUEST_INVALID', `'${text}' is not a number of ${what}`)
+  return value
 }

@@ -12,16 +12,6 @@ import { viewOf } from '../placement/ring.ts'
 import type { Ledger } from '../rights/ledger.ts'
 import type { LedgerSync } from '../rights/sync.ts'
 
-export interface Circle {
-  readonly membership: Membership
-  readonly rights: Rights
-  /** False for a peer with which this machine must not speak the circle's protocols. */
-  includes(peer: PeerId): boolean
-  noteUnanswered: Members['noteUnanswered']
-  /** Something that the circle depends on has changed. */
-  refresh(): void
-}
-
 interface CirclesDeps {
   members: Membership & Pick<Members, 'noteUnanswered'>
   ledger: Ledger
@@ -33,11 +23,11 @@ export function openCircles(deps: CirclesDeps): Record<'readable' | 'vault', Cir
   const { members, ledger, sync } = deps
   const isBlind = (peer: PeerId): boolean => ledger.roleOf(peer) === 'storage'
   const isReadable = (peer: PeerId): boolean => !isBlind(peer) && !isBlind(members.self)
-  const readable = new SubsetCircle(deps, isReadable, (member) =>
+  const readable = new Circle(deps, isReadable, (member) =>
     isBlind(member.peer) ? { ...member, capacity: 0 } : member,
   )
   // A member of an earlier release would be chosen to drive groups, and never do it.
-  const vault = new SubsetCircle(
+  const vault = new Circle(
     deps,
     () => true,
     (member) => (sync.isOutdated(member.peer) ? { ...member, liveness: 'dead' } : member),
@@ -48,9 +38,10 @@ export function openCircles(deps: CirclesDeps): Record<'readable' | 'vault', Cir
   return { readable, vault, [Symbol.dispose]: members.onChange(refresh) }
 }
 
-class SubsetCircle implements Circle {
+export class Circle {
   readonly membership: Membership
   readonly rights: Rights
+  /** False for a peer with which this machine must not speak the circle's protocols. */
   readonly includes: (peer: PeerId) => boolean
   readonly noteUnanswered = (peer: PeerId): void => this.#deps.members.noteUnanswered(peer)
   readonly #deps: CirclesDeps
@@ -97,6 +88,7 @@ class SubsetCircle implements Circle {
     this.#toldKey = viewKey(this.#currentView())
   }
 
+  /** Something that the circle depends on has changed. */
   refresh(): void {
     const key = viewKey(this.#currentView())
     const view = key !== this.#toldKey

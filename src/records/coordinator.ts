@@ -27,7 +27,7 @@ import type { Rings } from './rings.ts'
 import type { Rules } from './rules.ts'
 import { isConclusive, type SearchDeps, search } from './search.ts'
 import { absenceAdvice, hasNonVoters, type MachineLabels } from './strict/voting.ts'
-import type { Sources } from './types.ts'
+import type { Found, GetResult } from './types.ts'
 import type { Verifier } from './verifier.ts'
 import { emptySet, isRemoved, type SiblingSet, type Write } from './version.ts'
 
@@ -67,17 +67,10 @@ export interface EarlyCopies {
 }
 
 /** What a call came to. */
-export interface Outcome {
+export interface Outcome extends Omit<GetResult, keyof Found> {
   set: SiblingSet
-  acks: number
-  wanted: number
-  from: Sources
   /** Every group of owners gave what was wanted. */
   isEnough: boolean
-  /** Members of earlier releases, because of which a strict operation ran without a layout. */
-  older?: PeerId[]
-  /** Why a strict read answered as a plain one. */
-  refusal?: string
 }
 
 export class Coordinator {

@@ -12,7 +12,7 @@ export interface OtherFetcher extends AsyncDisposable {
   fetch(to: string): Promise<number>
 }
 
-const readyMs = 30_000
+const readyMs = 60_000
 const lookMs = 10
 
 export const run = promisify(execFile)

@@ -7,7 +7,7 @@ import { parseSize, parseTime } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { countBuffersAsHeap } from '../../node/heap.ts'
 import type { Context } from '../context.ts'
-import { define, type Register } from '../define.ts'
+import { count, define, type Register } from '../define.ts'
 
 /** Pins of the driver that `bench repair` lets plan. */
 const plannedPins = 100_000
@@ -75,10 +75,10 @@ export const registerBench: Register = (parent) =>
       const directory = await mkdtemp(join(resolve(text('dir', tmpdir())), 'potluck-bench-'))
       const sizes = {
         sizeBytes: parseSize(text('size', names[0] === 's3' ? '64MiB' : names[0] === 'mount' ? '2GB' : '256MiB')),
-        files: count(text('files', names[0] === 'idle' ? '1000' : '10000')),
-        folders: count(text('folders', '8')),
+        files: count('files', text('files', names[0] === 'idle' ? '1000' : '10000')),
+        folders: count('folders', text('folders', '8')),
         periodMs: parseTime(text('period', '2m')),
-        pins: count(text('pins', '200')),
+        pins: count('pins', text('pins', '200')),
         pinnedBytes: parseSize(text('pinned', '2GiB')),
         budget: parseSize(text('budget', '20MB')),
         plannedPins,
@@ -86,7 +86,7 @@ export const registerBench: Register = (parent) =>
       }
       try {
         for (const [name, bench] of benches) {
-          const runs = count(text('runs', defaultRuns[name] ?? (benches.length > 1 ? '3' : '5')))
+          const runs = count('runs', text('runs', defaultRuns[name] ?? (benches.length > 1 ? '3' : '5')))
           const work = join(directory, name)
           await mkdir(work)
           const say = (sentence: string) => output.say(sentence)
@@ -104,13 +104,13 @@ async function growth({ output, signal }: Context, flags: Record<string, unknown
   const defaults = flags.million ? { files: '1000000', size: '100MB', rows: 'start', scales: '100' } : {}
   const given = { ...defaults, ...flags } as Record<string, string | undefined>
   const options = {
-    files: count(given.files ?? '100000'),
+    files: count('files', given.files ?? '100000'),
     sizeBytes: parseSize(given.size ?? '2GB'),
-    edits: count(given.runs ?? '5'),
-    conflicts: given.conflicts === '0' ? 0 : count(given.conflicts ?? '10000'),
+    edits: count('runs', given.runs ?? '5'),
+    conflicts: given.conflicts === '0' ? 0 : count('conflicts', given.conflicts ?? '10000'),
     isPrivate: flags.private === true,
     rows: given.rows?.split(',').map((row) => row.trim()),
-    scales: given.scales?.split(',').map(count),
+    scales: given.scales?.split(',').map((scale) => count('scales', scale)),
   }
   const directory = await mkdtemp(join(resolve(given.dir ?? tmpdir()), 'potluck-bench-'))
   try {
@@ -157,10 +157,4 @@ async function benchesNamed([name]: string[]) {
   if (found.length > 0) return found
   const known = [...Object.keys(all), 'growth'].join(', ')
   throw new NodeError('REQUEST_INVALID', `there is no benchmark '${name}'; there are ${known}`)
-}
-
-function count(text: string): number {
-  const value = Number(text)
-  if (!Number.isInteger(value) || value < 1) throw new NodeError('REQUEST_INVALID', `'${text}' is not a count`)
-  return value
 }

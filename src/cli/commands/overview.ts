@@ -2,7 +2,7 @@
 import type { Match, SpaceSample } from '../../api/overview.ts'
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
-import { define, onPeer, type Register } from '../define.ts'
+import { count, define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 
 export const registerOverview: Register = (parent) => {
@@ -44,10 +44,7 @@ export const registerOverview: Register = (parent) => {
 }
 
 function countOf(given: unknown): number | undefined {
-  if (given === undefined) return undefined
-  const count = Number(given)
-  if (Number.isInteger(count) && count > 0) return count
-  throw new NodeError('REQUEST_INVALID', `--most takes a number above 0, not '${given}'`)
+  return given === undefined ? undefined : count('results', `${given}`)
 }
 
 function matchLine({ kind, name, ref, size }: Match): string {

@@ -8,7 +8,7 @@ import type { Preset, PresetName } from '../../sim/peer/presets.ts'
 import type { PeerResult } from '../../sim/peer/run.ts'
 import type { RunOptions } from '../../sim/run.ts'
 import type { Outcome as SeedOutcome, SeedsOptions, SeedsReport } from '../../sim/seeds.ts'
-import { define, type Register } from '../define.ts'
+import { count, define, type Register } from '../define.ts'
 import type { Output } from '../output.ts'
 import { groupsFlags, simGroups } from './sim-groups.ts'
 import { lookupFlags, simLookup } from './sim-lookup.ts'
@@ -171,13 +171,6 @@ async function tell(output: Output, report: SeedsReport & { moved?: unknown }, m
     'SIMULATION_FAILED',
     `${failures.length} of ${seeds} seeds failed; again with: ${failures[0]!.replay}`,
   )
-}
-
-function count(what: string, text: string): number {
-  const value = Number(text)
-  if (!Number.isInteger(value) || value < 1)
-    throw new NodeError('REQUEST_INVALID', `'${text}' is not a number of ${what}`)
-  return value
 }
 
 async function simMembers(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {

@@ -64,3 +64,12 @@ export function coordinatorPorts(
   const passed = { expiredBeforeMs: (periodMs: number) => clock.nowMs() - periodMs }
   return { passed, membership, records, peers, presence, upgrades, time, clock, log: silentLog }
 }
+
+/** The answer of a member that holds whatever it is asked to. */
+export function heldAnswer(request: Request, clock: Clock, doneBytes: number, root?: string): Answer {
+  const head = { nowMs: Math.round(clock.nowMs()), usedBytes: 0 }
+  if (request.kind !== 'hold')
+    return { ...head, kind: 'noted', level: undefined, freeBytes: undefined, isDamaged: false }
+  const held = { state: 'held', doneBytes, why: undefined, root } as const
+  return { ...head, kind: 'progress', progress: request.pins.map(() => held) }
+}

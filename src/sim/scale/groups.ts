@@ -19,6 +19,7 @@ import { decodePinOf, encodePin, type GroupPin } from '../../pins/pin.ts'
 import { proofOf } from '../../pins/proof.ts'
 import { startWallMs } from '../clock.ts'
 import { newMember } from './balance.ts'
+import { heldAnswer } from './coordinator-ports.ts'
 import { copies, GroupWorld } from './group-world.ts'
 
 export interface GroupsOptions {
@@ -147,15 +148,7 @@ function answerTo(request: Request, { manifest, leaf, clock }: Content): Answer 
   const head = { nowMs: Math.round(clock.nowMs()), usedBytes: 0 }
   if (request.kind === 'audit')
     return { ...head, kind: 'hashes', hashes: request.blocks.map(() => proofOf(request.nonce, leaf.bytes)) }
-  if (request.kind !== 'hold')
-    return { ...head, kind: 'noted', level: undefined, freeBytes: undefined, isDamaged: false }
-  const held = {
-    state: 'held',
-    doneBytes: groupLimits.bytesMax,
-    why: undefined,
-    root: manifest.root.toString(),
-  } as const
-  return { ...head, kind: 'progress', progress: request.pins.map(() => held) }
+  return heldAnswer(request, clock, groupLimits.bytesMax, manifest.root.toString())
 }
 
 function holdersIn({ records }: GroupWorld): Map<string, readonly PeerId[]> {
