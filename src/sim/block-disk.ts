@@ -86,6 +86,12 @@ export class BlockDisk {
     this.memory.changes++
   }
 
+  /** True if the durable catalog places the block on this added disk. */
+  isOn(path: string, cid: CID): boolean {
+    const place = this.#placeOf(textOf(cid.multihash.bytes))
+    return place !== undefined && tagOf(place.fileId) === this.memory.volumes.get(path)!.tag
+  }
+
   /** True while the store may see what is not durable yet. */
   get isCommitting(): boolean {
     return this.memory.underway.size > 0

@@ -75,7 +75,7 @@ export function killDisk(world: World, peer: Peer): string | false {
     if (!store) return
     const dead = store.disks.lastStatuses().find((disk) => disk.path === path)
     judged.check('a dead disk is reported', dead?.state !== 'ok', `${peer.name} says that ${path} works`)
-    const counted = lost.find((cid) => store.has(cid) && !blocks.holds(cid) && !blocks.isCommitting)
+    const counted = lost.find((cid) => store.has(cid) && blocks.isOn(path, cid) && !blocks.isCommitting)
     judged.check('the blocks of a dead disk stop counting', !counted, `${peer.name} still counts ${counted} on ${path}`)
   })
   return path

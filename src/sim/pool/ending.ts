@@ -1,12 +1,12 @@
 // Judges a healed cluster by its disks: nothing is lost without cause, what exists has its copies, the status names exactly
 // what is gone, removed content has left, and nobody holds more than its capacity. No damage is excused here.
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
 import type { Replication } from '../../api/pins.ts'
 import { codecs, keyOfBlock } from '../../core/block.ts'
 import { machineOf } from '../../folders/map/entries.ts'
 import { includes } from '../../folders/map/join.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
-import { groupPrefix, pinSetPrefix } from '../../pins/group-keys.ts'
+import { groupPrefix, pinSetPrefix, prefixOfSet } from '../../pins/group-keys.ts'
 import type { Judged } from '../judged.ts'
 import type { FileEntry } from '../peer/dags.ts'
 import { groupBytes, type Peer, programOf } from '../peer/program.ts'
@@ -198,6 +198,18 @@ export class PoolEnding {
     )
   }
 
+  /** Acts as the admin of a machine that has missed a removal, so that the next look finds the block gone. */
+  #settleOrphans(holder: Peer, removed: CID): void {
+    const { components, store, peer } = programOf(holder)
+    for (const { id, cid } of components.pins.orphansHere()) {
+      const groups = store.pins.names(prefixOfSet(id)).map((name) => store.pins.kept(name)!)
+      if (!this.#deps.dags.blocksOf(...groups, ...(cid ? [CID.parse(cid)] : [])).some((one) => one.equals(removed)))
+        continue
+      const ruling = peer.pinOrphans({ release: id }).catch(() => peer.pinOrphans({ restore: id }))
+      void this.#deps.users.run(holder, `settles the orphan ${id}`, () => ruling)
+    }
+  }
+
   #stores(): void {
     const { workload, ledger, dags, machines } = this.#deps
     const all = [...workload.texts.map(({ block }) => block), ...workload.pinned.flatMap(({ blocks }) => blocks)]
@@ -213,8 +225,9 @@ export class PoolEnding {
     const blind = new Set(lostNodes.flatMap((cid) => ledger.losersOf(cid)))
     for (const [key, { cid }] of blocks) {
       const holders = ledger.holdersOf(cid).filter((peer) => !blind.has(peer))
-      if (!this.#wanted.has(key))
-        this.#check('removed', holders.length === 0, () => `${dags.nameOf(cid)} is still on ${namesOf(holders)}`)
+      if (this.#wanted.has(key)) continue
+      this.#check('removed', holders.length === 0, () => `${dags.nameOf(cid)} is still on ${namesOf(holders)}`)
+      for (const peer of holders) this.#settleOrphans(peer, cid)
     }
     for (const { name, capacity, disk, run } of this.#members.filter((peer) => !blind.has(peer))) {
       const { added, role } = machines.get(name)
