@@ -5,9 +5,7 @@
 
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable, linkedController } from '../base/abort.ts'
-import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
-import type { Log } from '../base/log.ts'
 import { Turns } from '../base/turns.ts'
 import { Block, codecs, type LentMemory, requireKnownHash } from '../core/block.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
@@ -18,12 +16,12 @@ import type {
   FetchOptions,
   FetchReport,
   FetchSession,
-  FindProviders,
   LinksOf,
   Using,
 } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { Arrivals, type Awaiting, type Listener } from './arrivals.ts'
+import type { SearchContext } from './discovery.ts'
 import { ExchangeError } from './errors.ts'
 import { fetchDags } from './fetch-dags.ts'
 import { blockFromHere } from './local.ts'
@@ -36,19 +34,14 @@ import { Suppliers } from './suppliers.ts'
 import { Tally } from './tally.ts'
 import { Wants } from './wants.ts'
 
-export interface SessionDeps {
-  self: PeerId
+export interface SessionDeps extends Omit<SearchContext, 'root' | 'wants' | 'signal'> {
   store: BlockStore
   writer: BlockWriter
   linksOf: LinksOf
-  findProviders: FindProviders
-  members: () => readonly PeerInfo[]
   /** Dials a provider and gives a supplier in whichever protocol it speaks. */
   connect: (provider: PeerInfo, events: SupplierEvents, options: Abortable) => Promise<Supplier>
   pacing: Pacing
   siblings: Siblings
-  clock: Clock
-  log: Log
 }
 
 const checkEveryMs = 1_000

@@ -24,10 +24,7 @@ export interface ClusterPorts extends Omit<MembersDeps, 'table' | 'openCalls' | 
   rules?: (real: Rules) => Rules
 }
 
-export interface ClusterOptions extends Pick<MembersOptions, 'presence'> {
-  zone: string
-  /** Bytes given to the cluster; 0 holds nothing. */
-  capacity: number
+export interface ClusterOptions extends MembersOptions {
   /** Copies of each record. */
   copies: number
   /** True if this peer came into a cluster that was there. */

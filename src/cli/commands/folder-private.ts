@@ -1,11 +1,12 @@
 // `potluck folder set NAME --private`: asking before keys or links are affected, and the sentences about a conversion.
 // folder-set.ts has the command.
-import { createInterface } from 'node:readline'
+
 import type { Affected, Converted } from '../../api/folder-conversion.ts'
 import type { FolderInfo } from '../../api/folders.ts'
 import type { PeerFolders } from '../../api/operations.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { NodeError } from '../../home/errors.ts'
+import { askLine } from '../ask.ts'
 import type { Output } from '../output.ts'
 import { keyAdvice } from './folder-access.ts'
 
@@ -34,16 +35,6 @@ export async function confirmPrivate(
   output.warn(listed)
   if (/^y(es)?$/i.test((await askLine('This cannot be undone. Make it private? [y/N] ', signal)).trim())) return true
   throw new NodeError('CONFIRMATION_NEEDED', 'not confirmed; the folder is unchanged')
-}
-
-function askLine(question: string, signal: AbortSignal): Promise<string> {
-  process.stderr.write(question)
-  const lines = createInterface({ input: process.stdin, terminal: false })
-  return new Promise<string>((resolve, reject) => {
-    signal.addEventListener('abort', () => reject(signal.reason), { once: true })
-    lines.once('line', resolve)
-    lines.once('close', () => resolve(''))
-  }).finally(() => lines.close())
 }
 
 export function privateText({ changed, readers }: Converted): string {

@@ -8,8 +8,8 @@ import type { LongOptions } from '../../api/operation.ts'
 import type { Peer } from '../../api/operations.ts'
 import { formatSize, givenSize, parseSize } from '../../core/units.ts'
 import { describeError, NodeError } from '../../home/errors.ts'
+import { askLine } from '../ask.ts'
 import { define, onPeer, type Register } from '../define.ts'
-import { askPassword } from '../password.ts'
 import { expiresFlag } from '../typed-flags.ts'
 
 interface Flags {
@@ -53,7 +53,7 @@ export const registerLinks: Register = (parent) => {
       const common = { signal, onProgress: output.progress }
       const options = {
         expiresMs,
-        password: password ? await askPassword(signal) : undefined,
+        password: password ? await askLine('Password: ', signal, { isSecret: true }) : undefined,
         asItIsNow,
         upload,
         maxSize,

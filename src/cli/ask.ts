@@ -1,12 +1,12 @@
-// Asking for a password: on a terminal what is typed is not shown; in a pipe it is the first line.
+// Asking for one line. A secret is not shown while it is typed on a terminal; from a pipe it is read without a prompt.
 import { createInterface } from 'node:readline'
 import { Writable } from 'node:stream'
 
-export function askPassword(signal: AbortSignal): Promise<string> {
-  const isTerminal = process.stdin.isTTY === true
-  if (isTerminal) process.stderr.write('Password: ')
+export function askLine(question: string, signal: AbortSignal, { isSecret = false } = {}): Promise<string> {
+  const isHidden = isSecret && process.stdin.isTTY === true
+  if (isHidden || !isSecret) process.stderr.write(question)
   const nowhere = new Writable({ write: (_bytes, _encoding, done) => done() })
-  const lines = createInterface({ input: process.stdin, output: nowhere, terminal: isTerminal })
+  const lines = createInterface({ input: process.stdin, output: nowhere, terminal: isHidden })
   return new Promise<string>((resolve, reject) => {
     signal.addEventListener('abort', () => reject(signal.reason), { once: true })
     lines.once('SIGINT', () => process.kill(process.pid, 'SIGINT'))
@@ -14,6 +14,6 @@ export function askPassword(signal: AbortSignal): Promise<string> {
     lines.once('close', () => resolve(''))
   }).finally(() => {
     lines.close()
-    if (isTerminal) process.stderr.write('\n')
+    if (isHidden) process.stderr.write('\n')
   })
 }
