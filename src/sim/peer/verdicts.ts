@@ -22,12 +22,17 @@ interface Content {
   isInOneZone?: boolean
 }
 
+const zonesOf = (peers: readonly Peer[]): number => new Set(peers.map(({ machine }) => machine.zone)).size
+
 export async function checkVerdicts(world: World, judged: Judged): Promise<void> {
-  const { ledger, shape } = world
+  const { ledger, shape, rights } = world
   // The verdict of an expelled member is about its role, and its folders have stopped.
   if (shape.rights?.expels) return
   const contents = await Promise.all(ledger.members().map((peer) => contentsOf(world, peer)))
   const isReplicated = contents.flat().every(({ all, wanted, isInOneZone }) => all >= wanted && !isInOneZone)
+  // The private folder has no copy in a zone whose machines are all lean.
+  const able = ledger.members().filter(({ name }) => !rights || !isLean(rights.machines.get(name).role))
+  const lacksZone = zonesOf([...able, ...world.storage.keys()]) < Math.min(2, zonesOf(ledger.members()))
   const check = async (peer: Peer, at: number): Promise<void> => {
     const { ok, copying, message } = (await programOf(peer).peer.status()).safety!
     const exposed = contents[at]!.find(({ current, wanted }) => current < Math.min(2, wanted))
@@ -38,7 +43,7 @@ export async function checkVerdicts(world: World, judged: Judged): Promise<void>
         !exposed,
         `${said}, and ${exposed?.name} has ${exposed?.current} copies`,
       )
-    if (!isReplicated || shape.isTight) return
+    if (!isReplicated || lacksZone || shape.isTight) return
     judged.check('status calls safe what is safe', ok && !copying, said)
     await checkWaitEnds(world, peer, judged)
   }
@@ -86,7 +91,6 @@ async function contentsOf(world: World, peer: Peer): Promise<Content[]> {
   const dags = pool?.dags ?? Dags.onDisks(cluster.peers)
   const copiesOf = (roots: readonly CID[]): number =>
     Math.min(...roots.flatMap((root) => dags.blocksOf(root)).map((cid) => ledger.holdersOf(cid).length))
-  const zonesOf = (peers: readonly Peer[]): number => new Set(peers.map(({ machine }) => machine.zone)).size
   const hasZones = zonesOf(ledger.members().filter(({ capacity }) => capacity > 0)) > 1
   const isInOneZone = (root: CID, wanted: number): boolean =>
     hasZones && wanted > 1 && dags.blocksOf(root).some((cid) => zonesOf(ledger.holdersOf(cid)) < 2)
