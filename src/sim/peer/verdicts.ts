@@ -105,11 +105,12 @@ async function contentsOf(world: World, peer: Peer): Promise<Content[]> {
       isInOneZone: state.cid !== undefined && isInOneZone(state.cid, local.settings.copies),
     }
   })
-  const pins = (pool?.kept ?? []).map(({ dag: { name, root }, wanted }) => ({
+  const pins = (pool?.kept ?? []).map(({ dag: { name, root, offloaders }, wanted }) => ({
     name,
     wanted,
     current: copiesOf([root]),
-    all: copiesOf([root]),
+    // What an unfinished offload has left behind is never audited, so status does not count it.
+    all: Math.min(copiesOf([root]), ledger.members().filter((one) => !offloaders.has(one.name)).length),
     isInOneZone: isInOneZone(root, wanted),
   }))
   return [

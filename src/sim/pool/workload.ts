@@ -53,7 +53,7 @@ export class PoolWorkload implements Workload {
   /** As `machine path`, the targets of renames by a call. The machine did not need to have their content. */
   readonly movedBlindly = new Set<string>()
   /** As last judged: the pins that the cluster keeps, and the roots of the files and pins that have all their blocks. */
-  kept: { dag: Dag; wanted: number }[] = []
+  kept: { dag: Pinned; wanted: number }[] = []
   readable: CID[] = []
   readonly #keepMs: number
   readonly #content: ContentMaker
