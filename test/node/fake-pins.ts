@@ -110,6 +110,10 @@ export class FakePins implements Pins {
     return this.toHandOver
   }
 
+  orphansHere() {
+    return []
+  }
+
   proveDrained(): Promise<boolean> {
     return Promise.resolve(this.proofs.shift() ?? true)
   }

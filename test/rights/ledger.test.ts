@@ -82,7 +82,7 @@ test('after revocations that were made apart, new content uses a key that no rev
   assert.equal((await ben.keys.current(folder)).id, key.id)
   for (const { keys } of revoked.slice(0, 2))
     assert.deepEqual([!!keys.byId(first.id), !!keys.byId(key.id)], [true, false])
-  assert.equal(revoked[2].keys.size, 0)
+  assert.deepEqual(revoked[2].keys.held(folder), [])
   await assert.rejects(revoked[0].keys.current(folder), refused(/no longer has access/))
 })
 
