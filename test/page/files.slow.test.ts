@@ -59,6 +59,16 @@ test('files of a folder on another machine are selected, moved, renamed and dele
   await page.getByText('b.txt was moved to old').waitFor()
   assert.deepEqual(await namesIn(folders, 'notes', 'old'), [`a ${hostile}`, 'b (2).txt', 'b.txt'])
 
+  const heights = await page.locator('p.facts').evaluate((facts) =>
+    ['OK', 'Up to date, with a longer text'].map((text) => {
+      const copy = facts.insertAdjacentElement('afterend', facts.cloneNode(true))
+      copy.querySelector('.state').textContent = text
+      const { offsetHeight } = copy
+      copy.remove()
+      return offsetHeight
+    }),
+  )
+  assert.equal(heights[0], heights[1], 'a change of the state does not move the buttons')
   await tap('Select')
   await page.getByRole('checkbox', { name: /^c\.txt/ }).press('Space')
   await tap('Move')
