@@ -91,6 +91,7 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
       if (request.ruling) await reconciler.rule(request.ruling.id, request.ruling.action, {})
       return { ...head(), kind: 'orphans', orphans: reconciler.orphans.list().slice(0, limits.pinsPerMessage) }
     case 'waiting': {
+      deps.pinSets.retrySoon()
       const [doubt, onOneSite] = [doubtOf(deps, request.away), request.hasSites ? onOneSiteHere(deps) : undefined]
       return { ...head(), kind: 'waiting', ...waitingHere(deps, request.except), doubt, onOneSite }
     }

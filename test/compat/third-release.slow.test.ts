@@ -136,7 +136,10 @@ const listings = [
 ]
 
 async function upgrade(machine, signal, check) {
-  await ok(anna, 'wait')
+  // After a restart, 0.3.0 may report a pin's groups as untracked for 20 s, and its `wait` gives up after 15 s.
+  const { code, stderr } = await anna.run('wait')
+  if (stderr.includes('no connected machine has a record of them')) await ok(anna, 'wait')
+  else assert.equal(code, 0, stderr)
   const others = [anna, ben, carl].filter((other) => other !== machine)
   const commands = machine === carl ? ['members'] : listings
   await upgradeAlone(machine, { present, others, signal, commands })

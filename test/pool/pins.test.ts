@@ -1,6 +1,7 @@
 // Grouped and damaged pins over days and months of virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Groups } from '../../src/pins/groups/groups.ts'
 import { pinKey } from '../../src/pins/pin.ts'
 import { contentOf, dayMs, hourMs, worldOf } from './world.ts'
 
@@ -114,4 +115,22 @@ test('a lost block does not make the machine that added a pin divide it again an
   await world.pass(0, 2)
   await world.pass(hourMs, 3)
   assert.equal(ben.program.recordVersions.length, records)
+})
+
+test("'wait' outlasts groups whose coordinators were silent for a moment", async (t) => {
+  using world = await worldOf([{}, {}, {}])
+  const { cluster, call } = world
+  const { program } = world[0]
+  await call(program.pin(large, wish(2)))
+  await world.pass()
+  const silence = t.mock.method(Groups.prototype, 'states', async (known) =>
+    Array.from(known, ([key, pin]) => ({ key, pin })),
+  )
+  cluster.skip(hourMs)
+  await cluster.time.run(40_000)
+  const asked = silence.mock.callCount()
+  assert.ok(await cluster.time.run(40_000, () => silence.mock.callCount() > asked))
+  silence.mock.restore()
+  assert.match((await call(program.pins.waiting({}))).reasons[0].why, /no connected machine has a record/)
+  await call(program.peer.wait())
 })

@@ -78,6 +78,11 @@ export class PinSets extends WakeableWorker {
     )
   }
 
+  /** Somebody waits for the untracked groups, and would give up before the regular retry. */
+  retrySoon(): void {
+    this.#retriedAtMs = Number.NEGATIVE_INFINITY
+  }
+
   /** True if content of this size is held as groups now. */
   async isGrouped(
     { sizeBytes, blocks = 0 }: { sizeBytes: number; blocks?: number | undefined },
