@@ -263,7 +263,10 @@ function rootsIn({ components, store }: PinningDeps): Roots {
 function localInfo(pinning: PinningDeps, cid: CID): PinInfo {
   const here = pinning.store.has(cid)
   const holders = here && pinning.components ? [pinning.components.members.self] : []
-  const alone = clusterPins(pinning) && 'kept on this peer alone: the others have not been told of it yet'
+  const orphans = clusterPins(pinning)?.orphansHere()
+  const alone = orphans?.some((orphan) => orphan.cid === cid.toString())
+    ? "the cluster has no record of it; 'potluck pin orphans' restores or releases it"
+    : orphans && 'kept on this peer alone: the others have not been told of it yet'
   return {
     ...nowhere,
     cid: cid.toString(),

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { seededRandom } from '../../src/base/random.ts'
 import { ContentMaker } from '../../src/sim/pins/content.ts'
 import { poolFolder } from '../../src/sim/pool/workload.ts'
-import { dayMs, fileOf, hourMs, worldOf } from './world.ts'
+import { contentOf, dayMs, fileOf, hourMs, worldOf } from './world.ts'
 
 async function returnAlone(world, away) {
   const { cluster, call, pass } = world
@@ -139,4 +139,16 @@ test('a machine that has returned alone hands all its records to those that join
   await world.pass(0, 3)
   const known = await world.call(Array.fromAsync(joined.program.online.folders.known(), ({ name }) => name))
   assert.deepEqual(new Set(names).difference(new Set(known)), new Set())
+})
+
+test('the status of an orphaned pin names the command that settles it', async () => {
+  using world = await worldOf([{}, {}, {}, {}, {}], { copies: 2 })
+  const dag = contentOf(10_000, 30_000)
+  await world.call(world[0].program.pin(dag, { copies: 2 }))
+  await world.pass(0, 2)
+  const away = world.find(({ program }) => !program.recordVersions.join())
+  await world.call(away.program.pin(dag, { copies: 2 }))
+  await world.pass(0, 2)
+  await returnAlone(world, away)
+  assert.match((await world.call(away.program.peer.status(`${dag.root}`))).why, /potluck pin orphans/)
 })
