@@ -11,6 +11,7 @@ import { Kademlia } from '../sim/lookup/kademlia.ts'
 import { randomPopulation } from '../sim/lookup/population.ts'
 import { measure } from '../sim/lookup/run.ts'
 import { World } from '../sim/lookup/world.ts'
+import { mean } from '../sim/traffic.ts'
 import { p99 } from './load.ts'
 import { median } from './report.ts'
 import type { AskOutcome, Gauge } from './swarm-peers.ts'
@@ -195,8 +196,4 @@ function cellsOf(asked: Counted & Partial<Asked>): string[] {
     asked.medianMs?.toFixed(0) ?? '',
     asked.p99Ms?.toFixed(0) ?? '',
   ]
-}
-
-function mean(values: readonly number[]): number {
-  return values.length === 0 ? Number.NaN : values.reduce((sum, value) => sum + value, 0) / values.length
 }

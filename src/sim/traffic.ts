@@ -160,7 +160,7 @@ function newcomers(cluster: Cluster<MemberProgram>, members: number): Peer[] {
   })
 }
 
-function mean(values: readonly number[]): number {
+export function mean(values: readonly number[]): number {
   return values.reduce((sum, value) => sum + value, 0) / values.length
 }
 
