@@ -182,8 +182,11 @@ export interface BlockWriter extends AsyncDisposable {
   putCloned?(cid: CID, range: CloneRange, options?: Abortable): Promise<void>
   /** Brings a block that is already here under this writer's lease; false if it is not here. */
   touch(cid: CID): boolean
-  /** Resolves when everything taken so far is durable (fsync). Throws what made that impossible; nothing is believed then. */
-  flush(options?: Abortable): Promise<void>
+  /**
+   * Resolves when everything taken so far is durable (fsync). Throws what made that impossible; nothing is believed then.
+   * `rows` change in the transaction of the last blocks.
+   */
+  flush(options?: Abortable & { rows?: PreparedRows | undefined }): Promise<void>
 }
 
 export type TableOperation = { put: string; value: Uint8Array } | { delete: string }
@@ -194,7 +197,15 @@ export interface Table {
   /** Entries with `from <= key < to`, in key order. Safe while the table changes. */
   range(bounds: { from?: string; to?: string; limit?: number }): Iterable<[key: string, value: Uint8Array]>
   /** All or nothing; resolves when durable. */
-  write(operations: TableOperation[]): Promise<void>
+  write(operations: TableOperation[], options?: Deferrable): Promise<void>
+}
+
+export interface Deferrable {
+  /**
+   * The change is visible at once, and becomes durable with the store's next commit. A crash may lose it, so nothing outside the
+   * store may depend on it before a later change is durable.
+   */
+  isDeferred?: boolean | undefined
 }
 
 /** Changes rows when it is called within a transaction of their catalog. */

@@ -19,7 +19,7 @@ export function prefixed(table: Table, prefix: string): TransactionalTable {
       }))
         yield [key.slice(prefix.length), value]
     },
-    write: (operations) => table.write(moved(operations)),
+    write: (operations, options) => table.write(moved(operations), options),
     prepare: (operations) => (table as TransactionalTable).prepare(moved(operations)),
   }
 }

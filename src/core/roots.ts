@@ -3,7 +3,7 @@
 // refuses a reason that the root does not permit, and lets locks and custody take over the blocks first.
 import type { CID } from 'multiformats/cid'
 import type { PeerId } from './peer.ts'
-import type { PreparedRows } from './ports.ts'
+import type { BlockWriter, Deferrable, PreparedRows } from './ports.ts'
 
 export type Reason =
   /** These holders have just proven their copies of `root`. For a written group, this machine may be one of them. */
@@ -84,11 +84,13 @@ export interface RootEdit {
 }
 
 /** Everything in it becomes durable together, or nothing does. */
-export interface RootsChange {
+export interface RootsChange extends Deferrable {
   edits: readonly RootEdit[]
   /** Applies to the roots that the edits release, replace or reduce to metadata. */
   reason: Reason
   rows?: PreparedRows | undefined
+  /** It is flushed, and its last blocks share the transaction. */
+  writer?: Pick<BlockWriter, 'flush'> | undefined
 }
 
 /** Called before a root goes, which waits for the result. If that rejects, the root stays. */
@@ -109,10 +111,14 @@ export abstract class NamedRoots {
   keep(
     name: string,
     root: CID,
-    { drops, metadataOnly, rows }: { drops?: string | undefined; metadataOnly?: boolean; rows?: PreparedRows } = {},
+    {
+      drops,
+      metadataOnly,
+      ...how
+    }: Omit<RootsChange, 'edits' | 'reason'> & { drops?: string | undefined; metadataOnly?: boolean } = {},
   ): Promise<void> {
     const edits = [{ name, root, metadataOnly }, ...releasesOf(drops === undefined ? [] : [drops])]
-    return this.change({ edits, reason: superseded, rows })
+    return this.change({ ...how, edits, reason: superseded })
   }
 
   async release(names: readonly string[], reason: Reason, rows?: PreparedRows): Promise<void> {

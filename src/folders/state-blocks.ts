@@ -1,9 +1,7 @@
 // Where the nodes of a folder's map are read from and written to during one change of its state.
 import type { Abortable } from '../base/abort.ts'
 import type { Breaks } from '../base/breaks.ts'
-import type { Block } from '../core/block.ts'
 import type { BlockReader, BlockStore, BlockWriter } from '../core/ports.ts'
-import { decodeState } from './map/encoding.ts'
 import { Nodes } from './map/nodes.ts'
 
 export interface Changing {
@@ -36,13 +34,18 @@ export class StateBlocks {
     })
   }
 
-  /** One change at a time. What it writes is kept from collection until it ends. */
+  /** One change at a time. What it writes is kept from collection until it ends. `given`: the caller's writer, under its lease. */
   async during<T>(
-    { reader = this.#store, signal }: Abortable & { reader?: BlockReader | undefined },
+    {
+      reader = this.#store,
+      signal,
+      given,
+    }: Abortable & { reader?: BlockReader | undefined; given?: BlockWriter | undefined },
     work: (changing: Changing) => Promise<T>,
   ): Promise<T> {
     using lease = this.#store.lease(this.#purpose)
-    await using writer = this.#store.writer(lease)
+    await using own = given ? undefined : this.#store.writer(lease)
+    const writer = given ?? own!
     ;[this.#reader, this.#writer, this.#signal] = [reader, writer, signal]
     try {
       return await work({ nodes: this.nodes, writer })
@@ -50,15 +53,5 @@ export class StateBlocks {
       this.nodes.forgetWritten()
       ;[this.#reader, this.#writer, this.#signal] = [this.#store, undefined, undefined]
     }
-  }
-
-  /** Makes the block of a state durable, with its nodes and the list of what was written for it. */
-  async store(state: Block, written: Block | undefined): Promise<void> {
-    // With what others have told it may be more than can be read again, and the folder could never be opened any more.
-    decodeState(state.bytes)
-    await this.#writer!.put(state)
-    if (written) await this.#writer!.put(written)
-    await this.#writer!.flush()
-    this.nodes.flushed()
   }
 }

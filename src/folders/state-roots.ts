@@ -4,7 +4,8 @@
 import type { CID } from 'multiformats/cid'
 import { Block, codecs } from '../core/block.ts'
 import { encodeCbor } from '../core/cbor.ts'
-import { type NamedRoots, type Reason, superseded } from '../core/roots.ts'
+import type { BlockWriter } from '../core/ports.ts'
+import { type NamedRoots, type Reason, releasesOf, superseded } from '../core/roots.ts'
 import type { Keeps } from '../pins/folder-set.ts'
 import { dropOfflineRoots } from './offline/roots.ts'
 
@@ -75,17 +76,25 @@ export class StateRoots {
     await this.#pins.keep(this.#names.written + list, list)
   }
 
-  /** `isOwn`: its content is here as far as that of the last state was. */
+  /** `isOwn`: its content is here as far as that of the last state was. `writer` has its new blocks. */
   async keepState(
     state: CID,
-    { next, written, isOwn }: { next: CID | undefined; written: CID | undefined; isOwn: boolean },
+    {
+      next,
+      written,
+      isOwn,
+      writer,
+    }: { next: CID | undefined; written: CID | undefined; isOwn: boolean; writer?: BlockWriter },
   ): Promise<void> {
     const isWhole = isOwn && this.isWhole
     if (this.keeps !== 'all') await this.adapt()
-    if (written) await this.keepWritten(written)
-    if (next) await this.#pins.keep(this.#names.next, next, this.#scope)
-    await this.#pins.keep(this.#names.state, state, this.#scope)
-    if (isWhole) await this.keepWhole(state)
+    const edits = [
+      { name: this.#names.written + written, root: written },
+      { name: this.#names.next, root: next, ...this.#scope },
+      { name: this.#names.state, root: state, ...this.#scope },
+      { name: this.#names.whole, root: isWhole ? state : undefined },
+    ]
+    await this.#pins.change({ edits: edits.filter(({ root }) => root), reason: superseded, writer })
   }
 
   async keepWhole(state: CID | undefined): Promise<void> {
@@ -93,9 +102,9 @@ export class StateRoots {
     else if (this.whole) await this.#pins.release([this.#names.whole], superseded)
   }
 
-  /** An older state that stayed would keep what has been purged since. */
+  /** An older state that stayed would keep what has been purged since. If a crash loses this, the whole disk is compared. */
   async keepDone(state: CID): Promise<void> {
-    await this.#pins.keep(this.#names.done, state, { ...this.#scope, drops: this.#names.next })
+    await this.#pins.keep(this.#names.done, state, { ...this.#scope, drops: this.#names.next, isDeferred: true })
   }
 
   /** The options may have changed. The content that is here may exist nowhere else, so it counts as written here. */
@@ -115,7 +124,7 @@ export class StateRoots {
 
   /** Groups keep these writes now. */
   async releaseWritten(names: readonly string[]): Promise<void> {
-    await this.#pins.release(names, { kind: 'grouped' })
+    await this.#pins.change({ edits: releasesOf(names), reason: { kind: 'grouped' }, isDeferred: true })
   }
 
   async leaveDisk(): Promise<void> {

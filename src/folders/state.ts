@@ -9,7 +9,7 @@ import { Listeners } from '../base/listeners.ts'
 import { Turns } from '../base/turns.ts'
 import { Block, codecs } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
-import type { BlockReader, DagOptions } from '../core/ports.ts'
+import type { BlockReader, BlockWriter, DagOptions } from '../core/ports.ts'
 import { Bringing } from './bringing.ts'
 import { type Cost, costOf } from './cost.ts'
 import { DiskProgress } from './disk-progress.ts'
@@ -31,7 +31,7 @@ import { type Changing, StateBlocks } from './state-blocks.ts'
 import type { StateDeps } from './state-deps.ts'
 import { type RootsOptions, StateRoots } from './state-roots.ts'
 import { type ExpiryChecks, joinChecked, Told, withoutFuture } from './told.ts'
-import type { Changes, ChangesOptions, Edit, FolderState, Item } from './types.ts'
+import type { Changes, ChangesOptions, Edit, EditOptions, FolderState, Item } from './types.ts'
 import { type WriteKind, type Writers, writerOf } from './writers.ts'
 
 export type { StateDeps }
@@ -122,7 +122,7 @@ export class SharedState implements FolderState {
     return this.#turns.run(() => this.#progress.written(root, this.#cid))
   }
 
-  edit(edits: readonly Edit[], options: Abortable = {}): Promise<(string | undefined)[]> {
+  edit(edits: readonly Edit[], options: EditOptions = {}): Promise<(string | undefined)[]> {
     return this.#change(options, async (deps) => {
       const authors = { author: this.#writing(), mover: this.#mover }
       const { state, tags } = await editAndFollow(deps, await this.#upgraded(deps, edits.length), edits, authors)
@@ -375,7 +375,7 @@ export class SharedState implements FolderState {
   }
 
   #change<T>(
-    { signal, joined, evidence }: RestoreOptions & { joined?: CID },
+    { signal, joined, evidence, unflushed }: RestoreOptions & EditOptions & { joined?: CID },
     work: (deps: Changing) => Promise<{ state: State; result: T; items?: (Item | undefined)[] }>,
   ): Promise<T> {
     return this.#turns.run(async () => {
@@ -384,9 +384,9 @@ export class SharedState implements FolderState {
       if (this.#isClosed)
         throw new FoldersError('FOLDER_PAUSED', 'the folder was closed meanwhile; try again', { retryable: true })
       const reader = joined || evidence ? this.#bringing : undefined
-      return await this.#blocks.during({ reader, signal }, async (changing) => {
+      return await this.#blocks.during({ reader, signal, given: unflushed }, async (changing) => {
         const { state, result, items = [] } = await work(changing)
-        if (state !== this.#state) await this.#keep(state, { joined, items })
+        if (state !== this.#state) await this.#keep(state, changing.writer, { joined, items })
         return result
       })
     })
@@ -395,15 +395,20 @@ export class SharedState implements FolderState {
   /** `joined`: the other machine's state from which it was made. `items`: what was written here. */
   async #keep(
     state: State,
+    writer: BlockWriter,
     { joined, items }: { joined: CID | undefined; items: (Item | undefined)[] },
   ): Promise<void> {
     const block = Block.of(codecs.dagCbor, encodeState(state))
     if (this.#cid?.equals(block.cid)) return
     const written = this.roots.listOf(items.flatMap((item) => (item && item.type !== 'folder' ? [item.cid] : [])))
-    await this.#blocks.store(block, written)
+    // With what others have told it may be more than can be read again, and the folder could never be opened any more.
+    decodeState(block.bytes)
+    await writer.put(block)
+    if (written) await writer.put(written)
     // The disk will say that it has come to the last state.
     const next = this.#progress.target === this.#cid ? this.#cid : undefined
-    await this.roots.keepState(block.cid, { next, written: written?.cid, isOwn: !joined })
+    await this.roots.keepState(block.cid, { next, written: written?.cid, isOwn: !joined, writer })
+    this.nodes.flushed()
     if (!joined?.equals(block.cid)) this.authored++
     this.#state = state
     this.#cid = block.cid

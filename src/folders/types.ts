@@ -5,7 +5,7 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import type { Activity } from '../base/activity.ts'
 import type { Worker } from '../base/worker.ts'
-import type { BlockReader, DagOptions } from '../core/ports.ts'
+import type { BlockReader, BlockWriter, DagOptions } from '../core/ports.ts'
 import type { Capabilities } from '../files/system/capabilities.ts'
 import type { PassedTime } from '../pins/time/proven-time.ts'
 import type { StoreRoom } from './space/headroom.ts'
@@ -84,7 +84,7 @@ export interface FolderState {
    * Takes in what was done on this disk. The blocks of new content must be durable in the store, under a lease, until it
    * resolves; then they are kept. Gives the tags of what is at these paths now, in order; undefined where nothing is.
    */
-  edit(edits: readonly Edit[], options?: Abortable): Promise<(string | undefined)[]>
+  edit(edits: readonly Edit[], options?: EditOptions): Promise<(string | undefined)[]>
   /** Makes the state able to store dates before 1970; false while a member's release would drop them. */
   admitEarlyDates?(options: Abortable): Promise<boolean>
   /** True if that is known to succeed. */
@@ -292,4 +292,9 @@ export interface FolderDisk extends AsyncDisposable {
   wasRemoved?(): Promise<boolean>
   /** After it was closed: nothing is known any more of what lies there. The files stay. */
   forget(): Promise<void>
+}
+
+export interface EditOptions extends Abortable {
+  /** Has content of the edits. It is flushed with the new state, if there is one. */
+  unflushed?: BlockWriter | undefined
 }

@@ -1,6 +1,6 @@
 // The catalog: one database that says which blocks exist, where their bytes are, and what is pinned. A block exists
 // when the catalog says so, and the catalog says so only after its bytes are on the disk. Every change goes through
-// `change`, which runs alone in a transaction and resolves when the result is durable.
+// `change`, which runs alone in a transaction and resolves when the result is durable. Rows and roots can be deferred instead.
 
 import { mkdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -14,14 +14,18 @@ import { limits } from '../core/limits.ts'
 import { headProblem } from './catalog-head.ts'
 import { Clones } from './clones.ts'
 import { commitFlusher } from './commit-flush.ts'
+import { CommitQueue, type Transactions } from './commit-queue.ts'
 import { withoutCommitTraces } from './commit-traces.ts'
+import { DeferringMap } from './deferring-map.ts'
 import { decodeEntry, type Entry, encodeEntry, ownBytesOf } from './entry.ts'
 import { catalogDamaged, StoreError, writeError } from './errors.ts'
 import { diskTags, homeTag, tagOf } from './file-ids.ts'
 import { DiskHomeWatch, type HomeWatch, noHome } from './home-watch.ts'
 import { InlineBlocks, versionWithSlots } from './inline-blocks.ts'
+import { storeLimits } from './limits.ts'
 import { Locations } from './locations.ts'
 import { prepareLockFile } from './lock-file.ts'
+import { binaryKeys, textKeys } from './memory-map.ts'
 import type { OrderedMap } from './ordered-map.ts'
 import { ReadableMap } from './readable-map.ts'
 
@@ -68,16 +72,12 @@ function countsOf(count: (name: keyof Counts) => number): Counts {
 }
 
 /** As much of lmdb as the catalog uses, so that it also runs over a disk in memory. */
-export interface Environment {
+export interface Environment extends Transactions {
   openDB<Value, Key extends Uint8Array | string>(options: {
     name: string
     encoding?: 'binary'
     keyEncoding?: 'binary'
   }): OrderedMap<Value, Key>
-  /** Runs the work alone, at some later time; all of its changes are made, or none. */
-  transaction<T>(work: () => T): Promise<T>
-  /** The same for work that reads nothing: it runs at once, and its changes are made later, by another thread. */
-  batch?(work: () => void): Promise<unknown>
   /** Resolves when all transactions that have resolved are durable. */
   readonly flushed: Promise<unknown>
   close(): Promise<void>
@@ -86,8 +86,8 @@ export interface Environment {
 export class Catalog implements AsyncDisposable {
   readonly directory: string
   readonly home: HomeWatch
-  readonly pins: OrderedMap
-  readonly tables: OrderedMap<Uint8Array, string>
+  readonly pins: DeferringMap<Uint8Array>
+  readonly tables: DeferringMap<string>
   readonly inline: InlineBlocks
   readonly clones: Clones
   readonly locations: Locations
@@ -95,7 +95,10 @@ export class Catalog implements AsyncDisposable {
   readonly absentDisks = new Set<string>()
   /** By tag, the bytes of the blocks on each added disk. */
   readonly #diskBytes = new Map<string, number>()
+  /** Called after each deferred change, so that `drain` can follow if no commit does. */
+  onDeferred = (): void => {}
   readonly #root: Environment
+  readonly #queue: CommitQueue
   readonly #flush: (() => Promise<void>) | undefined
   readonly #index: OrderedMap
   /** For each lost block, the generation in which it was lost. */
@@ -120,6 +123,7 @@ export class Catalog implements AsyncDisposable {
     this.directory = directory
     this.home = home
     this.#root = root
+    this.#queue = new CommitQueue(root)
     this.#flush = flush
     this.#meta = root.openDB<number, string>({ name: 'meta' })
     const version = this.#meta.get('version') ?? 1
@@ -134,11 +138,12 @@ export class Catalog implements AsyncDisposable {
     const map = (name: string) => new ReadableMap(root.openDB<Uint8Array, Uint8Array>({ name, ...binary }), directory)
     this.#index = map('index')
     this.inline = new InlineBlocks(map('inline'), this.#meta, () => this.counts.blocks)
-    this.pins = map('pins')
+    this.pins = new DeferringMap(map('pins'), binaryKeys, this.#queue)
     this.clones = new Clones(map('clones'))
     this.locations = new Locations(map('locations'))
     this.#losses = map('losses')
-    this.tables = new ReadableMap(root.openDB<Uint8Array, string>({ name: 'tables', encoding: 'binary' }), directory)
+    const tables = new ReadableMap(root.openDB<Uint8Array, string>({ name: 'tables', encoding: 'binary' }), directory)
+    this.tables = new DeferringMap(tables, textKeys, this.#queue)
     this.isRecovered = this.#meta.get('recovered') === 1
     this.generation = this.#meta.get('generation') ?? 1
     this.counts = countsOf((name) => this.#meta.get(name) ?? 0)
@@ -245,20 +250,37 @@ export class Catalog implements AsyncDisposable {
       for (const name of countNames) this.counts[name] -= gained[name]
       for (const [tag, bytes] of gainedOn) this.#diskBytes.set(tag, this.bytesOn(tag) - bytes)
     }
-    const result = await this.#commit(() => this.#root.transaction(transaction), undo)
+    const result = await this.#commit(() => this.#queue.commit(transaction, { reads: true }), undo)
     this.#isCurrent = true
     return result
   }
 
   /** Lets other work run during a long scan. An empty transaction writes nothing, and is deterministic in a simulation. */
   async pause(): Promise<void> {
-    await this.#root.transaction(() => {})
+    await this.#queue.commit(() => {}, { reads: true })
   }
 
   /** The same for work that only puts and removes rows of tables. The thread that writes need not wait for this one then. */
   async changeTables(work: () => void): Promise<void> {
     if (!this.#isCurrent) return await this.change(work)
-    await this.#commit(() => this.#root.batch?.(work) ?? this.#root.transaction(work))
+    await this.#commit(() => this.#queue.commit(work, { reads: false }))
+  }
+
+  /** For work that only puts and removes this many rows or roots. They are visible at once, and durable with the next commit. */
+  async defer(work: () => void, count: number): Promise<void> {
+    if (!this.#isCurrent || this.#queue.length + count > storeLimits.deferredMax) return await this.change(work)
+    this.pins.defers = this.tables.defers = true
+    try {
+      work()
+    } finally {
+      this.pins.defers = this.tables.defers = false
+    }
+    this.onDeferred()
+  }
+
+  /** Commits the deferred changes. If that fails, they wait for the next commit. */
+  async drain(): Promise<void> {
+    if (this.#queue.length > 0) await this.changeTables(() => {}).catch(() => {})
   }
 
   async #commit<T>(transaction: () => Promise<T>, onFailure?: () => void): Promise<T> {
@@ -374,6 +396,7 @@ export class Catalog implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    await this.drain()
     await this.#root.close()
   }
 }

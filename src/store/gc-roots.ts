@@ -78,7 +78,7 @@ export class GcRoots extends NamedRoots {
   }
 
   /** Throws STORE_FAILED for a reason that a root does not permit, and what a guard throws. Nothing has changed then. */
-  async change({ edits, reason, rows }: RootsChange): Promise<void> {
+  async change({ edits, reason, rows, writer, isDeferred }: RootsChange): Promise<void> {
     const { pins } = this.#catalog
     const present = edits.flatMap((edit) => this.#present(edit) ?? [])
     const leaving = present.filter(({ stays }) => !stays)
@@ -92,20 +92,28 @@ export class GcRoots extends NamedRoots {
     )
     // Changes that no guard delays stay in the order of their calls.
     if (guarding.length > 0) await Promise.all(guarding)
+    this.#noteLate(edits)
+    const work = (): void => {
+      // A collection may have begun while the writer was syncing files.
+      if (writer) this.#noteLate(edits)
+      for (const { name, root, metadataOnly } of edits) {
+        if (root) void pins.put(keyOf(name), bytesOf(root, true, this.#clock.nowMs(), metadataOnly))
+        else void pins.remove(keyOf(name))
+      }
+      rows?.()
+    }
+    if (writer) await writer.flush({ rows: work })
+    else await (isDeferred ? this.#catalog.defer(work, edits.length) : this.#catalog.change(work))
+    for (const { name } of leaving) this[typeof name === 'string' ? 'replaced' : 'removed']++
+  }
+
+  #noteLate(edits: readonly RootEdit[]): void {
     for (const { name, root, metadataOnly } of edits) {
       if (typeof name !== 'string') continue
       if (root)
         this.#late.set(name, { cid: root, recursive: true, isNamed: true, ...(metadataOnly && { metadataOnly }) })
       else this.#late.delete(name)
     }
-    await this.#catalog.change(() => {
-      for (const { name, root, metadataOnly } of edits) {
-        if (root) void pins.put(keyOf(name), bytesOf(root, true, this.#clock.nowMs(), metadataOnly))
-        else void pins.remove(keyOf(name))
-      }
-      rows?.()
-    })
-    for (const { name } of leaving) this[typeof name === 'string' ? 'replaced' : 'removed']++
   }
 
   guard(guard: Guard): () => void {

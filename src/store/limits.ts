@@ -3,6 +3,8 @@
 const MiB = 1024 * 1024
 
 export const storeLimits = {
+  /** Deferred rows and roots. Every read of a range looks at all of them. */
+  deferredMax: 64,
   /** From this many blocks on, a write under a hash rewrites branch pages of its own, so small blocks are appended instead. */
   slotsFromBlocks: 16_384,
   /** Entries that a collection reads before it lets other work run, and the most that it changes in one transaction. */
@@ -41,6 +43,8 @@ export const storeLimits = {
 } as const
 
 export const storeTimes = {
+  /** Deferred changes get a commit of their own when none has been added for this long. The disk is still spinning then. */
+  deferredMs: 10_000,
   /** Reads wait this long for an eviction, and then bypass the cache. Slower evictions take at most a fifth of the time. */
   evictionWaitMs: 750,
   /** How long the blocks of a file that could not be read are not offered. */

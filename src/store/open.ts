@@ -41,6 +41,7 @@ import { isPack } from './file-ids.ts'
 import { type Garbage, GarbageEstimate } from './garbage.ts'
 import { GcRoots } from './gc-roots.ts'
 import { StoreLease } from './lease.ts'
+import { storeTimes } from './limits.ts'
 import { PassingReader } from './passing.ts'
 import { ReadableBlocks } from './readable.ts'
 import { StoreReferences } from './references.ts'
@@ -105,6 +106,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   /** Hears how many blocks were found rotten or gone, whether or not they could be repaired. */
   onDamage = (_blocks: number): void => {}
   #collecting: Promise<unknown> = Promise.resolve()
+  #cancelDrain: (() => void) | undefined
   #tidying: Promise<void> | undefined
   readonly #closing = new AbortController()
   readonly #counters = new Set<() => HeldCount>()
@@ -115,6 +117,10 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     homeFiles: BlockFiles,
   ) {
     this.#catalog = catalog
+    catalog.onDeferred = () => {
+      this.#cancelDrain?.()
+      this.#cancelDrain = deps.clock.timer(storeTimes.deferredMs, () => void catalog.drain())
+    }
     this.disks = new Disks({ ...deps, catalog }, homeFiles)
     this.disks.outages.add(() => this.#tellLost())
     const files = new SpreadFiles(this.disks)
@@ -328,6 +334,8 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
 
   /** Waits for a running collection; writers must have been flushed. */
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#cancelDrain?.()
+    this.#catalog.onDeferred = () => {}
     // It may have gigabytes to write, and goes on another day.
     this.#closing.abort()
     await this.diskChanges.ended()

@@ -2,7 +2,7 @@
 // by a prefix, so that opening one costs nothing.
 import { copyOf } from '../base/bytes.ts'
 import { limits } from '../core/limits.ts'
-import type { PreparedRows, TableOperation, TransactionalTable } from '../core/ports.ts'
+import type { Deferrable, PreparedRows, TableOperation, TransactionalTable } from '../core/ports.ts'
 import type { Catalog } from './catalog.ts'
 import { StoreError } from './errors.ts'
 
@@ -30,8 +30,9 @@ export class CatalogTable implements TransactionalTable {
       yield [key.slice(this.#prefix.length), copyOf(value)]
   }
 
-  async write(operations: TableOperation[]): Promise<void> {
-    await this.#catalog.changeTables(this.prepare(operations))
+  async write(operations: TableOperation[], { isDeferred }: Deferrable = {}): Promise<void> {
+    const rows = this.prepare(operations)
+    await (isDeferred ? this.#catalog.defer(rows, operations.length) : this.#catalog.changeTables(rows))
   }
 
   prepare(operations: TableOperation[]): PreparedRows {

@@ -10,7 +10,7 @@ import { type Abortable, abortable } from '../base/abort.ts'
 import { textOf } from '../base/bytes.ts'
 import { type Block, impliedBytes, type LentMemory } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
-import type { BlockReference, BlockStore, BlockWriter, Clone, CloneRange } from '../core/ports.ts'
+import type { BlockReference, BlockStore, BlockWriter, Clone, CloneRange, PreparedRows } from '../core/ports.ts'
 import { cloneName, type FileName } from './block-files.ts'
 import type { Catalog } from './catalog.ts'
 import { staysInCatalog } from './disks/packs.ts'
@@ -164,12 +164,13 @@ export class StoreWriter implements BlockWriter {
     return true
   }
 
-  async flush({ signal }: Abortable = {}): Promise<void> {
+  async flush({ signal, rows }: Parameters<BlockWriter['flush']>[0] = {}): Promise<void> {
     // What is put meanwhile is not waited for: that might never end.
     await abortable(Promise.all(this.#fileWrites), signal)
-    this.#commit()
+    this.#commit(rows)
     await abortable(this.#commits, signal)
-    if (!this.#leased.isCache && !this.#disks.isDisjointFrom(this.#catalog.absentDisks)) this.#fail(diskGone())
+    // Rows that have been written must not be reported as failed.
+    if (!rows && this.#hasLostDisk) this.#fail(diskGone())
     this.#throwFailure()
   }
 
@@ -187,6 +188,10 @@ export class StoreWriter implements BlockWriter {
     await this.#files.remove(this.#clones.filter(isEmpty)).catch(() => {})
     this.#files.settle(this.#clones)
     this.#onCloned?.()
+  }
+
+  get #hasLostDisk(): boolean {
+    return !this.#leased.isCache && !this.#disks.isDisjointFrom(this.#catalog.absentDisks)
   }
 
   #isFresh({ generation, held }: Entry): boolean {
@@ -278,8 +283,8 @@ export class StoreWriter implements BlockWriter {
   }
 
   // Commits run one after the other; each takes what waits when it is asked for.
-  #commit(): void {
-    if (this.#waiting.size === 0 && this.#locations.length === 0) return
+  #commit(rows?: PreparedRows): void {
+    if (!rows && this.#waiting.size === 0 && this.#locations.length === 0) return
     const locations = this.#locations
     this.#locations = []
     const batch = [...this.#waiting.values()]
@@ -304,6 +309,7 @@ export class StoreWriter implements BlockWriter {
         const written = [...files, ...Array.from(clones, cloneName), ...packsOf(packed)]
         for (const { fileId } of written) this.#disks.add(tagOf(fileId))
         await this.#files.syncShards(written)
+        if (rows && this.#hasLostDisk) throw diskGone()
         unneeded = await this.#catalog.change(() => {
           const { heldBytes } = this.#catalog.counts
           const unneeded = batch.flatMap((kept) =>
@@ -313,6 +319,7 @@ export class StoreWriter implements BlockWriter {
             if (this.#references.record(key, reference, use)) this.#changedPaths.add(reference.path)
           newBytes = this.#catalog.counts.heldBytes - heldBytes
           this.#leased.newBytes += newBytes
+          rows?.()
           return unneeded
         })
       } catch (error) {

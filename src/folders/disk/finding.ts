@@ -4,6 +4,7 @@
 
 import type { Abortable } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
+import { codecs } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import { discardingWriter } from '../../files/add/add.ts'
@@ -206,7 +207,9 @@ export class Finding {
       signal,
     })
     for (const path of busy) this.again.set(path, 'busy')
-    await writer.flush({ signal })
+    // Inner nodes are read below. Leaves can wait for the transaction of the state.
+    if (read.some(({ item }) => item && item.type !== 'folder' && item.cid.code !== codecs.raw))
+      await writer.flush({ signal })
     const [differing, changes, damaged]: [Read[], Change[], string[]] = [[], [], []]
     const { hasWanted } = memory
     const renamed = await this.#deps.origins.renames.claim(read)
@@ -254,7 +257,8 @@ export class Finding {
     ]
     await storage.record(kept)
     const all = [...edits, ...rotten.map(suspectEdit)]
-    const tags = all.length > 0 ? await state.edit(all, { signal }) : []
+    const tags = all.length > 0 ? await state.edit(all, { signal, unflushed: writer }) : []
+    await writer.flush()
     for (const [at, { path, now }] of edits.entries())
       changes.push(
         now && edited[at] ? { known: this.#knownOf(edited[at], { tag: tags[at] }, lookedAtMs) } : { forget: path },

@@ -2,7 +2,7 @@
 // there, and which files were moved out of the way. Rows are found by their folder, so that one look gives all that should be in it,
 // and nothing is kept in memory.
 import type { CID } from 'multiformats/cid'
-import type { Table, TableOperation } from '../../core/ports.ts'
+import type { Deferrable, Table, TableOperation } from '../../core/ports.ts'
 import type { Wanted } from '../types.ts'
 import { endOf, hashOf } from './keys.ts'
 import {
@@ -230,7 +230,7 @@ export class Memory {
   }
 
   /** All or nothing; durable when it resolves. What is wanted is changed by one at a time. */
-  async write(changes: readonly Change[]): Promise<void> {
+  async write(changes: readonly Change[], options?: Deferrable): Promise<void> {
     const latest = new Map<string, Wanted | undefined>()
     let more = { files: 0, bytes: 0, others: 0 }
     for (const change of changes) {
@@ -244,10 +244,12 @@ export class Memory {
     const operations = changes.flatMap((change) => this.#operations(change))
     const growth = this.#leanBytes === undefined ? 0 : this.#growthOf(changes)
     if (growth !== 0) this.#leanBytes! += growth
-    await this.#table.write(growth === 0 ? operations : [...operations, ...this.#leanRow()]).catch((error: unknown) => {
-      if (this.#leanBytes !== undefined) this.#leanBytes -= growth
-      throw error
-    })
+    await this.#table
+      .write(growth === 0 ? operations : [...operations, ...this.#leanRow()], options)
+      .catch((error: unknown) => {
+        if (this.#leanBytes !== undefined) this.#leanBytes -= growth
+        throw error
+      })
     const { files, bytes, others } = this.#missing
     this.#missing = { files: files + more.files, bytes: bytes + more.bytes, others: others + more.others }
     for (const change of changes) for (const listener of this.#listeners) listener(change)

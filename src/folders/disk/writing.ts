@@ -124,10 +124,17 @@ export class Writing implements AsyncDisposable {
         await memory.write(changes)
         changes = []
       }
-      if (changes.length > 0) await memory.write(changes)
+      if (changes.length > 0) await memory.write(changes, { isDeferred: changes.every((one) => this.#replaces(one)) })
       await state.written(root)
       await leftOut.settled()
     })
+  }
+
+  /** A file is replaced only after a durable note about the old one, which commits the list too. */
+  #replaces(change: Change): boolean {
+    if (!('wanted' in change)) return false
+    const [{ item }, old] = [change.wanted, this.#deps.memory.get(change.wanted.path)?.item]
+    return this.#deps.mode === 'both' && item?.type === 'file' && old?.type === 'file' && !old.cid.equals(item.cid)
   }
 
   /** Begins what can begin. Resolves to when there is more to do; undefined if nothing waits for a time. */

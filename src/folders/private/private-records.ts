@@ -125,7 +125,7 @@ export class PrivateRecords extends FolderRecords {
   async #remember(head: Head): Promise<void> {
     if (sequenceOf(head) <= sequenceOf(this.#newest.get(head.peer))) return
     this.#newest.set(head.peer, head)
-    await this.#deps.table.write([{ put: head.peer, value: encodeHead(head) }])
+    await this.#deps.table.write([{ put: head.peer, value: encodeHead(head) }], { isDeferred: true })
   }
 }
 

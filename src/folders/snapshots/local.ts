@@ -4,7 +4,7 @@
 import type { CID } from 'multiformats/cid'
 import { Block, codecs } from '../../core/block.ts'
 import type { BlockWriter } from '../../core/ports.ts'
-import { type Reason, superseded } from '../../core/roots.ts'
+import { type Reason, releasesOf, superseded } from '../../core/roots.ts'
 import { encodeState } from '../map/encoding.ts'
 import { emptyState } from '../map/join.ts'
 import { snapshotsOf, withEntries } from '../map/snapshots.ts'
@@ -65,14 +65,15 @@ export class LocalRoots {
   }
 
   /** Only their file lists are kept. The folder's versions keep the content. */
-  async keepCheckpoints(cids: readonly CID[]): Promise<void> {
+  async keepCheckpoints(cids: readonly CID[], { isDeferred = false } = {}): Promise<void> {
     const { pins } = this.#store
     const wanted = new Map(cids.map((cid) => [this.#checkpointsPrefix + cid, cid]))
     const present = new Set(pins.names(this.#checkpointsPrefix))
-    await Promise.all([
-      ...[...wanted].flatMap(([name, cid]) => (present.has(name) ? [] : pins.keep(name, cid, { metadataOnly: true }))),
-      pins.release([...present.difference(wanted)], superseded),
-    ])
+    const edits = [
+      ...[...wanted].flatMap(([name, root]) => (present.has(name) ? [] : { name, root, metadataOnly: true })),
+      ...releasesOf([...present.difference(wanted)]),
+    ]
+    if (edits.length > 0) await pins.change({ edits, reason: superseded, isDeferred })
   }
 
   async drop(reason: Reason): Promise<void> {

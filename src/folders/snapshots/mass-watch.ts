@@ -261,7 +261,13 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
   }
 
   #keepCheckpoints(): Promise<void> {
-    return this.#snapshots.local.keepCheckpoints(this.#window.checkpoints.map(({ cid }) => cid))
+    const { checkpoints } = this.#window
+    // A crash may cost the checkpoint before a single save.
+    const isDeferred = (checkpoints.at(-1)?.lost.length ?? 0) <= 1
+    return this.#snapshots.local.keepCheckpoints(
+      checkpoints.map(({ cid }) => cid),
+      { isDeferred },
+    )
   }
 }
 

@@ -100,7 +100,9 @@ export class LiveSet implements StoredSet {
   async setCovered(root: CID | undefined): Promise<void> {
     if (!root && !this.covered) return
     const row = coveredRow(this.#id)
-    await this.deps.table.write([root ? { put: row, value: root.bytes } : { delete: row }])
+    await this.deps.table.write([root ? { put: row, value: root.bytes } : { delete: row }], {
+      isDeferred: root !== undefined,
+    })
   }
 
   /** False while a known change of a manifest has not been read. */
@@ -377,9 +379,8 @@ export class LiveSet implements StoredSet {
     using lease: Lease = store.lease('manifest')
     await using writer = store.writer(lease)
     for (const block of blocks) await writer.put(block, { signal })
-    await writer.flush({ signal })
     // Pending also after a rewrite, so that it is published again if that fails now.
-    await local.set(key, pin, { isMine: isAppend || local.get(key)?.isMine === true, isPending: true })
+    await local.set(key, pin, { isMine: isAppend || local.get(key)?.isMine === true, isPending: true }, writer)
     const known = this.records.get(key)
     this.records.set(key, known ? (mergePins(known, pin) as GroupPin) : pin)
   }

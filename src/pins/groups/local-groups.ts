@@ -8,6 +8,7 @@ import { backOffMs } from '../../base/backoff.ts'
 import { TurnsByKey } from '../../base/turns.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
+import type { BlockWriter } from '../../core/ports.ts'
 import { type Reason, superseded } from '../../core/roots.ts'
 import { bytes, flag, message, row } from '../../core/shapes.ts'
 import { counted } from '../../core/units.ts'
@@ -100,15 +101,22 @@ export class LocalGroups extends WakeableWorker {
     return [...this.#pending.keys()].flatMap((key) => (this.#unwanted.has(key) ? [] : this.#all.get(key)!))
   }
 
-  /** Durable when it resolves. The manifest's blocks must be leased until then. `isPending`: undefined leaves it as it is. */
-  async set(key: string, pin: GroupPin, flags: { isMine: boolean; isPending?: true }): Promise<void> {
+  /** A pending group is durable when it resolves. `isPending`: undefined leaves it as it is. `writer` has the manifest's new blocks. */
+  async set(
+    key: string,
+    pin: GroupPin,
+    flags: { isMine: boolean; isPending?: true },
+    writer?: BlockWriter,
+  ): Promise<void> {
     await this.#turns.run(key, async () => {
       const before = this.#all.get(key)
       const group = { pin, isMine: flags.isMine, isPending: flags.isPending ?? before?.isPending ?? false }
       const { custody } = this.#deps
       const isExtension = flags.isPending === true && pin.group.rewrites === 0
+      // Custody and locks read the new manifest.
+      if (!isExtension || custody.tracks(key)) await writer?.flush()
       if (flags.isPending && custody.tracks(key)) await custody.observe(key, pin)
-      await this.#write(key, group, { kind: 'superseded', by: CID.parse(pin.cid), isExtension })
+      await this.#write(key, group, { kind: 'superseded', by: CID.parse(pin.cid), isExtension }, writer)
       if (flags.isPending) this.#writtenBytes += Math.max(0, pin.sizeBytes - (before?.pin.sizeBytes ?? 0))
     })
   }
@@ -199,10 +207,16 @@ export class LocalGroups extends WakeableWorker {
     for (const known of [this.#all, this.#pending, this.#unwanted]) known.delete(key)
   }
 
-  async #write(key: string, group: LocalGroup, reason = superseded): Promise<void> {
+  async #write(key: string, group: LocalGroup, reason = superseded, writer?: BlockWriter): Promise<void> {
     const [{ table, named }, { pin, isMine, isPending }, name] = [this.#deps, group, prefix + key]
     const rows = table.prepare([{ put: name, value: localRows.encode({ pin: encodePin(pin), isMine, isPending }) }])
-    await named.change({ edits: [{ name, root: CID.parse(pin.cid), metadataOnly: !isPending }], reason, rows })
+    await named.change({
+      edits: [{ name, root: CID.parse(pin.cid), metadataOnly: !isPending }],
+      reason,
+      rows,
+      writer,
+      isDeferred: !isPending,
+    })
     this.#remember(key, group)
   }
 

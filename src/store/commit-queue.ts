@@ -1,0 +1,76 @@
+// Orders the changes of the catalog, and commits all that wait in one transaction. A deferred change starts no commit: it joins
+// the next one. No change is durable before the deferred ones that preceded it, so a crash loses only the last few of them.
+
+export interface Transactions {
+  /** Runs the work alone, at some later time; all of its changes are made, or none. */
+  transaction<T>(work: () => T): Promise<T>
+  /** The same for work that reads nothing: it runs at once, and its changes are made later, by another thread. */
+  batch?(work: () => void): Promise<unknown>
+}
+
+interface Queued {
+  work: () => void
+  reads: boolean
+  onCommitted: () => void
+  /** A deferred change has none. It is retried with the next commit. */
+  onFailed?: (error: unknown) => void
+}
+
+export class CommitQueue {
+  readonly #database: Transactions
+  readonly #queued: Queued[] = []
+  #isRunning = false
+
+  constructor(database: Transactions) {
+    this.#database = database
+  }
+
+  get length(): number {
+    return this.#queued.length
+  }
+
+  /** Work that throws fails alone, and keeps the changes that it has made. */
+  commit<T>(work: () => T, { reads }: { reads: boolean }): Promise<T> {
+    const { promise, resolve, reject } = Promise.withResolvers<T>()
+    let settle: () => void
+    const attempt = (): void => {
+      try {
+        const result = work()
+        settle = () => resolve(result)
+      } catch (error) {
+        settle = () => reject(error)
+      }
+    }
+    this.#queued.push({ work: attempt, reads, onCommitted: () => settle(), onFailed: reject })
+    if (!this.#isRunning) void this.#run()
+    return promise
+  }
+
+  /** The work must read nothing, and may run more than once. */
+  defer(work: () => void, onCommitted: () => void): void {
+    this.#queued.push({ work, reads: false, onCommitted })
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true
+    await Promise.resolve()
+    while (this.#queued.some(({ onFailed }) => onFailed)) {
+      let taken: Queued[] | undefined
+      // What arrives while the database prepares the transaction is still part of it.
+      const work = (): void => {
+        taken = this.#queued.splice(0)
+        for (const one of taken) one.work()
+      }
+      try {
+        const reads = this.#queued.some(({ reads }) => reads)
+        await ((!reads && this.#database.batch?.(work)) || this.#database.transaction(work))
+        for (const { onCommitted } of taken!) onCommitted()
+      } catch (error) {
+        taken ??= this.#queued.splice(0)
+        this.#queued.unshift(...taken.filter(({ onFailed }) => !onFailed))
+        for (const { onFailed } of taken) onFailed?.(error)
+      }
+    }
+    this.#isRunning = false
+  }
+}
