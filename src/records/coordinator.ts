@@ -45,6 +45,8 @@ export interface CoordinatorDeps extends SearchDeps {
   ticker: Ticker
   /** Issues a write as this peer, which owns its key; the second argument hears what is on its way to the disk. */
   issueHere: (write: Write, onDecided: (set: Uint8Array) => void) => Promise<Answer>
+  /** Gossips a write of `issueHere`. */
+  announce: (key: string) => void
   log: Log
 }
 
@@ -211,7 +213,9 @@ export class Coordinator {
     const call = this.#newCall(plan, asked, issued.known, ask)
     let isEnough = false
     try {
-      isEnough = await call.run()
+      const running = call.run()
+      if (issued.known.size === 0) issued.answer.then(() => this.#announce(key, missing, call)).catch(noAnswer)
+      isEnough = await running
       // It is the issuer's to say that it has failed, however many others have the write.
       await abortable(issued.answer, asked.signal)
     } finally {
@@ -224,6 +228,15 @@ export class Coordinator {
     if (!isEnough && (asked.level !== undefined || asked.isStrict))
       throw this.#unavailable(plan, outcome, asked, 'write')
     return outcome
+  }
+
+  /** Gossip is left out if every member that is here acknowledges the write promptly. */
+  async #announce(key: string, owners: readonly PeerId[], call: QuorumCall): Promise<void> {
+    const { membership, announce } = this.#deps
+    const present = membership.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'dead')
+    if (present.every(({ peer }) => owners.includes(peer)))
+      await call.untilAnswers(present.length, times.recordHedgeMs).catch(noAnswer)
+    if (!present.every(({ peer }) => owners.includes(peer) && call.answers.has(peer))) announce(key)
   }
 
   /** Has the write issued by the first that can. */

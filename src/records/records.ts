@@ -100,7 +100,8 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   }
   replica.onGone = (key) => followers.tell(key, emptySet)
   const stores = { table, clusterTable, rings, dots, replica, acceptor, readiness, layouts, coverage, registers }
-  return { ...deps, ...stores, rules, verifier, watchers, followers, labels: new MachineLabels() }
+  const listingHooks: ServeDeps['listingHooks'] = new Map()
+  return { ...deps, ...stores, listingHooks, rules, verifier, watchers, followers, labels: new MachineLabels() }
 }
 
 /** Opens this peer's part of the records. Its workers run only when something runs them. Closing leaves the table as it is. */
@@ -132,9 +133,11 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
     batchedPuts: new BatchedPuts(peers),
     ticker: new Ticker(clock),
   }
+  const issuing = { ...serving, onIssued: () => {} }
   const coordinator = new Coordinator({
     ...components,
-    issueHere: (write, onDecided) => issueHere(serving, write, [], onDecided),
+    issueHere: (write, onDecided) => issueHere(issuing, write, [], onDecided),
+    announce: (key) => gossip?.tell(key),
   })
   const hints = new HintDelivery(components)
   const antiEntropy = new AntiEntropyWorker(components)
@@ -280,6 +283,17 @@ export class Records implements AsyncDisposable {
   /** Calls back with every new version of keys that begin with `prefix`, once each; the returned function stops that. */
   watch(prefix: string, listener: (found: Found) => void): () => void {
     return this.#components.watchers.add(prefix, listener)
+  }
+
+  isOwner(key: string): boolean {
+    return this.#components.rings.isOwner(partitionOf(key))
+  }
+
+  /** This member answers a listing of such keys only after `prepare`, which must be quick. The returned function stops that. */
+  beforeListing(prefix: string, prepare: () => Promise<unknown> | undefined): () => void {
+    const { listingHooks } = this.#components
+    listingHooks.set(prepare, prefix)
+    return () => listingHooks.delete(prepare)
   }
 
   /**

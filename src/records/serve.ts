@@ -40,6 +40,8 @@ export interface ServeDeps {
   coverage: Coverage
   /** Copies the registers that this member takes over; true when it has them all. */
   fill: (stamp: string) => Promise<boolean>
+  /** The work that precedes a listing, with the prefix of the keys that it may write. */
+  listingHooks: Map<() => Promise<unknown> | undefined, string>
   /** True when this peer holds nothing that others own. */
   isDrained: () => boolean
   /** Called when a write was issued here for the first time. */
@@ -156,7 +158,7 @@ export async function act(
       requireOlderMembers(deps, request.key)
       return await acceptor.accept(request.key, request.ballot, request.write)
     case 'list':
-      return listHere(replica, request)
+      return await listHere(deps, request)
     case 'past':
       return { type: 'past', writes: replica.past(request.key).map(({ bytes }) => bytes) }
     case 'hashes': {
@@ -240,7 +242,12 @@ async function dropHere(replica: Replica, keys: readonly KeyHash[]): Promise<Ans
   return { type: 'done', isDone: dropped.every(Boolean) }
 }
 
-function listHere(replica: Replica, { prefix, after, limit }: Request & { type: 'list' }): Answer {
+async function listHere(
+  { replica, listingHooks }: ServeDeps,
+  { prefix, after, limit }: Request & { type: 'list' },
+): Promise<Answer> {
+  const hooks = [...listingHooks].filter(([, other]) => other.startsWith(prefix) || prefix.startsWith(other))
+  if (hooks.length > 0) await Promise.allSettled(hooks.map(([prepare]) => prepare()))
   return carry(replica.keys(prefix, after === '' ? undefined : after), (key) => replica.bytesOf(key), limit)
 }
 
