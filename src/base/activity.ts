@@ -9,6 +9,7 @@ export class Activity implements Disposable {
   readonly #listeners = new Set<() => void>()
   #parent: Activity | undefined
   #idleFromMs: number
+  #events = 0
 
   /** It begins active, and is idle after `quietMs` without an event. */
   constructor(clock: Clock, quietMs: number) {
@@ -21,9 +22,15 @@ export class Activity implements Disposable {
     return this.#clock.monotonicMs() >= this.#idleFromMs
   }
 
+  /** Counts the events of the part that this one depends on. */
+  get parentEvents(): number {
+    return this.#parent ? this.#parent.#events : 0
+  }
+
   /** Something has happened. */
   note(activeMs: number = this.#quietMs): void {
     const nowMs = this.#clock.monotonicMs()
+    this.#events++
     const wasIdle = nowMs >= this.#idleFromMs
     this.#idleFromMs = Math.max(this.#idleFromMs, nowMs + activeMs)
     for (const dependent of this.#dependents) dependent.note(activeMs)

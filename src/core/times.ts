@@ -452,7 +452,7 @@ export const times = {
   /** and what is heard of them on the disk is looked at after this. */
   folderHearLaterMs: 1_000,
   /** The thread for many small files ends when there have been none for so long: it takes some megabytes. */
-  fileThreadMs: 5_000,
+  fileThreadMs: 60_000,
   /** One that is still being written is looked at again after this. */
   folderBusyMs: 600,
   /** A file that grows again within this time is being written, until it has not for as long. People do not save so fast. */

@@ -114,7 +114,12 @@ export class Disk implements FolderDisk {
     this.#watching = new Watching(deps, root.path, () => this.#heard())
     this.#scanning = new Scanning({
       ...common,
-      ...{ finding: this.#finding, watching: this.#watching, scansAlways: options.scansAlways },
+      ...{
+        finding: this.#finding,
+        watching: this.#watching,
+        scansAlways: options.scansAlways,
+        activity: options.activity,
+      },
       onChecked: (paths) => {
         // Nearly all that is heard of is what it has just written, and it would go through its list each time.
         if (!paths || this.#writing.looked(paths)) this.#wakeWriter()
@@ -136,12 +141,8 @@ export class Disk implements FolderDisk {
       // The ignore rules may have changed.
       this.#heard()
     })
-    const stopResumes = this.#activity?.onResume(() => {
-      this.#scanning.isScanOwed = true
-    })
     return () => {
       stopLosses()
-      stopResumes?.()
       stopChanges()
     }
   }
@@ -308,7 +309,6 @@ export class Disk implements FolderDisk {
   /** Most of what is heard while much is written out is that: it is looked at once, later. */
   #heard(): void {
     this.#activity?.note()
-    this.#scanning.isScanOwed = true
     const afterMs = this.#writing.underWay <= 1 ? 0 : times.folderHearLaterMs
     this.#cancelHeard ??= this.#deps.clock.timer(afterMs, () => {
       this.#cancelHeard = undefined

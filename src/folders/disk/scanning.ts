@@ -1,5 +1,7 @@
 // Decides what is checked for local changes: the paths that the watcher names, and everything when a scan is due. A scan of a large
 // folder takes minutes, so it regularly makes way for watched changes and does not hold up the writer.
+
+import type { Activity } from '../../base/activity.ts'
 import { sleep } from '../../base/clock.ts'
 import { times } from '../../core/times.ts'
 import type { Finding } from './finding.ts'
@@ -11,6 +13,7 @@ import type { Watching } from './watching.ts'
 interface ScanningDeps extends Shared {
   finding: Finding
   watching: Watching
+  activity: Activity | undefined
   scansAlways: boolean | undefined
   /** These paths have been checked. Without paths: the writer may have something to do anywhere. */
   onChecked: (paths?: ReadonlySet<string>) => void
@@ -22,8 +25,8 @@ export class Scanning {
   isScanned = false
   last: (ScanCost & { atMs: number }) | undefined
   #scannedAtMs = Number.NEGATIVE_INFINITY
-  /** Something has happened since the last scan began. */
-  isScanOwed = false
+  /** The sleeps, batches, changes of mounts and overflows of the watcher before the last scan began. */
+  #scannedEvents: number | undefined
   /** A scan has found a change that the watcher did not report, as with hard links and memory maps. More may follow. */
   #distrustedUntilMs = Number.NEGATIVE_INFINITY
   #mayWriteEarly = false
@@ -40,9 +43,13 @@ export class Scanning {
 
   /** True if the watcher can be relied on, and a scan has found whatever it missed. */
   get mayPause(): boolean {
-    if (this.#deps.scansAlways) return false
-    const isComplete = this.isScanned && !this.isScanOwed && this.#deps.finding.again.size === 0
-    return isComplete && this.#coverage === 'full' && this.#deps.clock.monotonicMs() >= this.#distrustedUntilMs
+    return this.#reliesOnWatcher && this.#deps.finding.again.size === 0
+  }
+
+  get #reliesOnWatcher(): boolean {
+    const { scansAlways, activity, clock } = this.#deps
+    if (scansAlways || !activity || !this.isScanned || activity.parentEvents !== this.#scannedEvents) return false
+    return this.#coverage === 'full' && clock.monotonicMs() >= this.#distrustedUntilMs
   }
 
   /** The next pass scans everything. */
@@ -71,7 +78,8 @@ export class Scanning {
     if (hasMissed || isDue || !this.isScanned || leftOut.needsScan) {
       const isRoutine = this.isScanned && !hasMissed && !leftOut.needsScan && finding.again.size === 0
       const reported = finding.reported
-      leftOut.needsScan = this.isScanOwed = false
+      leftOut.needsScan = false
+      this.#scannedEvents = this.#deps.activity?.parentEvents
       this.last = { atMs: clock.nowMs(), ...(await finding.scan({ signal, makeWay, checksStorage: !this.isScanned })) }
       this.#scannedAtMs = clock.monotonicMs()
       if (isRoutine && finding.reported > reported && watching.events === events)
@@ -115,6 +123,7 @@ export class Scanning {
   }
 
   get #scanEveryMs(): number {
+    if (this.#reliesOnWatcher) return times.batchEveryMs
     return scanPauseMs(this.last ?? { files: 0, tookMs: 0 }, this.#coverage)
   }
 
