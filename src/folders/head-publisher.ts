@@ -1,6 +1,7 @@
-// Publishes this machine's head for a folder: which state it has, and what its disk lacks.
+// Publishes this machine's head for a folder: which state it has, and what its disk lacks. A head that would only repeat a state
+// which the others have is withheld until somebody lists the heads, the members change, or a checkpoint's time has passed.
 import type { CID } from 'multiformats/cid'
-import { withDeadline } from '../base/abort.ts'
+import { abortable, withDeadline } from '../base/abort.ts'
 import type { Activity } from '../base/activity.ts'
 import type { Clock } from '../base/clock.ts'
 import { Turns } from '../base/turns.ts'
@@ -10,6 +11,7 @@ import { times } from '../core/times.ts'
 import { folderLimits } from './limits.ts'
 import { writerPrefix } from './map/entries.ts'
 import type { FolderRecords, Head } from './records.ts'
+import type { Pushes } from './replication/pushes.ts'
 import type { SharedState } from './state.ts'
 import type { FolderDisk } from './types.ts'
 
@@ -27,7 +29,8 @@ interface Folder {
   readonly activity?: Activity | undefined
   readonly disk: FolderDisk
   readonly replication: {
-    head(): Pick<Head, 'isWhole' | 'keeps' | 'grouped'>
+    head(): Pick<Head, 'isWhole' | 'keeps' | 'grouped' | 'acceptsPushes'>
+    readonly pushes: Pick<Pushes, 'delaysHead' | 'due' | 'checkpoint'>
     onGrouped(listener: () => void): void
     untilFetchable(signal: AbortSignal): Promise<void>
   }
@@ -50,6 +53,10 @@ export class HeadPublisher extends WakeableWorker {
   #toldAtMs = Number.NEGATIVE_INFINITY
   /** Since when it has had something to tell that can wait. */
   #waitingSinceMs: number | undefined
+  #withheldSinceMs: number | undefined
+  /** What the last head said apart from its states. */
+  #toldFacts = ''
+  readonly #stops: (() => void)[]
 
   constructor(deps: Deps, folder: Folder) {
     super()
@@ -58,6 +65,14 @@ export class HeadPublisher extends WakeableWorker {
     this.#folder = folder
     folder.state.onChange(() => this.wake())
     folder.replication.onGrouped(() => this.wake())
+    const { pushes } = folder.replication
+    pushes.due.add(() => this.wake())
+    this.#stops = [
+      deps.records.beforeListingHeads(folder.options.id, () =>
+        Promise.all([this.#publishWithheld(), pushes.checkpoint()]),
+      ),
+      deps.membership.onChange(() => void this.#publishWithheld()),
+    ]
   }
 
   status(): string {
@@ -79,8 +94,20 @@ export class HeadPublisher extends WakeableWorker {
 
   /** A head published after this could undo the closing of the folder. */
   async [Symbol.asyncDispose](): Promise<void> {
+    for (const stop of this.#stops) stop()
+    await this.#publishWithheld()
     this.#isClosed = true
     await this.#turns.run(async () => {})
+  }
+
+  /** Never throws. If it fails, the worker retries. */
+  async #publishWithheld(): Promise<void> {
+    if (this.#withheldSinceMs === undefined && !this.#folder.replication.pushes.delaysHead) return
+    this.#withheldSinceMs = Number.NEGATIVE_INFINITY
+    const publish = (signal: AbortSignal): Promise<StepResult> =>
+      abortable(this.step(signal, { isUrgent: true }), signal)
+    await withDeadline(this.#deps.clock, folderLimits.publishMs, 'publishing a head', publish).catch(() => {})
+    this.wake()
   }
 
   async #publish(signal: AbortSignal, isUrgent: boolean): Promise<StepResult> {
@@ -94,33 +121,49 @@ export class HeadPublisher extends WakeableWorker {
     const replica = { ...this.#folder.replication.head(), ...(on.state === 'scanning' && { isScanning: true }) }
     if (this.#told === '' || this.#folder.needsDailyHead)
       this.#day = Math.floor(clock.nowMs() / times.folderForgetEveryMs)
-    const now = JSON.stringify([root?.toString(), files, bytes, why, trouble, replica, this.#day])
+    const facts = JSON.stringify([files, bytes, why, trouble, { ...replica, grouped: !replica.grouped }, this.#day])
+    const now = `${root} ${replica.grouped} ${facts}`
     if (now !== this.#noted) {
       this.#folder.activity?.note()
       this.#deps.onNews?.()
     }
     this.#noted = now
+    // Each step of the disk's workers wakes this one, but writes and scans go on between steps.
+    const pollMs = on.state === 'watching' && !on.isWriting ? times.folderRootMs : times.folderEchoMs
     // What is in it is nobody's business in a cluster that does not know it.
     if (root && now !== this.#told && this.#folder.isKnown) {
-      const waitMs = isUrgent ? 0 : this.#waitMs(replica.grouped ?? root)
-      if (waitMs > 0) return { next: 'later', delayMs: waitMs }
+      const waitMs = isUrgent ? 0 : this.#waitMs(replica.grouped ?? root, facts === this.#toldFacts)
+      if (waitMs > 0) return { next: 'later', delayMs: Math.min(waitMs, pollMs) }
       const machine = writerPrefix(this.#deps.machine())
       const atMs = Math.max(0, Math.round(clock.nowMs()))
       const head = { root, machine, atMs, files, bytes, why, trouble, ...replica }
       await records.tell(options.id, { peer: membership.self, ...head }, { signal })
       this.#told = now
+      this.#toldFacts = facts
       this.#toldAtMs = clock.monotonicMs()
       this.#toldRoot = replica.grouped ?? root
     }
-    this.#waitingSinceMs = undefined
-    return whileActive(times.folderEchoMs, { unless: now !== this.#told && root !== undefined })
+    this.#waitingSinceMs = this.#withheldSinceMs = undefined
+    const isUntold = now !== this.#told && root !== undefined
+    return whileActive(isUntold ? times.folderEchoMs : pollMs, { unless: isUntold })
   }
 
   /** A state that nobody has told of does not wait, unless it is one of a series of commits. */
-  #waitMs(root: CID): number {
-    const isKnown = [this.#toldRoot, ...this.#folder.others.map((head) => head.root)].some((told) => told?.equals(root))
+  #waitMs(root: CID, hasSameFacts: boolean): number {
+    const { others, options, replication } = this.#folder
+    const mayWithhold =
+      others.every(({ acceptsPushes }) => acceptsPushes !== undefined) &&
+      this.#deps.records.listsOwnHead(options.id, this.#deps.membership.self)
+    const isKnown =
+      (mayWithhold && replication.pushes.delaysHead) ||
+      [this.#toldRoot, ...others.map((head) => head.root)].some((told) => told?.equals(root))
     const nowMs = this.#deps.clock.monotonicMs()
     if (!isKnown) return this.#folder.state.isCommitted ? this.#toldAtMs + folderLimits.committedHeadMs - nowMs : 0
+    if (mayWithhold && hasSameFacts) {
+      this.#waitingSinceMs = undefined
+      this.#withheldSinceMs ??= nowMs
+      return this.#withheldSinceMs + folderLimits.checkpointMs - nowMs
+    }
     this.#waitingSinceMs ??= nowMs
     return this.#waitingSinceMs + times.folderEchoMs - nowMs
   }

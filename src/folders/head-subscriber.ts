@@ -1,6 +1,7 @@
 // Follows the heads that other machines publish for a folder, and merges their states into this machine's.
 import type { CID } from 'multiformats/cid'
 import { SharedWork, withDeadline } from '../base/abort.ts'
+import type { Activity } from '../base/activity.ts'
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
@@ -28,6 +29,7 @@ interface Deps {
 interface Folder {
   readonly options: OpenFolderOptions
   readonly state: SharedState
+  readonly activity?: Activity | undefined
   readonly arrival: Arrival
   readonly retention: Retention
   readonly others: readonly Head[]
@@ -71,6 +73,8 @@ export class HeadSubscriber extends WakeableWorker {
   #keptAtMs = Number.NEGATIVE_INFINITY
   #isAskDue = false
   #askedAtMs = Number.NEGATIVE_INFINITY
+  /** The events among the members before the last listing that reached all who were here. Only later ones can have lost a head. */
+  #listedEvents: number | undefined
   #failure: string | undefined
 
   constructor(deps: Deps, folder: Folder, heads: Map<PeerId, Head>, ids: ReadonlySet<string>) {
@@ -220,14 +224,20 @@ export class HeadSubscriber extends WakeableWorker {
     const { clock, log } = this.#deps
     // News may have been missed: while somebody seems to lack something it is asked more often.
     const isCalm = () =>
+      !this.#failure &&
       (this.#folder.arrival.isComplete || this.#formerDueMs.size === 0) &&
       this.#folder.others.every(
-        ({ root, files, keeps }) => keeps === 'nothing' || (files === 0 && `${root}` === this.#folder.state.root),
+        ({ root, files, keeps, acceptsPushes }) =>
+          keeps === 'nothing' ||
+          (files === 0 && (acceptsPushes !== undefined || `${root}` === this.#folder.state.root)),
       )
     let unreached: Set<PeerId> | undefined
+    const events = this.#folder.activity?.parentEvents
+    const sinceMs = clock.monotonicMs() - this.#askedAtMs
+    const mayHaveMissed = events === undefined || events !== this.#listedEvents
     if (
       this.#isAskDue ||
-      clock.monotonicMs() - this.#askedAtMs >= (isCalm() ? times.folderHeadsEveryMs : times.folderAgainMs)
+      (isCalm() ? mayHaveMissed && sinceMs >= times.folderHeadsEveryMs : sinceMs >= times.folderAgainMs)
     ) {
       this.#isAskDue = false
       // A step that woke its own worker and then failed would be repeated without a pause.
@@ -237,6 +247,7 @@ export class HeadSubscriber extends WakeableWorker {
       }
       unreached = new Set()
       await this.ask(signal, hear, unreached)
+      if (unreached.values().every((peer) => this.#isAway(peer))) this.#listedEvents = events
       if (isHeard) this.wake()
       this.#askedAtMs = clock.monotonicMs()
     }
@@ -260,7 +271,9 @@ export class HeadSubscriber extends WakeableWorker {
     await this.#earlier.merge(this.#folder.state, signal)
     if (unreached?.size === 0 && this.#hasMergedAll()) this.#folder.writers.confirm()
     if (this.#failure) return { next: 'later', delayMs: times.folderAgainMs, idleMs: times.idlePollMs }
-    return whileActive(isCalm() ? times.folderHeadsEveryMs : times.folderAgainMs, { unless: !this.#earlier.areMerged })
+    const askInMs = this.#askedAtMs + times.folderHeadsEveryMs - clock.monotonicMs()
+    const calmMs = askInMs > 0 ? askInMs : times.folderHeadsEveryMs
+    return whileActive(isCalm() ? calmMs : times.folderAgainMs, { unless: !this.#earlier.areMerged })
   }
 
   /** A machine that is alone may have been rolled back to a time before it had a cluster. */

@@ -19,6 +19,21 @@ export const folderLimits = {
   earlierStatesMax: 16,
   /** Between the heads of successive commits. Each makes every other machine merge. */
   committedHeadMs: 1_000,
+  /** Paths and content of an edit that is pushed. More would not arrive within `receiptMs` on a household's uplink. */
+  pushEditsMax: 16,
+  pushBytesMax: 256 * 1024,
+  /** The author sends every copy of a push itself. */
+  pushTargetsMax: 8,
+  /** Edits that come faster than their receipts are cheaper in one append. */
+  pushesWaitingMax: 4,
+  /** Without all receipts by then, an edit is grouped and published at once. */
+  receiptMs: 1_000,
+  /** Pushed edits are grouped, and repeated heads published, after this time or size. A checkpoint costs about four saves. */
+  checkpointMs: 120_000,
+  checkpointBytes: 8 * 1024 * 1024,
+  /** How long a listing or a shutdown waits for a checkpoint, well within the time of a call; and how often it looks. */
+  checkpointWaitMs: 2_000,
+  checkpointPollMs: 50,
   /** How long a write waits for its head to be published. The write is durable either way. */
   publishMs: 2_000,
   /** A view outlives its last read by this long, so that a series of commands fetches the file list once. */

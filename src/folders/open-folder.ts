@@ -183,6 +183,10 @@ export class OpenFolder implements AsyncDisposable {
     return this.#subscriber.isOwnHeadWrong || this.#deps.pins.pool.upgrades.mayLackForm3
   }
 
+  get delaysGroups(): boolean {
+    return this.replication.pushes.delaysGroups
+  }
+
   get self(): PeerId {
     return this.#deps.membership.self
   }
@@ -298,6 +302,7 @@ export class OpenFolder implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.isClosed = true
     for (const listener of this.#closeListeners) listener()
+    await this.replication.pushes[Symbol.asyncDispose]()
     await this.#scope.close()
   }
 
@@ -313,9 +318,9 @@ export class OpenFolder implements AsyncDisposable {
     }
   }
 
-  /** The head reports the disk's status, which the publisher of an idle folder does not poll. */
+  /** The head reports the disk's status, which the publisher seldom polls. */
   #reporting(worker: Worker): Worker {
-    const report = (): void => void (this.activity?.isIdle && this.#publisher.wake())
+    const report = (): void => this.#publisher.wake()
     return { ...worker, step: (signal) => worker.step(signal).finally(report) }
   }
 

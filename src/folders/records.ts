@@ -44,6 +44,7 @@ const headShape = map('head', {
   keeps: maybe(word<Keeps>('kind of copy', ['all', 'files', 'nothing'])),
   /** It is still reading its directory for the first time since it started, so more changes may follow. */
   isScanning: maybe(flag),
+  acceptsPushes: maybe(flag),
   // Only of private folders.
   grouped: maybe(cid('CID')),
   sequence: maybe(count('sequence number')),
@@ -92,6 +93,8 @@ export interface Head {
   /** Absent in releases without groups, which keep everything. */
   keeps?: Keeps | undefined
   isScanning?: boolean | undefined
+  /** Absent before 0.4.0. Those releases expect every head at once. */
+  acceptsPushes?: boolean | undefined
   /** Of a private folder: the last state that is completely in groups. Only that is merged, and nothing if it is null. */
   grouped?: CID | null | undefined
   /** Of a private folder: grows with each head of a machine. */
@@ -133,7 +136,7 @@ export interface HeadsOptions extends Abortable {
   onAny?: (head: Head) => void
 }
 
-export type RecordAccess = Pick<Records, 'get' | 'put' | 'remove' | 'list' | 'watch'>
+export type RecordAccess = Pick<Records, 'get' | 'put' | 'remove' | 'list' | 'watch' | 'isOwner' | 'beforeListing'>
 
 /** The version of a record that nobody has written. */
 const nothingSeen = 'none'
@@ -299,6 +302,15 @@ export class FolderRecords {
     this.#replaced.set(key, [...replaced, ...(this.#replaced.get(key) ?? [])].slice(0, limits.recordSiblingsMax))
     if ((await put(found.context)) > 1) this.#versions.delete(key)
     return replaced
+  }
+
+  /** True if every listing of the heads gets this machine's from itself, so that it can be written only then. */
+  listsOwnHead(id: string, self: PeerId): boolean {
+    return this.#records.isOwner(`${headPrefix}${id}/${self}`)
+  }
+
+  beforeListingHeads(id: string, prepare: () => Promise<unknown> | undefined): () => void {
+    return this.#records.beforeListing(`${headPrefix}${id}/`, prepare)
   }
 
   async untell(id: string, peer: PeerId, options: Abortable = {}): Promise<void> {

@@ -17,6 +17,7 @@ import type { State } from './map/types.ts'
 import type { Head } from './records.ts'
 import { hooksOf } from './replication/hooks.ts'
 import { Copying, completeState, hasWholeCopies, legacyStatus } from './replication/legacy.ts'
+import { Pushes } from './replication/pushes.ts'
 import type { OwningFolder, ReplicationDeps } from './replication/types.ts'
 import { HistoryBudget } from './space/budget.ts'
 import { readState } from './state.ts'
@@ -26,6 +27,7 @@ export class FolderReplication implements AsyncDisposable {
   /** They must not run while the folder is paused. */
   readonly workers: readonly Worker[]
   readonly set: FolderSet
+  readonly pushes: Pushes
   readonly #deps: ReplicationDeps
   readonly #folder: OwningFolder
   readonly #scope = new Scope()
@@ -43,6 +45,8 @@ export class FolderReplication implements AsyncDisposable {
     this.#deps = deps
     this.#folder = folder
     this.set = this.#scope.use(pool.replicate(folder, hooksOf(folder, deps)))
+    this.pushes = new Pushes(folder, deps, this.set)
+    this.pushes.due.add(() => this.set.worker.wake())
     this.#isMigrating = folder.state.roots.whole !== undefined && !this.set.isSealed
     if (!isView && folder.access !== 'none')
       this.#scope.use(pool.gate(id, (signal, isLarge) => this.#mayFetch(signal, isLarge)))
@@ -54,9 +58,14 @@ export class FolderReplication implements AsyncDisposable {
   }
 
   /** What this machine tells the others about its copy. */
-  head(): Pick<Head, 'isWhole' | 'keeps' | 'grouped'> {
+  head(): Pick<Head, 'isWhole' | 'keeps' | 'grouped' | 'acceptsPushes'> {
     const { isWhole, keeps } = this.#folder.state.roots
-    return { isWhole: isWhole && this.#countsWhole, keeps, ...(this.set.isSealed && { grouped: this.set.covered }) }
+    return {
+      isWhole: isWhole && this.#countsWhole,
+      keeps,
+      acceptsPushes: this.pushes.isEnabled,
+      ...(this.set.isSealed && { grouped: this.set.covered }),
+    }
   }
 
   /** Calls back when a state of a private folder has been grouped. */
@@ -71,6 +80,7 @@ export class FolderReplication implements AsyncDisposable {
 
   /** The locks of the state have been announced by then. */
   async untilGrouped(signal: AbortSignal): Promise<void> {
+    if (this.pushes.delaysGroups) await this.requestCheckpoint({ signal })
     const { cid } = this.#folder.state
     if (!cid || this.set.covered?.equals(cid)) return
     const { promise, resolve } = Promise.withResolvers<void>()
@@ -119,7 +129,16 @@ export class FolderReplication implements AsyncDisposable {
     return this.set.covered?.equals(this.#folder.state.cid) === true && (await this.set.isProvenElsewhere(1))
   }
 
+  /** Has all machines take their checkpoints and publish the heads that they have withheld. Throws only if it is aborted. */
+  async requestCheckpoint({ signal }: Abortable): Promise<void> {
+    const refresh = (signal: AbortSignal): Promise<void> => this.#folder.refresh(signal)
+    await withDeadline(this.#deps.clock, folderLimits.checkpointWaitMs, 'a checkpoint', refresh, { signal }).catch(() =>
+      signal?.throwIfAborted(),
+    )
+  }
+
   async status(options: Abortable = {}): Promise<Replication> {
+    if (this.pushes.awaitsCheckpoint) await this.requestCheckpoint(options)
     // A scan that ends meanwhile may have added files that the verdict is not about.
     const scans = this.#scans
     return whileScanning(await this.#statusOfState(options), scans)

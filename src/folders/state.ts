@@ -7,7 +7,7 @@ import type { Abortable } from '../base/abort.ts'
 import { Breaks } from '../base/breaks.ts'
 import { Listeners } from '../base/listeners.ts'
 import { Turns } from '../base/turns.ts'
-import { Block, codecs } from '../core/block.ts'
+import { Block, codecs, keyOfBlock } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { BlockReader, BlockWriter, DagOptions } from '../core/ports.ts'
 import { Bringing } from './bringing.ts'
@@ -16,6 +16,7 @@ import { DiskProgress } from './disk-progress.ts'
 import { type Draft, type DraftPut, makeDraft, type OnMade } from './draft.ts'
 import { FoldersError, nothingThen } from './errors.ts'
 import { type ChangeOptions, requirePermitted, requireSameRules } from './ignore/protection.ts'
+import { folderLimits } from './limits.ts'
 import { hasEarlyDate } from './map/dates.ts'
 import type { Author } from './map/edits.ts'
 import { decodeState, encodeState } from './map/encoding.ts'
@@ -38,6 +39,18 @@ export type { StateDeps }
 
 export type StateOptions = RootsOptions & { writers?: Writers }
 
+/** A change of a few paths in the directory. */
+export interface Edited extends Record<'before' | 'after', { cid: CID; state: State }> {
+  contents: CID[]
+  contentBytes: number
+}
+
+interface Origin {
+  /** The other machine's state from which a change was made. */
+  joined?: CID
+  isSmallEdit?: boolean
+}
+
 export class SharedState implements FolderState {
   readonly #deps: StateDeps
   readonly #options: StateOptions
@@ -48,6 +61,9 @@ export class SharedState implements FolderState {
   readonly roots: StateRoots
   /** Grows with each state that was made here, and not only received. */
   authored = 0
+  /** Set if the last change was of this kind. */
+  edited: Edited | undefined
+  #pushed: Promise<unknown> | undefined
   /** The result of the last commit, which a majority has staged. */
   #committed: State | undefined
   /** True while every member can read the newer form of the map. */
@@ -123,7 +139,7 @@ export class SharedState implements FolderState {
   }
 
   edit(edits: readonly Edit[], options: EditOptions = {}): Promise<(string | undefined)[]> {
-    return this.#change(options, async (deps) => {
+    return this.#change({ ...options, isSmallEdit: edits.length <= folderLimits.pushEditsMax }, async (deps) => {
       const authors = { author: this.#writing(), mover: this.#mover }
       const { state, tags } = await editAndFollow(deps, await this.#upgraded(deps, edits.length), edits, authors)
       for (const { path } of edits) this.#progress.noteEdited(path)
@@ -313,20 +329,36 @@ export class SharedState implements FolderState {
   }
 
   /** Takes in what another machine knows. Throws FOLDER_INVALID, and what fetching throws; then nothing has changed. */
-  join(root: CID, options: Abortable = {}): Promise<void> {
-    return this.told.once(root, () => this.#join(root, options))
+  async join(root: CID, options: Abortable = {}): Promise<void> {
+    // It may bring the same state, which then need not be fetched.
+    if (this.#pushed) await this.#pushed
+    await this.told.once(root, () => this.#join(root, undefined, options))
   }
 
-  async #join(root: CID, { signal }: Abortable): Promise<void> {
-    const told = await readState(this.#bringing, root, { signal })
-    const other = withoutFuture(told, this.#deps.clock.nowMs())
-    const keptSinceMs = Math.max(told.forgottenMs, this.#state.forgottenMs, this.#deps.clock.nowMs() - this.keepMs())
+  /** The same for a state that comes with its new blocks. They are durable when it resolves. */
+  joinPushed(root: CID, blocks: readonly Block[], options: Abortable): Promise<void> {
+    this.told.requireSound(root)
+    const joining = this.#join(root, new Map(blocks.map((block) => [keyOfBlock(block.cid), block])), options)
+    this.#pushed = joining.catch(() => {})
+    return joining
+  }
+
+  async #join(root: CID, pushed: ReadonlyMap<string, Block> | undefined, { signal }: Abortable): Promise<void> {
+    const { store, clock } = this.#deps
+    const reader: BlockReader = pushed
+      ? { get: async (cid, options) => pushed.get(keyOfBlock(cid)) ?? (await store.get(cid, options)) }
+      : this.#bringing
+    const told = await readState(reader, root, { signal })
+    const other = withoutFuture(told, clock.nowMs())
+    const keptSinceMs = Math.max(told.forgottenMs, this.#state.forgottenMs, clock.nowMs() - this.keepMs())
     // Before its turn: edits of the disk do not wait for others.
-    await fetchTrees({ reader: this.#bringing, store: this.#deps.store, nodes: this.nodes }, other, { signal })
-    await this.#change({ signal, joined: root }, async (deps) => ({
-      state: await joinChecked({ ...deps, keptSinceMs }, [this.#state, this.admit(other)], this.#mover, this.expiry),
-      result: undefined,
-    }))
+    if (!pushed) await fetchTrees({ reader: this.#bringing, store, nodes: this.nodes }, other, { signal })
+    await this.#change({ signal, joined: root, reader }, async (deps) => {
+      for (const block of pushed?.values() ?? []) await deps.writer.put(block)
+      if (root.equals(this.#cid)) await deps.writer.flush()
+      const both = [this.#state, this.admit(other)] as const
+      return { state: await joinChecked({ ...deps, keptSinceMs }, both, this.#mover, this.expiry), result: undefined }
+    })
   }
 
   /** What it takes on this disk besides the files. It goes through the whole folder. */
@@ -375,7 +407,13 @@ export class SharedState implements FolderState {
   }
 
   #change<T>(
-    { signal, joined, evidence, unflushed }: RestoreOptions & EditOptions & { joined?: CID },
+    {
+      signal,
+      evidence,
+      unflushed,
+      reader = evidence && this.#bringing,
+      ...origin
+    }: RestoreOptions & EditOptions & Origin & { reader?: BlockReader | undefined },
     work: (deps: Changing) => Promise<{ state: State; result: T; items?: (Item | undefined)[] }>,
   ): Promise<T> {
     return this.#turns.run(async () => {
@@ -383,24 +421,25 @@ export class SharedState implements FolderState {
       // Opened anew it goes on from what it reads now, and knows nothing of what is written later.
       if (this.#isClosed)
         throw new FoldersError('FOLDER_PAUSED', 'the folder was closed meanwhile; try again', { retryable: true })
-      const reader = joined || evidence ? this.#bringing : undefined
       return await this.#blocks.during({ reader, signal, given: unflushed }, async (changing) => {
         const { state, result, items = [] } = await work(changing)
-        if (state !== this.#state) await this.#keep(state, changing.writer, { joined, items })
+        if (state !== this.#state) await this.#keep(state, changing.writer, { ...origin, items })
         return result
       })
     })
   }
 
-  /** `joined`: the other machine's state from which it was made. `items`: what was written here. */
+  /** `items`: what was written here. */
   async #keep(
     state: State,
     writer: BlockWriter,
-    { joined, items }: { joined: CID | undefined; items: (Item | undefined)[] },
+    { joined, isSmallEdit, items }: Origin & { items: (Item | undefined)[] },
   ): Promise<void> {
     const block = Block.of(codecs.dagCbor, encodeState(state))
     if (this.#cid?.equals(block.cid)) return
-    const written = this.roots.listOf(items.flatMap((item) => (item && item.type !== 'folder' ? [item.cid] : [])))
+    const files = items.flatMap((item) => (item && item.type !== 'folder' ? [item] : []))
+    const contents = files.map(({ cid }) => cid)
+    const written = this.roots.listOf(contents)
     // With what others have told it may be more than can be read again, and the folder could never be opened any more.
     decodeState(block.bytes)
     await writer.put(block)
@@ -410,6 +449,9 @@ export class SharedState implements FolderState {
     await this.roots.keepState(block.cid, { next, written: written?.cid, isOwn: !joined, writer })
     this.nodes.flushed()
     if (!joined?.equals(block.cid)) this.authored++
+    const before = isSmallEdit && this.#cid ? { cid: this.#cid, state: this.#state } : undefined
+    const contentBytes = files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+    this.edited = before && { before, after: { cid: block.cid, state }, contents, contentBytes }
     this.#state = state
     this.#cid = block.cid
     this.told.include(block.cid)

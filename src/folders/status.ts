@@ -54,6 +54,9 @@ const unknown =
 
 export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}): Promise<FolderStatus> {
   const { state, disk, options: opened, self } = folder
+  const mayBeWithheld = ({ peer, root, acceptsPushes }: Head): boolean =>
+    acceptsPushes !== undefined && !root.equals(state.cid) && !folder.isAway(peer)
+  if (folder.others.some(mayBeWithheld)) await folder.replication.requestCheckpoint(options)
   const others = folder.others.filter(({ keeps }) => keeps !== 'nothing')
   const { top } = state.state
   const on = disk.status()

@@ -5,6 +5,7 @@ import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
 import type { ActivityDeps } from '../core/activities.ts'
+import type { Calls } from '../core/ports.ts'
 import { measureDag, measureLaterDag } from '../files/read/dag.ts'
 import { linksOf } from '../files/unixfs/links.ts'
 import { AllFolders } from '../folders/all-folders.ts'
@@ -23,7 +24,9 @@ import type { Observer } from './observer.ts'
 export type BeforeFolderRename = (components: Components, from: string, to: string) => Promise<void>
 
 interface FoldersPorts extends ActivityDeps {
-  settings: () => Pick<Config, 'copies' | 'name' | 'bootstrap'>
+  settings: () => Pick<Config, 'copies' | 'name' | 'bootstrap' | 'limit.upload' | 'limit.download'>
+  /** They are opened after the folders. */
+  staging: () => Calls | undefined
   store: Store
   onLetGo: () => void
   home: { space(): Promise<DiskSpace> }
@@ -67,6 +70,10 @@ export async function openFolders(deps: FoldersPorts, components: Components): P
       measure: async (cid, { earlier, ...options } = {}) =>
         earlier ? measureLaterDag(store, cid, earlier, options) : (await measureDag(store, cid, options)).dagBytes,
       records: plainRecords,
+      staging: {
+        call: (...given) => deps.staging()?.call(...given) ?? Promise.reject(new Error('this peer is starting')),
+        isLimited: () => settings()['limit.upload'] > 0 || settings()['limit.download'] > 0,
+      },
       isJoining: () => settings().bootstrap.length > 0 && members.view().members.length < 2,
       beforeRename: async (from, to) => await beforeFolderRename?.(components, from, to),
       openDisk: (state, options) => ports.openDisk({ store, table }, state, options),

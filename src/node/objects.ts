@@ -6,7 +6,7 @@ import type { Random } from '../base/random.ts'
 import type { Scope } from '../base/scope.ts'
 import { runWorkers, type WorkerLoop } from '../base/worker.ts'
 import type { PeerId } from '../core/peer.ts'
-import type { AnswerCall } from '../core/ports.ts'
+import type { AnswerCall, Calls } from '../core/ports.ts'
 import type { AllFolders } from '../folders/all-folders.ts'
 import { Staging, stageAnswers, stageRequests, stagingProtocol } from '../folders/commits/staging.ts'
 import { ObjectFolders } from '../folders/objects/object-folders.ts'
@@ -31,7 +31,7 @@ export interface ObjectsDeps {
 export async function openObjects(
   deps: ObjectsDeps,
   scope: Scope,
-): Promise<{ objects: ObjectFolders; loops: WorkerLoop[] }> {
+): Promise<{ objects: ObjectFolders; calls: Calls; loops: WorkerLoop[] }> {
   const { store, folders, components, settings } = deps
   const { records, ledger, circles, exchange, pins } = components
   const isAuthor = (id: string, peer: PeerId): boolean => !isPrivateId(id) || isAuthorIn(ledger.state, id, peer)
@@ -47,11 +47,15 @@ export async function openObjects(
       adopt: (...given) => objects.adopt(...given),
     }),
   )
-  const answer: AnswerCall = async (bytes, from, options) =>
-    stageAnswers.encode({
-      noRoom: await staging.stage(stageRequests.decode(bytes), from, options),
+  const answer: AnswerCall = async (bytes, from, options) => {
+    const request = stageRequests.decode(bytes)
+    const edited = request.edit && folders.plain.all().find(({ ids }) => ids.includes(request.id))
+    return stageAnswers.encode({
+      receipt: await edited?.replication.pushes.receive(request, options),
+      noRoom: request.edit ? undefined : await staging.stage(request, from, options),
       takesBlocks: !settings()['limit.download'],
     })
+  }
   const calls = scope.use(await components.openCalls({ protocol: stagingProtocol, answer }))
   const objects: ObjectFolders = scope.use(
     new ObjectFolders({
@@ -64,5 +68,5 @@ export async function openObjects(
       holders: ({ options }) => circles[isPrivateId(options.id) ? 'vault' : 'readable'].membership,
     }),
   )
-  return { objects, loops: runWorkers(scope, deps, [staging, ...objects.workers]) }
+  return { objects, calls, loops: runWorkers(scope, deps, [staging, ...objects.workers]) }
 }

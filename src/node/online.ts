@@ -165,10 +165,12 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
     ),
   )
   let inForce = config
-  const folders = await openFolders({ ...deps, ...space, settings: () => inForce }, components)
+  let staging: Calls | undefined
+  const folders = await openFolders({ ...deps, ...space, settings: () => inForce, staging: () => staging }, components)
   if (folders) scope.use(folders)
   const shared = { ...deps, ...space, components, settings: () => inForce }
-  const { objects, loops: objectLoops = [] } = folders ? await openObjects({ ...shared, folders }, scope) : {}
+  const { objects, calls, loops: objectLoops = [] } = folders ? await openObjects({ ...shared, folders }, scope) : {}
+  staging = calls
   scope.defer(offerRecovery(host, components, () => inForce['lock.rescue']))
   const table = store.table(clusterTables.members)
   scope.defer(host.onOwnCopy((place) => components.members.meetCopy(place)))

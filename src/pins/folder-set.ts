@@ -4,7 +4,7 @@ import type { CID } from 'multiformats/cid'
 import type { LostFiles, Replication } from '../api/pins.ts'
 import type { Abortable } from '../base/abort.ts'
 import type { Activity } from '../base/activity.ts'
-import type { Worker } from '../base/worker.ts'
+import type { WakeableWorker } from '../base/worker.ts'
 import type { Block } from '../core/block.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { BlockStore, DagOptions, Table } from '../core/ports.ts'
@@ -29,7 +29,7 @@ export interface StoredSet extends Disposable {
 /** The groups of an open folder. It takes and gives plaintext CIDs, also for a private folder. */
 export interface FolderSet extends StoredSet {
   /** Covers each new state with groups, and compacts them. */
-  readonly worker: Worker
+  readonly worker: WakeableWorker
   /** False while members of an earlier release could not drive or hold the first groups. */
   readonly isActive: boolean
   /** True if the known records of its groups announce a lock. */
@@ -69,6 +69,8 @@ export interface FolderSet extends StoredSet {
   ): Promise<Listed | undefined>
   /** The current state is about to become `next` by a commit. For each of its manifests, these machines have staged it. */
   noteStaged(next: OpaqueState, stagers: Parts): void
+  /** The key of a group that lists a block. */
+  groupOf(block: CID): string | undefined
   /** The members that hold some of the folder. */
   holders(): Set<PeerId>
   /**
@@ -139,6 +141,8 @@ export interface ReplicatedFolder {
   readonly activity?: Activity | undefined
   readonly options: { id: string; name: string; isView?: boolean | undefined; isPaused?: boolean | undefined }
   readonly ids: readonly string[]
+  /** The holders have the latest edits by a push, so the groups wait for a checkpoint. */
+  readonly delaysGroups: boolean
   readonly isKnown: boolean | undefined
   readonly access: 'write' | 'read' | 'none'
   readonly others: readonly {

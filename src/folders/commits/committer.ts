@@ -310,7 +310,7 @@ export class Committer {
     const stored = Promise.all([storing, listed.stored])
     const { staging: count, voters } = this.#majority()
     const wanted = { count, voters, sizeBytes: listed.sizeBytes, holders: set.holders(), stored, signal }
-    const stagers = await stageOnMajority(this.#deps, { ...listed, ...need, id: this.view.id }, wanted)
+    const stagers = await stageOnMajority(this.#deps, { ...listed, ...need, id: this.view.id, edit: undefined }, wanted)
     return { ...listed, stagers }
   }
 

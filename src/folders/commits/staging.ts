@@ -37,6 +37,8 @@ const request = row('request', {
     commitLimits.pushedBlocksMax,
   ),
   mayUseReserve: flag,
+  /** An edit of a directory has no manifests. The receiver merges it, and its own state keeps the blocks. */
+  edit: maybe(row('edit', { base: cid('state'), state: cid('state') })),
 })
 export type StageRequest = TypeOf<typeof request>
 
@@ -46,7 +48,7 @@ const bounds = {
 }
 export const stageRequests = message(request, bounds)
 export const stageAnswers = message(
-  row('answer', { noRoom: maybe(sentence('reason', 512)), takesBlocks: flag }),
+  row('answer', { noRoom: maybe(sentence('reason', 512)), takesBlocks: flag, receipt: maybe(cid('state')) }),
   bounds,
 )
 

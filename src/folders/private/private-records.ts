@@ -157,6 +157,8 @@ function sealedRecords(deps: PrivateRecordsDeps, { id, name }: { id: string; nam
       const page = await records.list(prefixOf(prefix), options)
       return { ...page, entries: page.entries.map(opened) }
     },
+    isOwner: (key) => records.isOwner(keyOf(key)),
+    beforeListing: (prefix, prepare) => records.beforeListing(prefixOf(prefix), prepare),
     watch: (prefix, listener) => records.watch(prefixOf(prefix), (found) => listener(opened(found))),
   }
 }

@@ -1,7 +1,8 @@
 // What the replication of a folder needs of the folder and of the peer.
 // Types only; they are structural, so that the folder can own its replication without an import cycle.
 
-import type { Table } from '../../core/ports.ts'
+import type { Log } from '../../base/log.ts'
+import type { Calls, Table } from '../../core/ports.ts'
 import type { Rights } from '../../core/rights.ts'
 import type { ReplicatedFolder } from '../../pins/folder-set.ts'
 import type { Pins } from '../../pins/pins.ts'
@@ -26,6 +27,9 @@ export interface ReplicationDeps extends KeepingDeps {
   pins: KeepingDeps['pins'] & Pick<Pins, 'pool' | 'history' | 'passed'>
   /** Default: everybody is an admin. */
   rights?: Rights | undefined
+  /** Sends pushes. They bypass the limits of block traffic, so a machine with such a limit has none. */
+  staging?: Pick<Calls, 'call'> & { isLimited: () => boolean }
   headroom?: Headroom
   table: Table
+  log: Log
 }

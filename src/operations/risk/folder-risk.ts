@@ -45,6 +45,7 @@ export async function scanRisk({ disk, options }: OpenFolder, check: FolderCheck
 export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promise<RiskFinding[]> {
   // Before the groups are read, which then include at least this state.
   const { cid, state } = folder.state
+  if (folder.replication.pushes.awaitsCheckpoint) await folder.replication.requestCheckpoint(check)
   const { states, isComplete } = await folder.replication.set.survey(check)
   const involved = folder.options.isView ? [] : [check.self]
   const groups = states.map((one): Judged => ({ ...one, ...exposureOfState(one, check, { involved }) }))

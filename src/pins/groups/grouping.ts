@@ -172,6 +172,7 @@ export class Grouping extends WakeableWorker {
       return undefined
     }
     const nowMs = clock.monotonicMs()
+    const isDelayed = this.#folder.delaysGroups && before !== undefined
     this.#uncovered ??= { sinceMs: nowMs, quietMs: nowMs }
     const patienceMs = groupTimes.adoptMs * (1 + this.#rank())
     const adoptAtMs = Math.min(
@@ -182,7 +183,13 @@ export class Grouping extends WakeableWorker {
     const isAlone = this.#folder.others.length === 0
     const isDue = isRecovering || nowMs >= adoptAtMs
     const role =
-      this.#folder.access !== 'write' ? 'check' : isDue ? 'adopt' : isOwn || isAuthor || isAlone ? 'author' : 'check'
+      this.#folder.access !== 'write' || isDelayed
+        ? 'check'
+        : isDue
+          ? 'adopt'
+          : isOwn || isAuthor || isAlone
+            ? 'author'
+            : 'check'
     const isUrgent = !this.#folder.state.isCommitted || this.#set.isSealed
     const pauseMs = this.#appendedAtMs + (isUrgent ? groupTimes.appendEveryMs : groupTimes.appendStagedMs) - nowMs
     if (role !== 'check' && pauseMs > 0) return pauseMs
@@ -197,6 +204,11 @@ export class Grouping extends WakeableWorker {
       this.covered.tell()
       await this.#upkeep.covered(state, before, isOwn, signal)
       return undefined
+    }
+    if (isDelayed) {
+      // The patience with the author begins at the checkpoint, which wakes this worker.
+      this.#uncovered = undefined
+      return groupTimes.maintainMs
     }
     if (this.#folder.access !== 'write') return groupTimes.adoptMs
     if (role !== 'adopt') return Math.max(1, adoptAtMs - clock.monotonicMs())

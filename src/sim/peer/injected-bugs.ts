@@ -104,7 +104,10 @@ const ofCommits = {
     openCalls: (options) =>
       real.openCalls(
         options.protocol === stagingProtocol
-          ? { ...options, answer: async () => stageAnswers.encode({ noRoom: undefined, takesBlocks: true }) }
+          ? {
+              ...options,
+              answer: async () => stageAnswers.encode({ noRoom: undefined, takesBlocks: true, receipt: undefined }),
+            }
           : options,
       ),
   }),

@@ -1,0 +1,35 @@
+// Which machines get a small edit by a push, and whether their receipts let the groups wait for a checkpoint. Pure.
+import type { Member } from '../../core/member.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { folderLimits } from '../limits.ts'
+
+export interface PushSituation {
+  self: PeerId
+  /** With this machine. */
+  members: readonly Pick<Member, 'peer' | 'state' | 'liveness' | 'capacity'>[]
+  /** The other machines whose heads say that they accept pushes. */
+  accepting: ReadonlySet<PeerId>
+  /** Of any group of the folder. */
+  holders: ReadonlySet<PeerId>
+  copies: number
+}
+
+export interface PushPlan {
+  targets: PeerId[]
+  /** No member needs the head to learn of the edit. */
+  reachesAll: boolean
+}
+
+/** Undefined if an append could make a copy on a machine that the push would not reach. */
+export function planPush({ self, members, accepting, holders, copies }: PushSituation): PushPlan | undefined {
+  // A checkpoint is requested by a listing, which only reaches members that give space.
+  if (!members.some(({ peer, capacity }) => peer === self && capacity > 0)) return undefined
+  if (members.some(({ state }) => state === 'leaving')) return undefined
+  const others = members.filter(({ peer, state }) => peer !== self && state !== 'left')
+  const targets = others.flatMap(({ peer, liveness }) => (liveness === 'alive' && accepting.has(peer) ? [peer] : []))
+  if (targets.length === 0 || targets.length > folderLimits.pushTargetsMax) return undefined
+  const missed = others.filter(({ peer }) => !targets.includes(peer))
+  const hasAllHolders = holders.size >= copies && holders.isSubsetOf(new Set([self, ...targets]))
+  if (!hasAllHolders && missed.some(({ liveness }) => liveness !== 'dead')) return undefined
+  return { targets, reachesAll: missed.length === 0 }
+}

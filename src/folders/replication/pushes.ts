@@ -1,0 +1,190 @@
+// Sends a small edit of a directory to the other machines in one staging request, and receives theirs. While every holder has
+// given a receipt for each edit, the groups wait for a checkpoint. A receipt only permits that delay: it never counts as a proven
+// copy. Any other change, a missing receipt, a change of the members or a listing of the heads ends the delay.
+import type { CID } from 'multiformats/cid'
+import { type Abortable, withDeadline } from '../../base/abort.ts'
+import { sleep } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { Listeners } from '../../base/listeners.ts'
+import { Scope } from '../../base/scope.ts'
+import { Turns } from '../../base/turns.ts'
+import { Block } from '../../core/block.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { FolderSet } from '../../pins/folder-set.ts'
+import { nodesSince } from '../commits/stagers.ts'
+import { type StageRequest, stageAnswers, stageRequests } from '../commits/staging.ts'
+import { folderLimits } from '../limits.ts'
+import { mayHaveLocks } from '../locks/state-locks.ts'
+import type { Edited } from '../state.ts'
+import { planPush } from './push-plan.ts'
+import type { OwningFolder, ReplicationDeps } from './types.ts'
+
+/** The pushed edits since the last checkpoint. */
+interface Series {
+  /** Pushed by this machine, which then takes the checkpoint. */
+  sentBytes: number
+  isAuthor: boolean
+  /** Pushes without all their receipts. */
+  unanswered: number
+  cancelTimer: () => void
+}
+
+export class Pushes implements AsyncDisposable {
+  /** Told when the groups and the head may not wait any longer. */
+  readonly due: Listeners<void>
+  readonly #folder: OwningFolder
+  readonly #deps: ReplicationDeps
+  readonly #set: FolderSet
+  readonly #scope = new Scope()
+  readonly #sending = new Turns()
+  #series: Series | undefined
+  #needsHead = false
+  /** The last state that was pushed to this machine. */
+  #incoming: CID | undefined
+  #checkpointing: Promise<void> | undefined
+
+  constructor(folder: OwningFolder, deps: ReplicationDeps, set: FolderSet) {
+    this.#folder = folder
+    this.#deps = deps
+    this.#set = set
+    this.due = new Listeners(deps.log, 'the checkpoint of a folder')
+    this.#scope.defer(folder.state.onChange(() => this.#noteChange()))
+    this.#scope.defer(deps.membership.onChange(() => this.#end()))
+    this.#scope.defer(set.onCovered(() => void (set.covered?.equals(folder.state.cid) && this.#end())))
+  }
+
+  /** True if this machine sends and accepts pushes. Custody protects only what is in groups, so restricted roles exclude them. */
+  get isEnabled(): boolean {
+    const { options, state, access } = this.#folder
+    const { staging, rights } = this.#deps
+    const isWhole = state.roots.keeps === 'all' && !options.isPaused && !options.isView && access === 'write'
+    return isWhole && !this.#set.isSealed && !rights?.isRestricted && staging?.isLimited() === false
+  }
+
+  get delaysGroups(): boolean {
+    return this.#series !== undefined
+  }
+
+  get delaysHead(): boolean {
+    return this.delaysGroups && !this.#needsHead
+  }
+
+  get awaitsCheckpoint(): boolean {
+    return this.delaysGroups || this.#checkpointing !== undefined
+  }
+
+  /** Returns the receipt, when the pushed state is this machine's and its blocks are durable. Throws DISK_FULL and FOLDER_INVALID. */
+  async receive({ edit, blocks, contentBytes }: StageRequest, { signal }: Abortable): Promise<CID | undefined> {
+    const { state, options, isKnown } = this.#folder
+    if (!edit || !this.isEnabled || !isKnown || ![edit.base, edit.state].some((cid) => cid.equals(state.cid)))
+      return undefined
+    const verified = blocks.map(({ cid, bytes }) => Block.verify(cid, bytes))
+    using _room = await this.#deps.headroom?.roomOf(options.id).claim(contentBytes)
+    this.#incoming = edit.state
+    await state.joinPushed(edit.state, verified, { signal })
+    if (!edit.state.equals(state.cid)) return undefined
+    // Its head may have come first.
+    if (!this.#series && !this.#set.covered?.equals(state.cid)) this.#extend({ isAuthor: false })
+    return edit.state
+  }
+
+  /** Ends the delay, and gives the groups a moment to prove the pushed edits. Never throws. */
+  async checkpoint(): Promise<void> {
+    const { clock } = this.#deps
+    const { cid } = this.#folder.state
+    const untilProven = async (signal: AbortSignal): Promise<void> => {
+      while (this.#folder.state.cid === cid) {
+        await sleep(clock, folderLimits.checkpointPollMs, signal)
+        if (this.#set.covered?.equals(cid) && (await this.#set.status({ signal })).state !== 'copying') return
+      }
+    }
+    if (this.#series) {
+      this.#end()
+      this.#checkpointing = withDeadline(clock, folderLimits.checkpointWaitMs, 'a checkpoint', untilProven).catch(
+        () => {},
+      )
+    }
+    const checkpointing = this.#checkpointing
+    await checkpointing
+    if (this.#checkpointing === checkpointing) this.#checkpointing = undefined
+  }
+
+  /** Call it while the folder's workers still run. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#scope.close()
+    if (this.#series?.isAuthor) await this.checkpoint()
+    this.#end()
+  }
+
+  #noteChange(): void {
+    const { state, others } = this.#folder
+    const { membership, copies, log } = this.#deps
+    const { edited } = state
+    this.#needsHead = false
+    if (this.#incoming?.equals(state.cid)) return void this.#extend({ isAuthor: false })
+    const accepting = new Set(others.flatMap(({ peer, acceptsPushes }) => (acceptsPushes ? [peer] : [])))
+    const cluster = { self: membership.self, members: membership.members(), copies: copies(), accepting }
+    const plan = edited && this.#mayPush(edited) && planPush({ ...cluster, holders: this.#set.holders() })
+    if (!plan) return void this.#end()
+    this.#needsHead = !plan.reachesAll
+    const series = this.#extend({ isAuthor: true })
+    series.unanswered++
+    this.#sending
+      .run(() => this.#send(edited, plan.targets, series))
+      .catch((error: unknown) => {
+        log.debug(`an edit of ${this.#folder.options.name} is grouped at once: ${sentenceOf(error)}`)
+        this.#end()
+      })
+  }
+
+  #mayPush({ before, after, contentBytes }: Edited): boolean {
+    const series = this.#series
+    const hasBase = series
+      ? series.unanswered < folderLimits.pushesWaitingMax && series.sentBytes < folderLimits.checkpointBytes
+      : this.#set.covered?.equals(before.cid) === true
+    // Members of release e252ece count whole states.
+    const isOrdinary = this.#folder.isKnown === true && !this.#folder.state.roots.whole && !mayHaveLocks(after.state)
+    const isSmall = contentBytes <= folderLimits.pushBytesMax && before.state.form === after.state.form
+    return this.isEnabled && hasBase && isOrdinary && isSmall
+  }
+
+  /** Throws unless every target has given a receipt. */
+  async #send({ before, after, contents, contentBytes }: Edited, targets: PeerId[], series: Series): Promise<void> {
+    const { state, options } = this.#folder
+    const { store, staging } = this.#deps
+    const content = (await this.#set.blocksOf(contents, {})).filter((cid) => !this.#set.groupOf(cid))
+    const cids = [...content, ...(await nodesSince(state.nodes, after.state.top, before.state.top)), after.cid]
+    const sizeBytes = cids.reduce((sum, cid) => sum + (store.sizeOf(cid) ?? 0), 0)
+    if (sizeBytes > 2 * folderLimits.pushBytesMax) throw new Error('it changes too much of the file list')
+    series.sentBytes += sizeBytes
+    const request = stageRequests.encode({
+      ...{ id: options.id, manifests: [], contentBytes, mayUseReserve: false },
+      blocks: await Promise.all(cids.map(async (cid) => ({ cid, bytes: await store.unverified(cid) }))),
+      edit: { base: before.cid, state: after.cid },
+    })
+    const push = async (peer: PeerId): Promise<void> => {
+      const { receipt } = stageAnswers.decode(await staging!.call(peer, request, { timeoutMs: folderLimits.receiptMs }))
+      if (!after.cid.equals(receipt)) throw new Error(`${peer} gave no receipt`)
+    }
+    await Promise.all(targets.map(push))
+    series.unanswered--
+  }
+
+  /** An author counts from its first edit. A receiver counts from the last, so that it adopts only what a lost author has left. */
+  #extend({ isAuthor }: { isAuthor: boolean }): Series {
+    this.#series ??= { sentBytes: 0, isAuthor: false, unanswered: 0, cancelTimer: () => {} }
+    const series = this.#series
+    if (series.isAuthor) return series
+    series.isAuthor = isAuthor
+    series.cancelTimer()
+    series.cancelTimer = this.#deps.clock.timer(folderLimits.checkpointMs, () => this.#end())
+    return series
+  }
+
+  #end(): void {
+    if (!this.#series) return
+    this.#series.cancelTimer()
+    this.#series = undefined
+    this.due.tell()
+  }
+}
