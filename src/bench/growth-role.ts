@@ -17,7 +17,7 @@ export type GrowthCommand =
   | { do: 'start'; home: string; line?: string | undefined; copies?: number }
   | { do: 'open' | 'addUnpinned'; path: string; name?: string }
   /** Every member may read a private folder. */
-  | { do: 'share'; path: string; name?: string; isPrivate?: boolean | undefined }
+  | { do: 'share'; path: string; name?: string; isPrivate?: boolean | undefined; lean?: boolean }
   | { do: 'useSkippingClock'; zeroMs: number }
   | { do: 'fillLocked'; count: number }
   | { do: 'putLocked' }
@@ -83,7 +83,11 @@ async function perform(command: GrowthCommand): Promise<GrowthAnswer | undefined
     case 'stop':
       return void (await peer[Symbol.asyncDispose]())
     case 'share':
-      await peer.folders.share(command.path, { name: command.name ?? name, private: command.isPrivate })
+      await peer.folders.share(command.path, {
+        name: command.name ?? name,
+        private: command.isPrivate,
+        lean: command.lean,
+      })
       for await (const { peerId, self } of command.isPrivate ? peer.members() : [])
         if (!self) await peer.folders.grant(command.name ?? name, peerId)
       return undefined

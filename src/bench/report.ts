@@ -8,7 +8,19 @@ import { version } from '../home/version.ts'
 
 export interface Figure {
   what: string
-  unit: 'MB/s' | 'files/s' | 'writes/s' | 'reads/s' | 'MB' | 'ms' | 's' | '%' | 'round trips' | 'kB/h'
+  unit:
+    | 'MB/s'
+    | 'files/s'
+    | 'writes/s'
+    | 'reads/s'
+    | 'MB'
+    | 'ms'
+    | 's'
+    | '%'
+    | 'round trips'
+    | 'kB/h'
+    | 'kB'
+    | 'commits'
   /** One per run, in order. */
   values: number[]
   /** The same work by the ceiling, run by run. */

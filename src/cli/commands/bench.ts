@@ -12,7 +12,7 @@ import { count, define, type Register } from '../define.ts'
 /** Pins of the driver that `bench repair` lets plan. */
 const plannedPins = 100_000
 
-const defaultRuns: Record<string, string> = { repair: '1', folder: '1', mount: '3' }
+const defaultRuns: Record<string, string> = { repair: '1', folder: '1', mount: '3', work: '3' }
 
 const examples = [
   'potluck bench',
@@ -35,11 +35,11 @@ export const registerBench: Register = (parent) =>
     name: 'bench',
     args: '[name]',
     summary:
-      "run benchmarks: 'compare' (against rsync, Syncthing, Kubo and etcd, if installed), 'add' (importing files), 'line' (a slow link with latency) and 'rest' (an idle peer) run by default; the others are 'fetch' (two processes), 'records' (three members), 'etcd' (only the records of 'compare'), 'repair' (five members), 'reach' (relays), 'folder' (sync, against Syncthing), 'private' (a private folder, against a plain one), 'http' (the gateway, against nginx), 's3' (three members, against MinIO and Garage), 'mount' (against rclone), 'idle' (three members with quiet folders) and 'growth' (costs at 1, 10 and 100 times the size)",
+      "run benchmarks: 'compare' (against rsync, Syncthing, Kubo and etcd, if installed), 'add' (importing files), 'line' (a slow link with latency) and 'rest' (an idle peer) run by default; the others are 'fetch' (two processes), 'records' (three members), 'etcd' (only the records of 'compare'), 'repair' (five members), 'reach' (relays), 'folder' (sync, against Syncthing), 'private' (a private folder, against a plain one), 'http' (the gateway, against nginx), 's3' (three members, against MinIO and Garage), 'mount' (against rclone), 'idle' (three members with quiet folders), 'work' (saves, a rename and a restart on three members) and 'growth' (costs at 1, 10 and 100 times the size)",
     flags: [
       [
         '--runs <count>',
-        'number of runs; medians are shown (default 5; 3 without a name and for mount; 1 for repair and folder); growth: edits per size',
+        'number of runs; medians are shown (default 5; 3 without a name and for mount and work; 1 for repair and folder); growth: edits per size',
       ],
       [
         '--size <size>',
@@ -53,10 +53,10 @@ export const registerBench: Register = (parent) =>
       ['--pinned <size>', 'repair: total size of the pins (default 2GiB)'],
       ['--budget <size>', 'repair: bytes per second that each member may copy while clients read (default 20MB)'],
       ['--folders <count>', 'idle: number of folders (default 8)'],
-      ['--period <time>', 'idle: length of the initial idle period and of each run (default 2m)'],
+      ['--period <time>', 'idle, work: length of the initial idle period and of each run (default 2m)'],
       [
         '--rows <names>',
-        'growth: any of edit,start,gc,add,file,deep,locked; s3: any of small,large,listing; mount: any of seek,read,list,write,memory,change (default: all)',
+        'growth: any of edit,start,gc,add,file,deep,locked; s3: any of small,large,listing; mount: any of seek,read,list,write,memory,change; work: any of plain,private,lean,holder (default: all)',
       ],
       ['--scales <numbers>', 'growth: any of 1,10,100 (default: all)'],
       ['--conflicts <count>', 'growth: repeat the edit with this many conflicts; 0 skips that (default 10000)'],
@@ -137,6 +137,7 @@ async function benchesNamed([name]: string[]) {
   const { benchRepair } = await import('../../bench/repair.ts')
   const { benchRest } = await import('../../bench/rest.ts')
   const { benchS3 } = await import('../../bench/s3.ts')
+  const { benchWork } = await import('../../bench/work.ts')
   const beside = { compare: benchCompare, add: benchAdd, line: benchLine, rest: benchRest }
   if (name === undefined) return Object.entries(beside)
   const all = {
@@ -152,6 +153,7 @@ async function benchesNamed([name]: string[]) {
     s3: benchS3,
     mount: benchMount,
     idle: benchIdle,
+    work: benchWork,
   }
   const found = Object.entries(all).filter(([each]) => each === name)
   if (found.length > 0) return found
