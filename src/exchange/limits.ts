@@ -8,8 +8,8 @@ export const exchangeLimits = {
   siblingsMax: 64,
   /** Streams that are kept for the next fetch: half of what one peer accepts. */
   idleStreamsMax: 32,
-  /** For this long: more than the commit between two fetches of a holder. */
-  idleStreamMs: 500,
+  /** For this long: more than the pause between a program's automatic saves. */
+  idleStreamMs: 30_000,
   /** Only after so many fetches from one peer at shorter intervals. */
   seriesFetchesMin: 8,
   /** Consecutive wants that are assumed to have the same holders. One sample per run costs each supplier a byte per block. */

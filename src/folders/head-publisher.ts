@@ -49,6 +49,7 @@ export class HeadPublisher extends WakeableWorker {
   #told = ''
   #noted = ''
   #day = 0
+  /** The last state that this machine, or another one before it, has published. */
   #toldRoot: CID | undefined
   #toldAtMs = Number.NEGATIVE_INFINITY
   /** Since when it has had something to tell that can wait. */
@@ -154,9 +155,8 @@ export class HeadPublisher extends WakeableWorker {
     const mayWithhold =
       others.every(({ acceptsPushes }) => acceptsPushes !== undefined) &&
       this.#deps.records.listsOwnHead(options.id, this.#deps.membership.self)
-    const isKnown =
-      (mayWithhold && replication.pushes.delaysHead) ||
-      [this.#toldRoot, ...others.map((head) => head.root)].some((told) => told?.equals(root))
+    if (others.some((head) => head.root.equals(root))) this.#toldRoot = root
+    const isKnown = root.equals(this.#toldRoot) || (mayWithhold && replication.pushes.delaysHead)
     const nowMs = this.#deps.clock.monotonicMs()
     if (!isKnown) return this.#folder.state.isCommitted ? this.#toldAtMs + folderLimits.committedHeadMs - nowMs : 0
     if (mayWithhold && hasSameFacts) {

@@ -81,7 +81,9 @@ export async function openMembership(
     proves: (peer, proof) =>
       (ports.admission.proves(peer, proof) || ledger.hasRoles) && ledger.roleOf(peer) !== undefined,
   }
-  const deps = { ...ports, admission, admissions: ledger, table: tables.members, openCalls: callsOf(ports) }
+  // A change of records is no reason to probe often: a request that fails starts a probe at once.
+  const activity = ports.activities?.members
+  const deps = { ...ports, activity, admission, admissions: ledger, table: tables.members, openCalls: callsOf(ports) }
   let calls: Calls | undefined
   let members: Members | undefined
   const onOutdated = (): void => circles.vault.refresh()
@@ -102,7 +104,7 @@ export async function openMembership(
   scope.defer(members.onChange(note))
   scope.defer(ledger.onChange(note))
   scope.defer(network.onPeer(({ peer }) => members.member(peer) && note()))
-  const loops = runWorkers(scope, ports, [...members.workers, ...(calls ? [sync] : [])])
+  const loops = runWorkers(scope, deps, [...members.workers, ...(calls ? [sync] : [])])
   const closing = scope.move()
   return { members, ledger, circles, loops, [Symbol.asyncDispose]: () => closing.close() }
 }

@@ -42,14 +42,14 @@ export function realEnvironment(home: Home, random: Random): Omit<Environment, '
 
 /** Creates the identity and the cluster secret at the first start. */
 async function openOnline(deps: OnlineDeps, config: Config): Promise<Online> {
-  const { home, store, pieces, clock, random, log, activity } = deps
+  const { home, store, pieces, clock, random, log, activities } = deps
   await using scope = new Scope()
   const identity = await readOrMake(home, 'identity.key', () => newIdentity())
   const secret =
     config.network === 'private' ? await readOrMake(home, 'cluster.key', () => newSecret(random)) : undefined
   const host = scope.use(
     await openHost(
-      { clock, random, log, activity, datastore: store.table('libp2p') },
+      { clock, random, log, activity: activities?.members, datastore: store.table('libp2p') },
       hostOptions(config, identity, secret),
     ),
   )
