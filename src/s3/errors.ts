@@ -86,6 +86,6 @@ const translations: Record<string, S3ErrorCode> = {
 export function s3ErrorOf(error: unknown): S3Error {
   if (error instanceof S3Error) return error
   const { code, message, http } = describeError(error)
-  const general = http === 403 ? 'AccessDenied' : http === 500 ? 'InternalError' : 'ServiceUnavailable'
+  const general = http === 403 ? 'AccessDenied' : 'ServiceUnavailable'
   return new S3Error(translations[code] ?? general, message)
 }

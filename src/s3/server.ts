@@ -4,6 +4,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { type Clock, systemClock } from '../base/clock.ts'
 import { type Log, silentLog } from '../base/log.ts'
 import { systemRandom } from '../base/random.ts'
+import { describeError } from '../home/errors.ts'
 import { type Exposed, FailedLogins, openExposed } from '../http/exposed.ts'
 import { abortOnDisconnect, dropBody } from '../http/replies.ts'
 import type { LocalPeer } from '../operations/local-peer.ts'
@@ -69,7 +70,7 @@ async function respond(deps: ServerDeps, incoming: IncomingMessage, response: Se
     const failure = s3ErrorOf(error)
     const id = Buffer.from(systemRandom.bytes(8)).toString('hex')
     // URLs and headers are never logged: they contain signatures.
-    if (failure.code === 'InternalError')
+    if (failure === error ? failure.code === 'InternalError' : describeError(error).http === 500)
       deps.log.warn(`an S3 ${incoming.method} request failed: ${failure.message} (request ${id})`)
     sendError(response, failure, id)
   }

@@ -1,6 +1,6 @@
 // Records a history of strict operations on real peers under splits, kills, joins, forgets and changes of presence, and prints it as
 // JSON. It changes the firewall, so it must run in a network namespace of its own:
-// `unshare --net node record.ts SEED FAULT,FAULT,... [LAUNCH]`.
+// `unshare --net node record.ts SEED FAULT,FAULT,... [LAUNCH]`. With `s3` before the faults, the names are objects of a bucket.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -8,6 +8,7 @@ import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import { sleep, systemClock } from '../../src/base/clock.ts'
 import { seededRandom } from '../../src/base/random.ts'
+import { signedHeaders } from '../../src/bench/s3-client.ts'
 import { Program } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
 
@@ -15,7 +16,11 @@ const [seed, plan, launch] = process.argv.slice(2)
 const random = seededRandom(Number(seed))
 const pick = (items) => items[Math.floor(random.unit() * items.length)]
 const now = () => Math.round(performance.now() * 1_000)
+const isS3 = plan.startsWith('s3,')
 const history = []
+/** Answers of S3 that no fault excuses. */
+const unexpected = []
+let accessKey = {}
 const members = []
 let port = 4_200
 let values = 0
@@ -31,7 +36,8 @@ await using program = await Program.open(launch)
 /** The firewall tells peers apart by their group, which is the number of their port. */
 async function start(member) {
   process.setgid(member.port)
-  member.peer = await program.start(`p${member.port}`, '--listen', `/ip4/127.0.0.1/tcp/${member.port}`)
+  const s3 = isS3 ? ['--s3', `127.0.0.1:${member.port + 1_000}`] : []
+  member.peer = await program.start(`p${member.port}`, '--listen', `/ip4/127.0.0.1/tcp/${member.port}`, ...s3)
   member.token = JSON.parse(readFileSync(join(member.peer.home, 'api.json'), 'utf8')).token
 }
 
@@ -45,6 +51,26 @@ async function ask({ peer, token }, route, body) {
   const answer = JSON.parse((await response.text()).trimEnd().split('\n').at(-1))
   if ('result' in answer) return answer.result
   throw Object.assign(new Error(), answer.error ?? answer)
+}
+
+async function askS3({ port }, method, path, body, given = {}) {
+  const address = `http://127.0.0.1:${port + 1_000}`
+  const headers = signedHeaders({ ...accessKey, address }, method, path, given)
+  const response = await fetch(address + path, { method, headers, body, signal: AbortSignal.timeout(5_000) })
+  const [{ status }, text] = [response, await response.text()]
+  if (status === 200) return { value: text, version: response.headers.get('etag') }
+  if (status === 404 && text.includes('NoSuchKey') && method === 'GET') return undefined
+  if (status !== 412 && status !== 503) unexpected.push(`${method} ${status} ${text}`)
+  throw Object.assign(new Error(text), { code: status === 412 ? 'VERSION_MISMATCH' : status })
+}
+
+const get = (name) =>
+  isS3 ? askS3(pick(members), 'GET', `/bucket/${name}`) : ask(pick(members), 'name/get', { name, strict: true })
+
+function set({ name, value }, ifVersion) {
+  if (!isS3) return ask(pick(members), 'name/set', { name, value, ...(ifVersion ? { ifVersion } : { strict: true }) })
+  const condition = ifVersion === 'none' ? { 'if-none-match': '*' } : ifVersion && { 'if-match': ifVersion }
+  return askS3(pick(members), 'PUT', `/bucket/${name}`, value, condition)
 }
 
 async function operate(operation, call) {
@@ -70,18 +96,15 @@ async function client() {
     // Names are retired as time passes: every write of unknown outcome doubles the checker's search.
     const name = `lock-${Math.floor(now() / 10e6) + pick([0, 1, 2])}`
     const read = await operate({ name, kind: 'read' }, async () => {
-      const found = await ask(pick(members), 'name/get', { name, strict: true })
+      const found = await get(name)
       if (found?.stale) throw new Error('a stale answer promises nothing')
       return found
     })
     const write = { name, value: `v${++values}` }
     const ifVersion = read?.value ? read.version : 'none'
     if (read && random.unit() < 0.7)
-      await operate({ ...write, kind: 'cas', expected: read.value ?? '' }, () =>
-        ask(pick(members), 'name/set', { ...write, ifVersion }),
-      )
-    else if (read)
-      await operate({ ...write, kind: 'write' }, () => ask(pick(members), 'name/set', { ...write, strict: true }))
+      await operate({ ...write, kind: 'cas', expected: read.value ?? '' }, () => set(write, ifVersion))
+    else if (read) await operate({ ...write, kind: 'write' }, () => set(write))
     await sleep(systemClock, pauseMostMs * random.unit())
   }
 }
@@ -187,10 +210,15 @@ async function forget(at, { peer }) {
 }
 
 for (let count = 0; count < 3; count++) await faults.join()
+if (isS3) {
+  for (const member of members) await ask(member, 'wait', {})
+  accessKey = await ask(members[0], 'key/create', { name: 'test' })
+  await askS3(members[0], 'PUT', '/bucket')
+}
 const clients = Promise.all(Array.from({ length: 6 }, client))
 try {
   await progress(40, { isNeeded: true })
-  for (const fault of plan.split(',')) {
+  for (const fault of plan.split(',').slice(Number(isS3))) {
     await faults[fault]()
     await progress(20, { isNeeded: true })
   }
@@ -198,4 +226,5 @@ try {
   isDone = true
   await clients
 }
+assert.deepEqual(unexpected, [])
 console.log(JSON.stringify(history))
