@@ -89,7 +89,7 @@ export interface RootsChange extends Deferrable {
   /** Applies to the roots that the edits release, replace or reduce to metadata. */
   reason: Reason
   rows?: PreparedRows | undefined
-  /** It is flushed, and its last blocks share the transaction. */
+  /** It is flushed, and its last blocks share the transaction unless that is deferred. */
   writer?: Pick<BlockWriter, 'flush'> | undefined
 }
 

@@ -22,8 +22,8 @@ export interface Draft {
   readonly writer: string
 }
 
-/** Hears of a draft as soon as its blocks are on their way to the disk. The map's `Nodes` can read them already. */
-export type OnMade = (draft: Draft) => void
+/** Gets a draft before its blocks are flushed, which waits for the result. The map's `Nodes` can read them already. */
+export type OnMade = (draft: Draft) => Promise<void>
 
 /** The result has form 2, in which files can have extensions. */
 export async function makeDraft(
@@ -47,9 +47,9 @@ export async function makeDraft(
   const draft = { base, state, block, writer: author.writer }
   if (state !== base) {
     await deps.writer.put(block)
-    onMade?.(draft)
-    await deps.writer.flush()
-    deps.nodes.flushed()
+    await onMade?.(draft)
   }
+  await deps.writer.flush()
+  deps.nodes.flushed()
   return draft
 }

@@ -4,8 +4,7 @@
 import type { CID } from 'multiformats/cid'
 import { Block, codecs } from '../core/block.ts'
 import { encodeCbor } from '../core/cbor.ts'
-import type { BlockWriter } from '../core/ports.ts'
-import { type NamedRoots, type Reason, releasesOf, superseded } from '../core/roots.ts'
+import { type NamedRoots, type Reason, type RootsChange, releasesOf, superseded } from '../core/roots.ts'
 import type { Keeps } from '../pins/folder-set.ts'
 import { dropOfflineRoots } from './offline/roots.ts'
 
@@ -83,8 +82,8 @@ export class StateRoots {
       next,
       written,
       isOwn,
-      writer,
-    }: { next: CID | undefined; written: CID | undefined; isOwn: boolean; writer?: BlockWriter },
+      ...how
+    }: { next: CID | undefined; written: CID | undefined; isOwn: boolean } & Pick<RootsChange, 'writer' | 'isDeferred'>,
   ): Promise<void> {
     const isWhole = isOwn && this.isWhole
     if (this.keeps !== 'all') await this.adapt()
@@ -94,7 +93,7 @@ export class StateRoots {
       { name: this.#names.state, root: state, ...this.#scope },
       { name: this.#names.whole, root: isWhole ? state : undefined },
     ]
-    await this.#pins.change({ edits: edits.filter(({ root }) => root), reason: superseded, writer })
+    await this.#pins.change({ edits: edits.filter(({ root }) => root), reason: superseded, ...how })
   }
 
   async keepWhole(state: CID | undefined): Promise<void> {

@@ -9,7 +9,7 @@ import { Listeners } from '../base/listeners.ts'
 import { Turns } from '../base/turns.ts'
 import { Block, codecs, keyOfBlock } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
-import type { BlockReader, BlockWriter, DagOptions } from '../core/ports.ts'
+import type { BlockReader, BlockWriter, DagOptions, Deferrable } from '../core/ports.ts'
 import { Bringing } from './bringing.ts'
 import { type Cost, costOf } from './cost.ts'
 import { DiskProgress } from './disk-progress.ts'
@@ -45,7 +45,7 @@ export interface Edited extends Record<'before' | 'after', { cid: CID; state: St
   contentBytes: number
 }
 
-interface Origin {
+interface Origin extends Deferrable {
   /** The other machine's state from which a change was made. */
   joined?: CID
   isSmallEdit?: boolean
@@ -210,16 +210,16 @@ export class SharedState implements FolderState {
   }
 
   /** A change that is not part of the state until it is adopted. The caller must hold a lease until then. */
-  draft(decide: (base: State) => Promise<DraftPut[]>, options: Abortable, onMade?: OnMade): Promise<Draft> {
+  draft(decide: (base: State) => Promise<DraftPut[]>, options: EditOptions, onMade?: OnMade): Promise<Draft> {
     return this.#change(options, async (deps) => ({
       state: this.#state,
       result: await makeDraft(deps, this.#state, await decide(this.#state), this.#writing('s'), onMade),
     }))
   }
 
-  /** `isUrgent`: the result is published and grouped as soon as any other change. */
+  /** `isUrgent`: the result is published and grouped as soon as any other change. After a crash the register brings it back. */
   adopt({ base, state }: Draft, { isUrgent = false } = {}): Promise<void> {
-    return this.#change({}, async (deps) => {
+    return this.#change({ isDeferred: true }, async (deps) => {
       const next = this.#state === base ? state : await joinStates(deps, this.#state, state)
       this.#committed = isUrgent ? undefined : next
       return { state: next, result: undefined }
@@ -433,7 +433,7 @@ export class SharedState implements FolderState {
   async #keep(
     state: State,
     writer: BlockWriter,
-    { joined, isSmallEdit, items }: Origin & { items: (Item | undefined)[] },
+    { joined, isSmallEdit, isDeferred, items }: Origin & { items: (Item | undefined)[] },
   ): Promise<void> {
     const block = Block.of(codecs.dagCbor, encodeState(state))
     if (this.#cid?.equals(block.cid)) return
@@ -446,7 +446,7 @@ export class SharedState implements FolderState {
     if (written) await writer.put(written)
     // The disk will say that it has come to the last state.
     const next = this.#progress.target === this.#cid ? this.#cid : undefined
-    await this.roots.keepState(block.cid, { next, written: written?.cid, isOwn: !joined, writer })
+    await this.roots.keepState(block.cid, { next, written: written?.cid, isOwn: !joined, writer, isDeferred })
     this.nodes.flushed()
     if (!joined?.equals(block.cid)) this.authored++
     const before = isSmallEdit && this.#cid ? { cid: this.#cid, state: this.#state } : undefined

@@ -110,8 +110,8 @@ export interface Listed {
   blocks: Pick<Block, 'cid' | 'bytes'>[]
   /** The name under which other machines know the last block. */
   last: CID
-  /** Resolves when the manifests are in the store. */
-  stored: Promise<void>
+  /** The blocks of the manifests, which the caller must store. */
+  nodes: Block[]
   sizeBytes: number
 }
 

@@ -373,6 +373,7 @@ export class Records implements AsyncDisposable {
       context: context === undefined ? undefined : parseVersion(context),
       expected: ifVersion === undefined ? undefined : parseVersion(ifVersion),
       mustExist,
+      mayReturnChosen: options.mayReturnChosen,
     }
     const strictly = () => strict.write(request, { level, isStrict: true, signal }, options.onChosen)
     const plainly = async () => {

@@ -65,6 +65,8 @@ export interface RemoveOptions extends Abortable {
   mustExist?: boolean
   /** May be called when a strict write can no longer be undone, while it is still being copied to the replicas. */
   onChosen?: (() => void) | undefined
+  /** For a key that is read strictly: with three or more voters, the write returns before it is copied to the replicas. */
+  mayReturnChosen?: boolean | undefined
 }
 
 export type PutOptions = RemoveOptions

@@ -110,7 +110,7 @@ async function storeObject(
   { headers, annotations }: { headers: StoredHeaders; annotations: Annotations },
 ): Promise<[ObjectInfo, Attributes]> {
   await requireLockable(bucket, annotations)
-  await using content = await call.served.ingest(bucket.folder, pieces, { signal: call.signal })
+  await using content = await call.served.ingestObject(bucket.folder, pieces, { signal: call.signal })
   const attributes = { md5: pieces.md5, checksum: pieces.checksum, headers, multipart: undefined }
   return [await commitObject(call, bucket, content, { attributes, annotations }), attributes]
 }

@@ -102,8 +102,9 @@ export class GcRoots extends NamedRoots {
       }
       rows?.()
     }
-    if (writer) await writer.flush({ rows: work })
-    else await (isDeferred ? this.#catalog.defer(work, edits.length) : this.#catalog.change(work))
+    if (writer) await writer.flush(isDeferred ? {} : { rows: work })
+    if (isDeferred) await this.#catalog.defer(work, edits.length)
+    else if (!writer) await this.#catalog.change(work)
     for (const { name } of leaving) this[typeof name === 'string' ? 'replaced' : 'removed']++
   }
 

@@ -15,7 +15,7 @@ export function client(machine, name, key = grant) {
     do: (method, ...given) => using('write', (bucket) => bucket[method](...given)),
     put: (key, bytes, check, annotations) =>
       using('write', async (bucket, served) => {
-        await using content = await served.ingest(bucket.folder, Readable.from([Buffer.from(bytes)]), {})
+        await using content = await served.ingestObject(bucket.folder, Readable.from([Buffer.from(bytes)]), {})
         return await bucket.write({
           key,
           object: { content, mtimeMs: Date.now(), extension: Uint8Array.of(1), annotations },

@@ -1,6 +1,7 @@
 // The changes that wait for a commit, and what each makes of a state.
 // committer.ts commits them in batches.
 import type { CID } from 'multiformats/cid'
+import type { Block } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Listed } from '../../pins/folder-set.ts'
 import type { DraftPut } from '../draft.ts'
@@ -9,8 +10,8 @@ import type { State } from '../map/types.ts'
 export interface Change {
   /** Changes of one key are ordered. */
   key: string
-  /** It must be in the store, and leased. */
-  content: { cid: CID; sizeBytes: number } | undefined
+  /** It must be in the store and leased, unless it comes as one block. */
+  content: { cid: CID; sizeBytes: number; block?: Block | undefined } | undefined
   /** What it changes of a state. It may be called again for a later one; what it throws refuses this change alone. */
   decide(state: State): Promise<DraftPut[]>
 }

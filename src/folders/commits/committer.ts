@@ -8,10 +8,11 @@ import { codeOf } from '../../base/errors.ts'
 import { lazy } from '../../base/lazy.ts'
 import { Turns } from '../../base/turns.ts'
 import type { Block } from '../../core/block.ts'
+import type { BlockWriter } from '../../core/ports.ts'
 import { PinsError } from '../../pins/errors.ts'
 import type { Proven } from '../../pins/folder-set.ts'
 import { isPrivateId } from '../../rights/statement.ts'
-import type { Draft } from '../draft.ts'
+import type { Draft, DraftPut } from '../draft.ts'
 import { FoldersError } from '../errors.ts'
 import { hasSeen } from '../map/entries.ts'
 import { trees } from '../map/trees.ts'
@@ -42,7 +43,8 @@ export interface CommitterDeps extends OrderedViewDeps, Omit<StagersDeps, 'recor
   onStaged: () => void
 }
 
-type Drafted = Draft & { stored: Promise<unknown> }
+/** Until `store` is called, the folder's state cannot change. */
+type Drafted = Draft & { unflushed: BlockWriter; store: () => Promise<unknown> }
 
 export class Committer {
   readonly view: OrderedView
@@ -59,7 +61,7 @@ export class Committer {
   /** What this machine has written of the register last, or read in order to settle it. */
   #last: Register | undefined
   /** The register after the last commit, if the state includes all of it. */
-  #written: (Read & { atMs: number }) | undefined
+  #written: (Read & { before: string; atMs: number }) | undefined
   /** This machine's commits since a state was last covered by the groups. */
   #ungrouped: { since?: string | undefined; commits: number } = { commits: 0 }
 
@@ -124,7 +126,8 @@ export class Committer {
     const { clock, records } = this.#deps
     const [written, key] = [this.#written, registerPrefix + this.view.id]
     if (!written || clock.monotonicMs() - written.atMs > commitTimes.knownMs) return undefined
-    const isLatest = ['none', written.version].includes(records.votes.readAlone(key).context)
+    // The local replica may be one commit behind.
+    const isLatest = ['none', written.before, written.version].includes(records.votes.readAlone(key).context)
     return isLatest && records.votes.hasMajority(key) && this.#hasRoom(written) ? written : undefined
   }
 
@@ -147,7 +150,8 @@ export class Committer {
 
   async #run(batch: Waiting[], signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#deps
-    using _lease = this.#folder.store.lease('a commit')
+    using lease = this.#folder.store.lease('a commit')
+    await using writer = this.#folder.store.writer(lease)
     for (let attempt = 0; ; attempt++) {
       // Right after a commit the register is known, and the next compare-and-set confirms that.
       const known = attempt === 0 ? this.#known() : undefined
@@ -155,13 +159,16 @@ export class Committer {
       const read = known ?? (await this.#withRoom(signal))
       if (attempt === 0) batch.push(...this.#nextBatch())
       this.#folder.requireRunning()
-      const draft = await this.#draft(batch, signal)
+      const draft = await this.#draft(batch, writer, signal)
       const accepted = batch.filter(({ refusal }) => !refusal)
       // Nothing confirms the state on which a change was refused, or changed nothing.
-      if (known && (draft.state === draft.base || batch.some(({ isIdle }) => isIdle))) continue
+      if (known && (draft.state === draft.base || batch.some(({ isIdle }) => isIdle))) {
+        await draft.store()
+        continue
+      }
       const explain = async (error: unknown): Promise<never> => {
         // A full disk here or a missing majority may be the cause, and then is the error to report.
-        await draft.stored
+        await draft.store()
         if (known && codeOf(error) === 'COPIES_UNAVAILABLE') await this.view.sync(signal)
         throw error
       }
@@ -173,12 +180,25 @@ export class Committer {
     }
   }
 
-  /** A plain folder's draft is staged while it is being stored. Sealing reads from the store. */
-  async #draft(batch: readonly Waiting[], signal: AbortSignal): Promise<Drafted> {
+  /** A plain folder's draft is stored with its content and manifest, while others stage it. Sealing reads from the store. */
+  async #draft(batch: readonly Waiting[], unflushed: BlockWriter, signal: AbortSignal): Promise<Drafted> {
     const { state, replication } = this.#folder
-    const made = Promise.withResolvers<Draft>()
-    const stored = state.draft((base) => decideAll(batch, base), { signal }, made.resolve)
-    return { ...(await (replication.set.isSealed ? stored : Promise.race([made.promise, stored]))), stored }
+    const [made, released] = [Promise.withResolvers<Draft>(), Promise.withResolvers<void>()]
+    const decide = async (base: State): Promise<DraftPut[]> => {
+      const puts = await decideAll(batch, base)
+      for (const { change, refusal } of batch)
+        if (change.content?.block && !refusal) await unflushed.put(change.content.block)
+      return puts
+    }
+    const stored = state.draft(decide, { signal, unflushed }, (draft) => {
+      made.resolve(draft)
+      return released.promise
+    })
+    const store = (): Promise<Draft> => {
+      released.resolve()
+      return stored
+    }
+    return { ...(await (replication.set.isSealed ? store() : Promise.race([made.promise, stored]))), unflushed, store }
   }
 
   /** At most one change of each key, the oldest first. */
@@ -219,22 +239,25 @@ export class Committer {
   async #commit(draft: Drafted, changes: readonly Waiting[], read: Read, signal: AbortSignal): Promise<boolean> {
     const { state, replication } = this.#folder
     const small = changes.flatMap(({ change, staged }) => (change.content && !staged ? [change.content] : []))
-    const contents = small.map(({ cid }) => cid)
+    const contents = small.flatMap(({ cid, block }) => (block ? [] : [cid]))
+    // Finding it asks other members, and edits must not wait for them.
+    if (!this.#durable) await draft.store()
     const durable = await this.#durableState(signal)
     const nodes = (
       await Promise.all(trees.map((tree) => nodesSince(state.nodes, draft.state[tree], durable?.[tree])))
     ).flat()
     // A first commit lists the whole map, which may not fit into memory.
     const areFew = nodes.length <= commitLimits.nodesInMemoryMax
-    if (!areFew) await draft.stored
+    if (!areFew) await draft.store()
     const blocks = [
       ...(await replication.set.blocksOf(contents, { signal })),
+      ...small.flatMap(({ block }) => block ?? []),
       ...(areFew ? await Promise.all(nodes.map((cid) => state.nodes.getLocal(cid))) : nodes),
       draft.block,
     ]
     const need = spaceNeedOf(changes.flatMap(({ change, staged }) => (staged ? [] : [change])))
     const [own] = await Promise.all([
-      this.#stage(blocks, need, signal, draft.stored),
+      this.#stage(blocks, need, signal, draft),
       this.#deps.requireCurrent(this.#folder, signal).catch(unavailable),
     ])
     const staged = [...changes.flatMap((one) => one.staged ?? []), own]
@@ -255,7 +278,9 @@ export class Committer {
       const onChosen = (): void => {
         early = adopt().catch(() => {})
       }
-      const isEntered = await this.#append(commit, read, { signal, onChosen }).finally(() => early)
+      const isEntered = await this.#append(commit, read, { signal, onChosen, mayReturnChosen: true }).finally(
+        () => early,
+      )
       if (isEntered) await adopt()
       return isEntered
     })
@@ -277,7 +302,10 @@ export class Committer {
       const register = withCommit(withoutSettled(read.register, this.#settled), commit)
       const named = { ...register, name: isPrivateId(id) ? undefined : name }
       const written = await this.#write({ ...read, register: named }, options)
-      this.#written = written && read === first ? { ...written, atMs: this.#deps.clock.monotonicMs() } : undefined
+      this.#written =
+        written && read === first
+          ? { ...written, before: read.version, atMs: this.#deps.clock.monotonicMs() }
+          : undefined
       if (written) return true
       read = this.view.withoutLost(await readRegister(this.#deps, this.view.id, options))
     }
@@ -300,16 +328,19 @@ export class Committer {
     blocks: readonly (CID | Block)[],
     need: SpaceNeed,
     signal: AbortSignal,
-    storing?: Promise<unknown>,
+    draft?: Drafted,
   ): Promise<Staged> {
     const { set } = this.#folder.replication
-    using _lease = this.#folder.store.lease('staging')
+    using lease = this.#folder.store.lease('staging')
+    await using own = draft ? undefined : this.#folder.store.writer(lease)
+    const writer = draft?.unflushed ?? own!
     const inlineMax = { bytes: commitLimits.pushedBytesMax, blocks: commitLimits.pushedBlocksMax / 2 }
     const listed = await set.list(blocks, inlineMax, { signal })
     if (!listed) throw new FoldersError('FOLDER_PAUSED', 'some blocks of this write cannot be read')
-    const stored = Promise.all([storing, listed.stored])
+    for (const block of listed.nodes) await writer.put(block)
+    const store = (): Promise<unknown> => Promise.all([draft?.store(), writer.flush()])
     const { staging: count, voters } = this.#majority()
-    const wanted = { count, voters, sizeBytes: listed.sizeBytes, holders: set.holders(), stored, signal }
+    const wanted = { count, voters, sizeBytes: listed.sizeBytes, holders: set.holders(), writer, store, signal }
     const stagers = await stageOnMajority(this.#deps, { ...listed, ...need, id: this.view.id, edit: undefined }, wanted)
     return { ...listed, stagers }
   }

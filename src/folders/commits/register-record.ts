@@ -13,7 +13,7 @@ export interface Read {
   version: string
 }
 
-export type WriteOptions = Pick<PutOptions, 'signal' | 'onChosen'>
+export type WriteOptions = Pick<PutOptions, 'signal' | 'onChosen' | 'mayReturnChosen'>
 
 export interface RegisterDeps {
   records: Pick<Records, 'get' | 'put' | 'watch' | 'votes'>

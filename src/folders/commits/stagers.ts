@@ -5,7 +5,7 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Calls, Membership } from '../../core/ports.ts'
+import type { BlockWriter, Calls, Membership } from '../../core/ports.ts'
 import { PinsError } from '../../pins/errors.ts'
 import type { Records } from '../../records/records.ts'
 import { below, type Nodes } from '../map/nodes.ts'
@@ -63,8 +63,10 @@ interface Wanted extends Abortable {
   sizeBytes: number
   /** Asked first, since they will fetch these blocks anyway. */
   holders: ReadonlySet<PeerId>
-  /** Resolves when all blocks are in this machine's store, so that others can fetch them. */
-  stored: Promise<unknown>
+  /** Has the blocks that are not in this machine's store yet. */
+  writer: BlockWriter
+  /** Flushes it, so that others can fetch them. */
+  store: () => Promise<unknown>
 }
 
 /** The machines that have it. Throws NO_ROOM or COPIES_UNAVAILABLE. This machine keeps the blocks in any case, and counts if it gives space. */
@@ -74,8 +76,11 @@ export async function stageOnMajority(deps: StagersDeps, request: StageRequest, 
   const [staged, second] = await Promise.all([
     stageOnVoters(deps, request, wanted),
     isAlone ? stageSecondCopy(deps, request, wanted) : [],
-    wanted.stored,
+    giversIn(membership).includes(membership.self) && wanted.voters?.has(membership.self) !== false
+      ? undefined
+      : wanted.store(),
   ])
+  await wanted.store()
   if (!staged.includes(membership.self)) await staging.keep({ ...request, contentBytes: 0 })
   return [...staged, ...second]
 }
@@ -83,7 +88,7 @@ export async function stageOnMajority(deps: StagersDeps, request: StageRequest, 
 /** Gives a machine that is awake a moment to take a copy. Never throws: the folder's groups bring the copy later otherwise. */
 async function stageSecondCopy(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<PeerId[]> {
   const { membership, slowUntilMs, clock } = deps
-  const { voters, sizeBytes, holders, stored, signal } = wanted
+  const { voters, sizeBytes, holders, writer, store, signal } = wanted
   const isReady = (peer: PeerId): boolean =>
     !voters?.has(peer) &&
     membership.member(peer)?.liveness === 'alive' &&
@@ -97,7 +102,7 @@ async function stageSecondCopy(deps: StagersDeps, request: StageRequest, wanted:
     const timeoutMs = untilMs - clock.monotonicMs()
     if (timeoutMs <= 0 || signal?.aborted) break
     const stage = (signal: AbortSignal): Promise<string | undefined> =>
-      stageAt(deps, peer, request, { stored, signal, timeoutMs: 2 * mostMs })
+      stageAt(deps, peer, request, { writer, store, signal, timeoutMs: 2 * mostMs })
     try {
       if ((await withDeadline(clock, timeoutMs, 'staging a second copy', stage, { signal })) === undefined)
         return [peer]
@@ -114,7 +119,7 @@ function giversIn(membership: Membership): PeerId[] {
 
 async function stageOnVoters(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<PeerId[]> {
   const { membership, records, clock } = deps
-  const { count, voters, sizeBytes, holders, stored, signal } = wanted
+  const { count, voters, sizeBytes, holders, writer, store, signal } = wanted
   const rank = (peer: PeerId): number =>
     peer === membership.self ? 0 : (membership.member(peer)?.liveness === 'alive' ? 1 : 3) + Number(!holders.has(peer))
   const givers = giversIn(membership).filter((peer) => voters?.has(peer) ?? true)
@@ -130,7 +135,7 @@ async function stageOnVoters(deps: StagersDeps, request: StageRequest, wanted: W
   const ask = async (peer: PeerId): Promise<void> => {
     running++
     try {
-      const noRoom = await stageAt(deps, peer, request, { stored, signal, timeoutMs })
+      const noRoom = await stageAt(deps, peer, request, { writer, store, signal, timeoutMs })
       if (noRoom === undefined) staged.push(peer)
       else refusals.push(noRoom)
     } catch (error) {
@@ -162,11 +167,11 @@ async function stageAt(
   { membership, staging, calls, unlimited, isUploadLimited }: StagersDeps,
   peer: PeerId,
   request: StageRequest,
-  { stored, ...options }: Pick<Wanted, 'stored' | 'signal'> & { timeoutMs: number },
+  { writer, store, ...options }: Pick<Wanted, 'writer' | 'store' | 'signal'> & { timeoutMs: number },
 ): Promise<string | undefined> {
-  if (peer === membership.self) return await staging.stage(request, peer, options)
+  if (peer === membership.self) return await staging.stage(request, peer, { ...options, writer }).finally(store)
   const blocks = unlimited.has(peer) && !isUploadLimited() ? request.blocks : []
-  if (blocks.length === 0) await stored
+  if (blocks.length === 0) await store()
   const answer = stageAnswers.decode(await calls.call(peer, stageRequests.encode({ ...request, blocks }), options))
   if (answer.takesBlocks) unlimited.add(peer)
   else unlimited.delete(peer)

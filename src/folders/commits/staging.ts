@@ -13,7 +13,7 @@ import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { BlockStore, Fetcher, HeldBytes, Lease, Membership } from '../../core/ports.ts'
 import { reservedOf, reserves } from '../../core/reserves.ts'
-import type { NamedRoots, Reason } from '../../core/roots.ts'
+import type { NamedRoots, Reason, RootsChange } from '../../core/roots.ts'
 import { bytes, cid, count, flag, list, maybe, message, row, sentence, type TypeOf, text } from '../../core/shapes.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { hasAllListed } from '../../pins/pool.ts'
@@ -117,7 +117,11 @@ export class Staging extends WakeableWorker implements Disposable {
   }
 
   /** Durable when it resolves with undefined; otherwise why there is no room. `from`: the machine that has the blocks. */
-  async stage(asked: StageRequest, from: PeerId, { signal }: Abortable): Promise<string | undefined> {
+  async stage(
+    asked: StageRequest,
+    from: PeerId,
+    { signal, writer }: Abortable & Pick<RootsChange, 'writer'>,
+  ): Promise<string | undefined> {
     const { store, fetcher, membership } = this.#deps
     const { manifests, contentBytes } = asked
     const roomBytes = contentBytes > 0 ? await this.#roomFor(asked) : 0
@@ -133,7 +137,7 @@ export class Staging extends WakeableWorker implements Disposable {
         await using session = fetcher.session(manifests[0]!, lease, { hints, signal })
         await session.bringAll(manifests, { copiesReferences: true, signal })
       }
-      await this.keep(asked)
+      await this.keep(asked, writer)
       return undefined
     } finally {
       this.#comingBytes -= contentBytes
@@ -144,7 +148,7 @@ export class Staging extends WakeableWorker implements Disposable {
     return this.#staged.values().reduce((sum, one) => sum + one.contentBytes, this.#comingBytes)
   }
 
-  /** Asking the disk takes a turn of the event loop, in which the root would miss the transaction of its blocks. */
+  /** Asking the disk for each commit would delay it. */
   async #roomFor({ id, contentBytes }: StageRequest): Promise<number> {
     const [last, nowMs] = [this.#room, this.#deps.clock.monotonicMs()]
     const isRecent = last?.id === id && nowMs < last.untilMs
@@ -162,18 +166,17 @@ export class Staging extends WakeableWorker implements Disposable {
     const given = new Map(blocks.map(({ cid, bytes }) => [keyOfBlock(cid), Block.verify(cid, bytes)]))
     for (const block of given.values()) await writer.put(block, options)
     const isComplete = manifests.length === 1 && (await hasAllListed(manifests[0]!, given))
-    // They share a transaction. A named root may precede its blocks, which the lease protects.
-    await Promise.all([writer.flush(options), isComplete && this.keep(asked)])
+    await (isComplete ? this.keep(asked, writer) : writer.flush(options))
     return isComplete
   }
 
   /** Keeps blocks that are here, whether or not there is room for them. */
-  async keep({ id, manifests, contentBytes }: StageRequest): Promise<void> {
+  async keep({ id, manifests, contentBytes }: StageRequest, writer?: RootsChange['writer']): Promise<void> {
     const { store, clock } = this.#deps
     const [atMs, sinceMs] = [Math.max(0, Math.round(clock.nowMs())), clock.monotonicMs()]
     const keepOne = async (root: CID, at: number): Promise<void> => {
       const staged = { id, manifest: root, atMs, sinceMs, contentBytes: at === 0 ? contentBytes : 0 }
-      await store.pins.keep(nameOf(staged), root)
+      await store.pins.keep(nameOf(staged), root, { writer })
       if (this.#staged.add(staged).size === 1) this.wake()
     }
     await Promise.all(manifests.map(keepOne))

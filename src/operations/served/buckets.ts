@@ -12,7 +12,7 @@ import {
   unannotated,
   withDefault,
 } from '../../folders/bucket/lock-rules.ts'
-import { documentPuts, type FileItem, settingsOf, settingsPuts } from '../../folders/bucket/tree.ts'
+import { documentPuts, settingsOf, settingsPuts } from '../../folders/bucket/tree.ts'
 import type { Change } from '../../folders/commits/changes.ts'
 import { settingsKey } from '../../folders/commits/register.ts'
 import type { DraftPut } from '../../folders/draft.ts'
@@ -74,7 +74,7 @@ class FolderBucket extends BucketReads implements Bucket {
     }
     if (!item) this.#requireMayDelete(key)
     if (annotations.tags?.length) await this.#upgrade('tagging objects')
-    const after = await this.#change(key, item, async (versions, state) => {
+    const after = await this.#change(key, object?.content, async (versions, state) => {
       const { current, settings } = versions
       check?.(current && (infoOf(current) as ObjectInfo))
       if (item && this.#grant.isAppendOnly && (await displaces(this.nodes, state, versions))) {
@@ -153,7 +153,7 @@ class FolderBucket extends BucketReads implements Bucket {
 
   async #change(
     key: string,
-    content: FileItem | undefined,
+    content: Change['content'],
     plan: (versions: KeyVersions, state: State) => Promise<DraftPut[]>,
   ): Promise<State> {
     if (key === '' || Buffer.byteLength(key) > bucketLimits.keyBytesMax || !key.isWellFormed())

@@ -4,7 +4,8 @@ import type { CID } from 'multiformats/cid'
 import type { PeerFolders } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
-import { CoreError } from '../../core/block.ts'
+import { Block, CoreError, codecs } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
 import type { Table } from '../../core/ports.ts'
 import { addStream } from '../../files/add/add.ts'
 import { type ReadOptions, readFile } from '../../files/read/read.ts'
@@ -153,6 +154,29 @@ export class ServedFolders {
       this.#deps.collectSoon()
       throw error
     }
+  }
+
+  /** The same for the content of one `Bucket.write`. A small one stays in memory, which saves a transaction. */
+  async ingestObject(folder: OpenFolder, content: AsyncIterable<Uint8Array>, options: Abortable): Promise<Ingested> {
+    const pieces = content[Symbol.asyncIterator]()
+    let start = Buffer.alloc(0)
+    while (start.byteLength <= limits.inlineBytesMax) {
+      const { done, value } = await pieces.next()
+      if (done) {
+        const [block, sizeBytes] = [Block.of(codecs.raw, start), start.byteLength]
+        return { block, cid: block.cid, sizeBytes, dagBytes: sizeBytes, [Symbol.asyncDispose]: async () => {} }
+      }
+      start = Buffer.concat([start, value])
+    }
+    async function* whole(): AsyncGenerator<Uint8Array> {
+      try {
+        yield start
+        yield* { [Symbol.asyncIterator]: () => pieces }
+      } finally {
+        await pieces.return?.()
+      }
+    }
+    return await this.ingest(folder, whole(), options)
   }
 
   /** The bytes of a file of a folder. Only the blocks of the range are fetched, and they are cached within a bound. */

@@ -1,6 +1,7 @@
 // A folder as a bucket of objects: flat keys in byte order, and reads and writes that are linearizable across all members.
 // Shapes only. buckets.ts implements them.
 import type { CID } from 'multiformats/cid'
+import type { Block } from '../../core/block.ts'
 import type { BucketSettings, LifecycleRule, Tags } from '../../folders/bucket/formats.ts'
 import type { Annotations } from '../../folders/bucket/lock-rules.ts'
 import type { Consistency } from '../../folders/commits/minority-reads.ts'
@@ -19,6 +20,8 @@ export interface Ingested extends AsyncDisposable {
   readonly cid: CID
   readonly sizeBytes: number
   readonly dagBytes: number
+  /** All of the content, if it is not in the store: the commit of the object stores it. */
+  readonly block?: Block | undefined
 }
 
 export type Use = 'read' | 'write'

@@ -209,15 +209,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
     })
     const pushed = isSmall ? [...(await Promise.all(entries.map(read))), ...nodes] : []
     const last = (this.isSealed ? entries : blocks).at(-1)!.cid
-    const stored = this.#store(nodes, options)
-    return { manifests: built.map(({ root }) => root), blocks: pushed, last, sizeBytes, stored }
-  }
-
-  async #store(blocks: readonly Block[], options: Abortable): Promise<void> {
-    using lease = this.deps.store.lease('manifest')
-    await using writer = this.deps.store.writer(lease)
-    for (const block of blocks) await writer.put(block, options)
-    await writer.flush(options)
+    return { manifests: built.map(({ root }) => root), blocks: pushed, last, sizeBytes, nodes }
   }
 
   holders(): Set<PeerId> {

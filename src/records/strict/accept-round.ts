@@ -1,6 +1,8 @@
 // The accept round of a ballot. A voter that knows that its vote completes the majority also knows that the value is chosen, and
 // stores it in its replica in the same commit. With up to three voters, a proposer that votes first thus saves the round that
 // would copy the value to the replicas.
+
+import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { EarlyCopies } from '../coordinator.ts'
@@ -20,17 +22,18 @@ export class AcceptRounds {
     this.#deps = deps
   }
 
+  /** `isFinal`: nobody waits for the replicas, so voting first would only take longer. */
   async run(
     quorum: Quorum,
     proposal: Proposal,
-    signal: AbortSignal | undefined,
+    { signal, isFinal }: Abortable & { isFinal: boolean },
   ): Promise<Vote<'done'> & { early: EarlyCopies }> {
     const { membership, peers, rings } = this.#deps
     const { epoch } = rings
     const deciding: Proposal = { ...proposal, decidesIn: epoch }
     const first = quorum.need === 1 ? deciding : proposal
     const own = quorum.owners.includes(membership.self) ? this.#voteHere(first) : undefined
-    const votesFirst = own && quorum.need === 2 && Math.min(...this.#ownVotesMs) <= strictTimes.ownVoteMs
+    const votesFirst = own && !isFinal && quorum.need === 2 && Math.min(...this.#ownVotesMs) <= strictTimes.ownVoteMs
     const hasVoted = votesFirst && own.then(({ type }) => type === 'done').catch(() => false)
     const stored = new Map<PeerId, () => Promise<boolean>>()
     const ask: AskVoter = async (peer, options) => {

@@ -15,6 +15,7 @@ export interface WriteRequest {
   /** For compare-and-set, the version that must be current. */
   expected: Version | undefined
   mustExist: boolean
+  mayReturnChosen?: boolean | undefined
 }
 
 export interface Step {
@@ -48,6 +49,11 @@ export class Change {
 
   get isConditional(): boolean {
     return this.#request.expected !== undefined
+  }
+
+  /** Each of two voters may answer reads from its replica alone, and a single one waits for a second copy. */
+  returnsChosen(voters: number): boolean {
+    return this.#request.mayReturnChosen === true && voters >= 3
   }
 
   get wasProposed(): boolean {

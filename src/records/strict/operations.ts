@@ -43,11 +43,11 @@ export class StrictOperations {
     if (older.length > 0) return { ...(await coordinator.read(key, asked)), older }
     try {
       const chosen = await this.#run(key, undefined, signal)
-      const { value, isPublished, voters, need } = chosen
+      const { value, isPublished, need } = chosen
       if (!isPublished) await this.#publish(key, chosen, { ...asked, level: undefined })
       if (level === 'all' || (typeof level === 'number' && level > need))
         return { ...(await coordinator.read(key, asked)), set: value }
-      return { set: value, acks: voters.length, wanted: need, from: { owners: voters, standIns: [] }, isEnough: true }
+      return outcomeOf(chosen, value)
     } catch (error) {
       if (!isUnavailable(error) || layouts.hasMetNobody) throw error
       if (layouts.policyOf(key))
@@ -68,7 +68,10 @@ export class StrictOperations {
     const { result, isPublished } = chosen
     if (!(result instanceof RecordsError)) {
       onChosen?.()
-      return { ...(await this.#publish(key, chosen, asked)), set: result }
+      if (!chosen.isFinal) return { ...(await this.#publish(key, chosen, asked)), set: result }
+      // The next strict read publishes it otherwise.
+      this.#publish(key, chosen, { ...asked, signal: undefined }).catch(() => {})
+      return outcomeOf(chosen, result)
     }
     if (!isPublished) await this.#publish(key, chosen, { ...asked, level: undefined })
     throw result
@@ -201,4 +204,8 @@ export class StrictOperations {
     const present = await coordinator.present(key, asked)
     return await coordinator.write(await sign(context ?? versionOf(present)), asked)
   }
+}
+
+function outcomeOf({ voters, need }: Chosen, set: Outcome['set']): Outcome {
+  return { set, acks: voters.length, wanted: need, from: { owners: voters, standIns: [] }, isEnough: true }
 }

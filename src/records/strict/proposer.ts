@@ -62,6 +62,8 @@ interface Observed {
 export interface Chosen extends Step, Pick<Observed, 'isPublished' | 'voters'> {
   need: number
   early?: EarlyCopies
+  /** The caller need not wait for the replicas. */
+  isFinal?: boolean
 }
 
 interface Prepared {
@@ -128,7 +130,9 @@ export class Proposer {
     const { key, change, signal } = operation
     const { registers, clock } = this.#deps
     const [stamp, quorum] = [stampOf(layout), this.#owners(layout, key)]
-    const prepared = this.#takePrepared(layout, key)
+    const isFinal = change?.returnsChosen(quorum.owners.length) === true && this.#matchesRing(layout)
+    // The writer of a commit has just reached a majority, so its ballot need not be recent.
+    const prepared = this.#takePrepared(layout, key, isFinal ? Number.POSITIVE_INFINITY : strictTimes.preparedMs)
     if (!prepared) operation.round = Math.max(operation.round, registers.promisedRound(layout, key)) + 2
     const ballot: Ballot = prepared?.ballot ?? [layout.number, operation.round, `${this.#id}${this.#proposals++}`]
     const observed = prepared
@@ -148,20 +152,26 @@ export class Proposer {
       isUnprepared: !!prepared,
       decidesIn: undefined,
     }
-    const accepted = await this.#accepting.run(quorum, request, signal)
+    const accepted = await this.#accepting.run(quorum, request, { signal, isFinal })
     if (prepared && accepted.rejections.length > quorum.owners.length - quorum.need) operation.defeated = prepared
     if (!this.#isWon(operation, layout, accepted)) return undefined
     this.#prepared.set(key, { stamp, ballot: successor(ballot), value: step.value, atMs: clock.monotonicMs() })
     const isPublished = observed.isPublished && step.value === value
-    return { ...step, isPublished, voters: [...accepted.answers.keys()], need: quorum.need, early: accepted.early }
+    return {
+      ...step,
+      isPublished,
+      voters: [...accepted.answers.keys()],
+      need: quorum.need,
+      early: accepted.early,
+      isFinal,
+    }
   }
 
-  #takePrepared(layout: Layout, key: string): Prepared | undefined {
+  #takePrepared(layout: Layout, key: string, ageMostMs: number): Prepared | undefined {
     const { clock, membership } = this.#deps
     const prepared = this.#prepared.get(key)
     this.#prepared.delete(key)
-    if (prepared?.stamp !== stampOf(layout) || clock.monotonicMs() - prepared.atMs > strictTimes.preparedMs)
-      return undefined
+    if (prepared?.stamp !== stampOf(layout) || clock.monotonicMs() - prepared.atMs > ageMostMs) return undefined
     const areAllUp = this.#owners(layout, key).owners.every((peer) => seemsUp(membership, peer))
     return areAllUp && this.#matchesRing(layout) ? prepared : undefined
   }

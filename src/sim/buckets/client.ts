@@ -21,7 +21,7 @@ export function onBucket<T>(
 
 export function putObject(program: PeerProgram, named: Named, key: string, bytes: Uint8Array): Promise<void> {
   return onBucket(program, named, async (bucket, options) => {
-    await using content = await program.peer.served.ingest(bucket.folder, streamOf(bytes), options)
+    await using content = await program.peer.served.ingestObject(bucket.folder, streamOf(bytes), options)
     await bucket.write({ key, object: { content, mtimeMs: 0, extension: new Uint8Array() } })
   })
 }

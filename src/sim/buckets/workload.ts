@@ -73,7 +73,7 @@ export class BucketWorkload implements Workload {
     const what = `sets the object ${key} to ${written}${found === undefined ? '' : ` if it is ${found}`}`
     const isDone = await this.#use(peer, what, 'write', async (bucket, { served }, options) => {
       await using content =
-        written === absent ? undefined : await served.ingest(bucket.folder, streamOf(bytes), options)
+        written === absent ? undefined : await served.ingestObject(bucket.folder, streamOf(bytes), options)
       const object = content && { content, mtimeMs: 0, extension: Buffer.from(written) }
       this.#requests.add(request)
       const stored = await bucket.write({ key, object, check }).catch((error: unknown) => {
