@@ -44,6 +44,7 @@ export class Aliases {
     if (this.#waiting.size >= limits.tableBatchMax && !this.#writing) this.flush().catch(() => {})
   }
 
+  /** They are durable with the next commit, and so before any root that needs them. */
   async flush(): Promise<void> {
     const rows = [...this.#waiting.keys()]
     while (rows.some((row) => this.#waiting.has(row))) {
@@ -77,7 +78,7 @@ export class Aliases {
       put: row,
       value: Buffer.concat([Buffer.from(keyId, 'base64url'), hidden.multihash.bytes]),
     })
-    await this.#table.write(some.map(put))
+    await this.#table.write(some.map(put), { isDeferred: true })
     for (const [row] of some) this.#waiting.delete(row)
   }
 }

@@ -130,7 +130,7 @@ export class SealedIndex implements Disposable {
     const difference = await groups.withManifest(pin, (reader, root) => compareManifests(reader, from, root), { lease })
     // With a key that has not arrived yet, the same difference is read again.
     if (difference && (await this.#add([...difference.added.live, ...difference.added.retired])))
-      await store.pins.keep(name, CID.parse(pin.cid), { metadataOnly: true })
+      await store.pins.keep(name, CID.parse(pin.cid), { metadataOnly: true, isDeferred: true })
   }
 
   async #isWhole(manifest: CID): Promise<boolean> {
@@ -153,7 +153,11 @@ export class SealedIndex implements Disposable {
         const known = rows.get(row) ?? table.get(row) ?? new Uint8Array(0)
         if (isNewName(known, digest)) rows.set(row, Buffer.concat([known, digest]))
       }
-      if (rows.size > 0) await table.write(Array.from(rows, ([put, value]): TableOperation => ({ put, value })))
+      if (rows.size > 0)
+        await table.write(
+          Array.from(rows, ([put, value]): TableOperation => ({ put, value })),
+          { isDeferred: true },
+        )
     }
     return isComplete
   }
