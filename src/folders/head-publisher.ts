@@ -1,5 +1,5 @@
 // Publishes this machine's head for a folder: which state it has, and what its disk lacks. A head that would only repeat a state
-// which the others have is withheld until somebody lists the heads, the members change, or a checkpoint's time has passed.
+// which the others have is withheld until somebody lists the heads, the members change, or the folder rests.
 import type { CID } from 'multiformats/cid'
 import { abortable, withDeadline } from '../base/abort.ts'
 import type { Activity } from '../base/activity.ts'
@@ -48,6 +48,7 @@ export class HeadPublisher extends WakeableWorker {
   #isClosed = false
   #told = ''
   #noted = ''
+  #notedAtMs = 0
   #day = 0
   /** The last state that this machine, or another one before it, has published. */
   #toldRoot: CID | undefined
@@ -103,7 +104,10 @@ export class HeadPublisher extends WakeableWorker {
 
   /** Never throws. If it fails, the worker retries. */
   async #publishWithheld(): Promise<void> {
-    if (this.#withheldSinceMs === undefined && !this.#folder.replication.pushes.delaysHead) return
+    const { replication, state, isKnown } = this.#folder
+    // The last run may have ended while it withheld one.
+    const isFirst = this.#told === '' && state.cid !== undefined && isKnown === true
+    if (!isFirst && this.#withheldSinceMs === undefined && !replication.pushes.delaysHead) return
     this.#withheldSinceMs = Number.NEGATIVE_INFINITY
     const publish = (signal: AbortSignal): Promise<StepResult> =>
       abortable(this.step(signal, { isUrgent: true }), signal)
@@ -125,6 +129,7 @@ export class HeadPublisher extends WakeableWorker {
     const facts = JSON.stringify([files, bytes, why, trouble, { ...replica, grouped: !replica.grouped }, this.#day])
     const now = `${root} ${replica.grouped} ${facts}`
     if (now !== this.#noted) {
+      this.#notedAtMs = clock.monotonicMs()
       this.#folder.activity?.note()
       this.#deps.onNews?.()
     }
@@ -162,7 +167,9 @@ export class HeadPublisher extends WakeableWorker {
     if (mayWithhold && hasSameFacts) {
       this.#waitingSinceMs = undefined
       this.#withheldSinceMs ??= nowMs
-      return this.#withheldSinceMs + folderLimits.checkpointMs - nowMs
+      return (
+        Math.min(this.#withheldSinceMs + folderLimits.checkpointMs, this.#notedAtMs + folderLimits.headQuietMs) - nowMs
+      )
     }
     this.#waitingSinceMs ??= nowMs
     return this.#waitingSinceMs + times.folderEchoMs - nowMs

@@ -31,6 +31,8 @@ export const folderLimits = {
   /** Pushed edits are grouped, and repeated heads published, after this time or size. A checkpoint costs about four saves. */
   checkpointMs: 120_000,
   checkpointBytes: 8 * 1024 * 1024,
+  /** A head is also published when it has not changed for this long: a machine that sleeps with a withheld head seems to be behind. */
+  headQuietMs: 10_000,
   /** How long a listing or a shutdown waits for a checkpoint, well within the time of a call; and how often it looks. */
   checkpointWaitMs: 2_000,
   checkpointPollMs: 50,

@@ -269,7 +269,7 @@ export class OpenFolder implements AsyncDisposable {
     if (!this.state.cid) return true
     const wait = (signal: AbortSignal): Promise<void> => this.replication.untilFetchable(signal)
     await withDeadline(this.#deps.clock, folderLimits.copiesStalledMs, 'grouping', wait, { signal }).catch(() => {})
-    await this.#publisher.step(signal)
+    await this.publishNow(signal)
     return Boolean(this.replication.head().grouped)
   }
 

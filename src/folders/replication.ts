@@ -132,9 +132,9 @@ export class FolderReplication implements AsyncDisposable {
   /** Has all machines take their checkpoints and publish the heads that they have withheld. Throws only if it is aborted. */
   async requestCheckpoint({ signal }: Abortable): Promise<void> {
     const refresh = (signal: AbortSignal): Promise<void> => this.#folder.refresh(signal)
-    await withDeadline(this.#deps.clock, folderLimits.checkpointWaitMs, 'a checkpoint', refresh, { signal }).catch(() =>
-      signal?.throwIfAborted(),
-    )
+    await withDeadline(this.#deps.clock, 1.5 * folderLimits.checkpointWaitMs, 'a checkpoint', refresh, {
+      signal,
+    }).catch(() => signal?.throwIfAborted())
   }
 
   async status(options: Abortable = {}): Promise<Replication> {

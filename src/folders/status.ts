@@ -129,7 +129,7 @@ async function behindOf(folder: OpenFolder, head: Head, options: Abortable): Pro
   const { state } = folder
   const { machine, peer, root, files, bytes, why, trouble } = head
   if (trouble !== undefined) return { machine, peer, files: undefined, bytes: undefined, why: trouble }
-  if (root.toString() === state.root)
+  if (root.toString() === state.root || peer === folder.replication.pushes.author)
     return files > 0 ? { machine, peer, files, bytes, why: why ?? 'it is writing them' } : undefined
   // Comparing would fetch its state.
   if (folder.options.isPaused || folder.access === 'none') return undefined

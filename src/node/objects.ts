@@ -51,7 +51,7 @@ export async function openObjects(
     const request = stageRequests.decode(bytes)
     const edited = request.edit && folders.plain.all().find(({ ids }) => ids.includes(request.id))
     return stageAnswers.encode({
-      receipt: await edited?.replication.pushes.receive(request, options),
+      receipt: await edited?.replication.pushes.receive(request, from, options),
       noRoom: request.edit ? undefined : await staging.stage(request, from, options),
       takesBlocks: !settings()['limit.download'],
     })

@@ -36,7 +36,7 @@ export class Aliases {
     return value ? decode(value) : this.#waiting.get(row)
   }
 
-  /** Visible at once, and durable after `flush`. */
+  /** Visible at once. */
   add(sealed: CID, alias: Alias): void {
     if (this.get(sealed)?.hidden.equals(alias.hidden)) return
     this.#waiting.set(rowOf(sealed), alias)

@@ -257,7 +257,7 @@ export class Catalog implements AsyncDisposable {
 
   /** Lets other work run during a long scan. An empty transaction writes nothing, and is deterministic in a simulation. */
   async pause(): Promise<void> {
-    await this.#queue.commit(() => {}, { reads: true })
+    await this.#root.transaction(() => {})
   }
 
   /** The same for work that only puts and removes rows of tables. The thread that writes need not wait for this one then. */

@@ -156,3 +156,16 @@ test('a machine that gets no push hears of the edit at once', async () => {
   assert.ok(!isGrouped(world[0]))
   assert.equal(world[2].disk.tree.get('letter'), `${cid}`)
 })
+
+test('a machine that goes away soon after a save is not called behind', async () => {
+  for (const [at, afterMs] of [
+    [0, 500],
+    [2, folderLimits.headQuietMs + 2_000],
+  ]) {
+    using world = await restedWorld()
+    await save(world, world[0], 'last', afterMs)
+    world[at].cutOff()
+    await world.pass(0, 2)
+    assert.equal((await statusAt(world, world[1])).state, 'in step')
+  }
+})

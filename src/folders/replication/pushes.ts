@@ -40,7 +40,7 @@ export class Pushes implements AsyncDisposable {
   #series: Series | undefined
   #needsHead = false
   /** The last state that was pushed to this machine. */
-  #incoming: CID | undefined
+  #incoming: { state: CID; from: PeerId } | undefined
   #checkpointing: Promise<void> | undefined
 
   constructor(folder: OwningFolder, deps: ReplicationDeps, set: FolderSet) {
@@ -61,6 +61,11 @@ export class Pushes implements AsyncDisposable {
     return isWhole && !this.#set.isSealed && !rights?.isRestricted && staging?.isLimited() === false
   }
 
+  /** The machine that has pushed the present state, whatever its head says. */
+  get author(): PeerId | undefined {
+    return this.#incoming?.state.equals(this.#folder.state.cid) ? this.#incoming.from : undefined
+  }
+
   get delaysGroups(): boolean {
     return this.#series !== undefined
   }
@@ -74,13 +79,17 @@ export class Pushes implements AsyncDisposable {
   }
 
   /** Returns the receipt, when the pushed state is this machine's and its blocks are durable. Throws DISK_FULL and FOLDER_INVALID. */
-  async receive({ edit, blocks, contentBytes }: StageRequest, { signal }: Abortable): Promise<CID | undefined> {
+  async receive(
+    { edit, blocks, contentBytes }: StageRequest,
+    from: PeerId,
+    { signal }: Abortable,
+  ): Promise<CID | undefined> {
     const { state, options, isKnown } = this.#folder
     if (!edit || !this.isEnabled || !isKnown || ![edit.base, edit.state].some((cid) => cid.equals(state.cid)))
       return undefined
     const verified = blocks.map(({ cid, bytes }) => Block.verify(cid, bytes))
     using _room = await this.#deps.headroom?.roomOf(options.id).claim(contentBytes)
-    this.#incoming = edit.state
+    this.#incoming = { state: edit.state, from }
     await state.joinPushed(edit.state, verified, { signal })
     if (!edit.state.equals(state.cid)) return undefined
     // Its head may have come first.
@@ -121,7 +130,7 @@ export class Pushes implements AsyncDisposable {
     const { membership, copies, log } = this.#deps
     const { edited } = state
     this.#needsHead = false
-    if (this.#incoming?.equals(state.cid)) return void this.#extend({ isAuthor: false })
+    if (this.author) return void this.#extend({ isAuthor: false })
     const accepting = new Set(others.flatMap(({ peer, acceptsPushes }) => (acceptsPushes ? [peer] : [])))
     const cluster = { self: membership.self, members: membership.members(), copies: copies(), accepting }
     const plan = edited && this.#mayPush(edited) && planPush({ ...cluster, holders: this.#set.holders() })
