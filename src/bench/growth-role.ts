@@ -9,6 +9,7 @@ import { Home } from '../home/home.ts'
 import { countBuffersAsHeap } from '../node/heap.ts'
 import type { LocalPeer } from '../operations/local-peer.ts'
 import { openPeer } from '../operations/open.ts'
+import { CommitQueue } from '../store/commit-queue.ts'
 import { Store } from '../store/open.ts'
 import { fillLocked, putLocked } from './growth/locked-bucket.ts'
 import { answerParent } from './role.ts'
@@ -44,7 +45,7 @@ export interface GrowthAnswer {
   digest?: string
   folder?: FolderSummary
   bytes?: number
-  counters?: { sentBytes: number; receivedBytes: number; cpuMs: number; collections: number }
+  counters?: { sentBytes: number; receivedBytes: number; cpuMs: number; collections: number; commits: number }
 }
 
 const name = 'growth'
@@ -135,5 +136,13 @@ function counters(): GrowthAnswer {
   const sum = (key: 'bytesWritten' | 'bytesRead') => sockets.values().reduce((all, one) => all + (one[key] ?? 0), 0)
   const { user, system } = process.cpuUsage()
   const cpuMs = (user + system) / 1_000
-  return { counters: { sentBytes: sum('bytesWritten'), receivedBytes: sum('bytesRead'), cpuMs, collections } }
+  return {
+    counters: {
+      sentBytes: sum('bytesWritten'),
+      receivedBytes: sum('bytesRead'),
+      cpuMs,
+      collections,
+      commits: CommitQueue.commits,
+    },
+  }
 }

@@ -3,7 +3,6 @@
 import { randomBytes } from 'node:crypto'
 import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { open } from 'lmdb'
 import { sleep, systemClock } from '../base/clock.ts'
 import { platform } from '../base/platform.ts'
 import { NodeError } from '../home/errors.ts'
@@ -60,7 +59,6 @@ async function measure(kind: string, options: WorkOptions, note: Note): Promise<
   await sleep(systemClock, periodMs, signal)
   for (let run = 1; run <= runs; run++) {
     say(`${kind}: saves, run ${run} of ${runs}`)
-    const before = await commitsIn(homes)
     const used = await usageDuring(machines, async () => {
       for (let count = 0; count < saves; count++) {
         await writeFile(join(path, 'letter'), randomBytes(saveBytes + count))
@@ -69,7 +67,7 @@ async function measure(kind: string, options: WorkOptions, note: Note): Promise<
       await author.ask({ do: 'wait' })
     })
     note(`CPU time of ${saves} saves`, 's', total(used, 'cpuMs') / 1e3)
-    note('catalog commits of one save', 'commits', ((await commitsIn(homes)) - before) / saves)
+    note('catalog commits of one save', 'commits', total(used, 'commits') / saves)
     note('written to files for one save', 'MB', total(used, 'writtenBytes') / saves / 1e6)
     note('sent for one save, without TCP headers', 'kB', total(used, 'sentBytes') / saves / 1e3)
   }
@@ -92,14 +90,4 @@ async function measure(kind: string, options: WorkOptions, note: Note): Promise<
 
 function total(used: readonly Usage[], key: keyof Usage): number {
   return used.reduce((sum, usage) => sum + usage[key], 0)
-}
-
-async function commitsIn(homes: readonly string[]): Promise<number> {
-  let commits = 0
-  for (const home of homes) {
-    const catalog = open({ path: join(home, 'catalog'), readOnly: true })
-    commits += (catalog.getStats() as { lastTxnId: number }).lastTxnId
-    await catalog.close()
-  }
-  return commits
 }

@@ -17,6 +17,8 @@ interface Queued {
 }
 
 export class CommitQueue {
+  /** Of all catalogs of this process, for benchmarks. */
+  static commits = 0
   readonly #database: Transactions
   readonly #queued: Queued[] = []
   #isRunning = false
@@ -64,6 +66,7 @@ export class CommitQueue {
       try {
         const reads = this.#queued.some(({ reads }) => reads)
         await ((!reads && this.#database.batch?.(work)) || this.#database.transaction(work))
+        CommitQueue.commits++
         for (const { onCommitted } of taken!) onCommitted()
       } catch (error) {
         taken ??= this.#queued.splice(0)

@@ -69,6 +69,8 @@ function slowRecords(author = 'A'): Records {
       ),
     }),
     watch: () => () => {},
+    beforeListing: () => () => {},
+    isOwner: () => false,
   } as unknown as Records
 }
 
@@ -85,7 +87,7 @@ function emptyPool() {
   return {
     groups,
     open: () => set,
-    replicate: () => ({ ...set, worker, isActive: false }),
+    replicate: () => ({ ...set, worker, isActive: false, onCovered: () => () => {} }),
     gate: () => handle,
     coordinatedFolders: () => [],
     upgrades: { pending: () => ['B'], isOutdated: () => true },
@@ -131,6 +133,7 @@ beforeEach(async () => {
     records: new FolderRecords(slowRecords()),
     membership: {
       self: 'A',
+      onChange: () => () => {},
       member: (peer: string) => members.get(peer),
       members: () => [...members.values()],
       view: () => ({ members: [] }),

@@ -12,6 +12,7 @@ export interface Usage {
   sentBytes: number
   cpuMs: number
   collections: number
+  commits: number
 }
 
 const sampleEveryMs = 50

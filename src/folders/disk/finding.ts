@@ -207,9 +207,7 @@ export class Finding {
       signal,
     })
     for (const path of busy) this.again.set(path, 'busy')
-    // Inner nodes are read below. Leaves can wait for the transaction of the state.
-    if (read.some(({ item }) => item && item.type !== 'folder' && item.cid.code !== codecs.raw))
-      await writer.flush({ signal })
+    if (read.some(hasNodes)) await writer.flush({ signal })
     const [differing, changes, damaged]: [Read[], Change[], string[]] = [[], [], []]
     const { hasWanted } = memory
     const renamed = await this.#deps.origins.renames.claim(read)
@@ -251,11 +249,10 @@ export class Finding {
     this.reported += edits.length
     // Before others learn of new content, and ask for it.
     const found = [...edited.filter(({ looked }) => !suspects.has(looked.path)), ...rotten]
-    const kept = [
+    await storage.record([
       ...found.map(({ looked, item }) => storage.at(looked.path, item, looked.now)),
       ...this.#storedOf(changes),
-    ]
-    await storage.record(kept)
+    ])
     const all = [...edits, ...rotten.map(suspectEdit)]
     const tags = all.length > 0 ? await state.edit(all, { signal, unflushed: writer }) : []
     await writer.flush()
@@ -341,6 +338,11 @@ export class Finding {
     for (const path of new Set(fresh.map(folderOf))) await lanes.start(() => files.sync(root.at(path)).catch(() => {}))
     await lanes.idle()
   }
+}
+
+/** Nodes are read from the store before the edit. Leaves can wait for its transaction. */
+function hasNodes({ item }: Read): boolean {
+  return item !== undefined && item.type !== 'folder' && item.cid.code !== codecs.raw
 }
 
 function differs({ known, now, isMount }: Looked): boolean {
