@@ -3,6 +3,7 @@
 // as it does for a directory that is not moved here.
 
 import { platform } from '../../base/platform.ts'
+import { keyOfBlock } from '../../core/block.ts'
 import { requirePath } from '../../files/write/names.ts'
 import { isSameItem } from './decide.ts'
 import { type Change, folderOf, type Known } from './known.ts'
@@ -55,13 +56,13 @@ export class DirectoryMoves {
       for (const { path, item } of this.#below(from)
         .filter(({ item }) => item.type !== 'folder')
         .take(diskLimits.moveSamples)) {
-        const key = item.type === 'folder' ? '' : `${item.cid}`
+        const key = item.type === 'folder' ? '' : keyOfBlock(item.cid)
         samples.set(key, [...(samples.get(key) ?? []), { from, end: path.slice(from.length) }])
       }
     }
     const found = new Map<string, string>()
     for (const { path, item } of samples.size > 0 ? memory.allComing() : [])
-      for (const { from, end } of (item && item.type !== 'folder' && samples.get(`${item.cid}`)) || []) {
+      for (const { from, end } of (item && item.type !== 'folder' && samples.get(keyOfBlock(item.cid))) || []) {
         const to = path.slice(0, -end.length)
         if (path.endsWith(end) && !found.has(from) && !memory.get(to)) found.set(from, to)
       }

@@ -3,7 +3,7 @@
 
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
-import { sha256Text } from '../../core/block.ts'
+import { keyOfBlock, sha256Text } from '../../core/block.ts'
 import { times } from '../../core/times.ts'
 import { type Content, isUntouched } from './decide.ts'
 import { type Known, type Memory, nameOf } from './known.ts'
@@ -40,7 +40,7 @@ export class Origins {
       const names = item.type === 'folder' ? Array.from(this.#deps.memory.in(path), (each) => nameOf(each.path)) : []
       keys.push(`path ${path}`, ...contentKeys(path, seen, item.type === 'file' ? item : names))
       // A remount turns a date outside the disk's range into any other.
-      if (item.type === 'file' && known.losses?.includes('date')) keys.push(`undated ${item.cid}`)
+      if (item.type === 'file' && known.losses?.includes('date')) keys.push(`undated ${keyOfBlock(item.cid)}`)
     }
     for (const key of keys) {
       const other = this.#departed.get(key)
@@ -66,7 +66,7 @@ export class Origins {
     const byInode = volume.modes ? undefined : this.#departed.get(inodeKey(now))
     const [byName, byContent] = contentKeys(path, now, identity).map((key) => this.#departed.get(key))
     if (byInode?.seen.mtimeMs === now.mtimeMs && hasContent(byInode, identity)) return byInode
-    const undated = Array.isArray(identity) ? undefined : this.#departed.get(`undated ${identity.cid}`)
+    const undated = Array.isArray(identity) ? undefined : this.#departed.get(`undated ${keyOfBlock(identity.cid)}`)
     return (
       byName ??
       byContent ??
@@ -104,7 +104,7 @@ function contentKeys(path: string, { mtimeMs }: Seen, identity: Content | string
   // A remount rounds the times that FAT has answered from its cache.
   const key = Array.isArray(identity)
     ? sha256Text(identity.toSorted().join('/'), 'hex')
-    : `${identity.cid} ${Math.floor(mtimeMs / 2_000)}`
+    : `${keyOfBlock(identity.cid)} ${Math.floor(mtimeMs / 2_000)}`
   return [`${key} ${nameOf(path)}`, key]
 }
 

@@ -128,17 +128,14 @@ async function describe(
 }
 
 /** Small files are read together, as far as nobody is writing to them. */
-async function addSmall(
-  { files, root }: ReadingDeps,
-  run: AddRun,
-  changed: readonly Looked[],
-): Promise<Map<string, Content>> {
+async function addSmall(deps: ReadingDeps, run: AddRun, changed: readonly Looked[]): Promise<Map<string, Content>> {
+  const { files, root } = deps
   const isSmall = ({ path, now, journals }: Looked): boolean =>
     now?.kind === 'file' &&
     !ruleFileNames.includes(path) &&
     now.sizeBytes <= limits.inlineBytesMax &&
     journals.paths.length === 0
-  const small = changed.filter(isSmall).map(({ path }) => path)
+  const small = changed.filter((looked) => isSmall(looked) && !movedContent(deps, looked)).map(({ path }) => path)
   const found = new Map<string, Content>()
   for (const paths of groupsOf(small.length > 1 ? small : [], limits.folderEditsAtOnce)) {
     const parts = await files.addAll(
@@ -158,17 +155,19 @@ async function addSmall(
 }
 
 async function readContent(deps: ReadingDeps, run: AddRun, looked: Looked, now: Seen): Promise<Content> {
-  const { files, root, storage, origins, databases } = deps
-  if (now.kind === 'file') {
-    const moved = origins.unchanged(looked)?.item
-    if (moved?.type === 'file' && storage.hasContent(moved.cid))
-      return { cid: moved.cid, sizeBytes: moved.sizeBytes, dagBytes: moved.dagBytes }
-    return contentOf(await databases.add(run, looked.path, now))
-  }
+  const { files, root, databases } = deps
+  if (now.kind === 'file') return movedContent(deps, looked) ?? contentOf(await databases.add(run, looked.path, now))
   const target = await files.readLink(root.at(looked.path))
   const block = symlinkBlock(defaultProfile, target)
   await run.put(block)
   return { cid: block.cid, dagBytes: partOf(block, 0).tsize, sizeBytes: target.byteLength }
+}
+
+/** Of a file that need not be read, because only a directory above it was renamed. */
+function movedContent({ origins, storage }: ReadingDeps, looked: Looked): Content | undefined {
+  const moved = origins.unchanged(looked)?.item
+  if (moved?.type !== 'file' || !storage.hasContent(moved.cid)) return undefined
+  return { cid: moved.cid, sizeBytes: moved.sizeBytes, dagBytes: moved.dagBytes }
 }
 
 export function contentOf({ cid, tsize, sizeBytes }: Part): Content {

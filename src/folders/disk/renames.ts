@@ -1,7 +1,7 @@
 // Decides which path a file or directory was renamed from, so that its versions follow it. An inode number alone proves nothing:
 // file systems give it to the next new file.
 import { Lru } from '../../base/lru.ts'
-import { sha256Text } from '../../core/block.ts'
+import { keyOfBlock, sha256Text } from '../../core/block.ts'
 import type { Item } from '../types.ts'
 import { hasSameBytes } from './decide.ts'
 import { folderOf, type Known, type Memory, nameOf } from './known.ts'
@@ -104,7 +104,7 @@ export function inodeKey({ kind, inode }: Seen): string {
 /** Empty files are all alike. A remount rounds the times that FAT has answered from its cache. */
 function contentKeys(path: string, item: Item, { mtimeMs }: Seen): string[] {
   if (item.type === 'folder' || item.sizeBytes === 0) return []
-  const key = `content ${item.cid} ${Math.floor(mtimeMs / 2_000)}`
+  const key = `content ${keyOfBlock(item.cid)} ${Math.floor(mtimeMs / 2_000)}`
   return [`${key} ${nameOf(path)}`, key]
 }
 

@@ -3,6 +3,7 @@
 // in one name share all blocks but a few, and what differs between two trees is found without reading the rest.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
+import { textOf } from '../../base/bytes.ts'
 import { Lru } from '../../base/lru.ts'
 import { Block, codecs, sha256Text } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
@@ -77,17 +78,17 @@ export class Nodes {
 
   /** A block of the tree or of a directory's picture. */
   async get(cid: CID): Promise<Block> {
-    return this.#written.get(cid.toString()) ?? (await this.#reader.get(cid, { signal: this.#signal }))
+    return this.#written.get(textOf(cid.bytes)) ?? (await this.#reader.get(cid, { signal: this.#signal }))
   }
 
   /** The same without fetching. */
   async getLocal(cid: CID): Promise<Block> {
-    return this.#written.get(cid.toString()) ?? (await this.#local.get(cid, { signal: this.#signal }))
+    return this.#written.get(textOf(cid.bytes)) ?? (await this.#local.get(cid, { signal: this.#signal }))
   }
 
   async put(block: Block): Promise<void> {
     await this.#writer.put(block, { signal: this.#signal })
-    this.#written.set(block.cid.toString(), block)
+    this.#written.set(textOf(block.cid.bytes), block)
     this.#writtenBytes += block.bytes.byteLength + blockOverheadBytes
     if (this.#writtenBytes < mapLimits.unflushedBytesMax || !this.#writer.flush) return
     await this.#writer.flush({ signal: this.#signal })
@@ -96,7 +97,7 @@ export class Nodes {
 
   /** The node to which these digits lead. Throws FOLDER_INVALID, and what the reader throws. */
   async node(cid: CID, at = ''): Promise<Node> {
-    const key = cid.toString()
+    const key = textOf(cid.bytes)
     const known = this.#read.get(key)
     return known?.at === at ? known.node : this.learn(await this.get(cid), at)
   }
@@ -105,7 +106,7 @@ export class Nodes {
   learn({ cid, bytes }: Block, at: string): Node {
     const node = nodes.decode(bytes)
     requirePlace(node, at)
-    this.#read.set(cid.toString(), { node, at, weight: decodedBytes(bytes) })
+    this.#read.set(textOf(cid.bytes), { node, at, weight: decodedBytes(bytes) })
     return node
   }
 
@@ -143,13 +144,13 @@ export class Nodes {
 
   /** In form 1, the first call reads all nodes below. */
   async summaryOf({ cid, summary }: Pick<Part, 'cid' | 'summary'>, at = ''): Promise<Summary> {
-    const known = summary ?? this.#summaries.get(cid.toString())
+    const known = summary ?? this.#summaries.get(textOf(cid.bytes))
     if (known) return known
     const { rows = [], parts = [] } = await this.node(cid, at)
     let all = summarize(rows)
     for (const [digit, part] of parts.entries())
       if (part) all = mergeSummaries(all, await this.summaryOf(part, below(at, digit)))
-    this.#summaries.set(cid.toString(), all)
+    this.#summaries.set(textOf(cid.bytes), all)
     return all
   }
 
@@ -298,7 +299,7 @@ export class Nodes {
     // One name of which others tell more than can be kept: whoever reads it would refuse it, also here after the next start.
     if (block.bytes.byteLength > 2 * limits.folderNodeBytes) nodes.decode(block.bytes)
     await this.put(block)
-    this.#read.set(block.cid.toString(), { node, at, weight: decodedBytes(block.bytes) })
+    this.#read.set(textOf(block.cid.bytes), { node, at, weight: decodedBytes(block.bytes) })
     const part = { cid: block.cid, ...sumOf(inIt) }
     if (form === 1) return part
     const summaries = (node.parts ?? []).map((one) => one?.summary ?? emptySummary)
