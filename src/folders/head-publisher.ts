@@ -135,7 +135,8 @@ export class HeadPublisher extends WakeableWorker {
     }
     this.#noted = now
     // Each step of the disk's workers wakes this one, but writes and scans go on between steps.
-    const pollMs = on.state === 'watching' && !on.isWriting ? times.folderRootMs : times.folderEchoMs
+    const isQuiet = on.state === 'watching' && !on.isWriting && !this.#folder.needsDailyHead
+    const pollMs = isQuiet ? times.folderRootMs : times.folderEchoMs
     // What is in it is nobody's business in a cluster that does not know it.
     if (root && now !== this.#told && this.#folder.isKnown) {
       const waitMs = isUrgent ? 0 : this.#waitMs(replica.grouped ?? root, facts === this.#toldFacts)

@@ -72,6 +72,8 @@ export class HeadSubscriber extends WakeableWorker {
   readonly #earlier: EarlierStates
   #keptAtMs = Number.NEGATIVE_INFINITY
   #isAskDue = false
+  /** Only the worker's own listing confirms this machine's writers. */
+  #isConfirmed = false
   #askedAtMs = Number.NEGATIVE_INFINITY
   /** The events among the members before the last listing that reached all who were here. Only later ones can have lost a head. */
   #listedEvents: number | undefined
@@ -104,8 +106,9 @@ export class HeadSubscriber extends WakeableWorker {
     this.wake()
   }
 
-  async ask(signal: AbortSignal, wake = this.wake, unreached?: Set<PeerId>): Promise<void> {
+  async ask(signal: AbortSignal, wake = this.wake, unreached = new Set<PeerId>()): Promise<void> {
     const { records, membership, clock } = this.#deps
+    const events = this.#folder.activity?.parentEvents
     let own: Head | undefined
     const silent = new Set(this.#heads.keys())
     for (const id of this.#ids)
@@ -120,6 +123,7 @@ export class HeadSubscriber extends WakeableWorker {
     for (const peer of silent)
       for (const id of this.#ids) if (await records.hasClosed(id, peer, { signal })) this.heard(peer, undefined, wake)
     await this.#folder.retention.refresh(this.#ids, { signal })
+    if (this.#isConfirmed && unreached.values().every((peer) => this.#isAway(peer))) this.#listedEvents = events
   }
 
   #noteOwn({ peer, root, grouped }: Head): void {
@@ -269,7 +273,10 @@ export class HeadSubscriber extends WakeableWorker {
     }
     if (this.#failure || this.#heads.size === 0 || !this.#folder.state.cid) await this.#joinKept(signal)
     await this.#earlier.merge(this.#folder.state, signal)
-    if (unreached?.size === 0 && this.#hasMergedAll()) this.#folder.writers.confirm()
+    if (unreached?.size === 0 && this.#hasMergedAll()) {
+      this.#folder.writers.confirm()
+      this.#isConfirmed = true
+    }
     if (this.#failure) return { next: 'later', delayMs: times.folderAgainMs, idleMs: times.idlePollMs }
     const askInMs = this.#askedAtMs + times.folderHeadsEveryMs - clock.monotonicMs()
     const calmMs = askInMs > 0 ? askInMs : times.folderHeadsEveryMs

@@ -193,6 +193,7 @@ test('no machine tells what another one has, and garbage keeps no copies from be
       ...head,
       readsRetention: true,
       isScanning: undefined,
+      acceptsPushes: undefined,
       grouped: undefined,
       sequence: undefined,
       isClosed: undefined,

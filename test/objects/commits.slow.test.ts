@@ -53,8 +53,8 @@ test('a write that follows another takes one round for the register, and its cha
     )
     costs.push(`${requests.sort()}; ${Array.from(moments.values(), ({ size }) => size)}`)
   }
-  // The writer stores the content, the staged draft and the new state.
-  assert.ok(costs.includes('get,propose,propose; 3,1'), costs.join('\n'))
+  // Content, draft and manifest share a transaction. The copies of the register are sent after the answer.
+  assert.ok(costs.includes('get,propose,propose,put,put; 1,1'), costs.join('\n'))
 })
 
 test('a staged manifest waits for its commit although the clock jumps ahead, and goes when the time has passed', async (t) => {

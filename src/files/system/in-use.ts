@@ -28,8 +28,11 @@ function usedByProc(candidates: Candidate[]): Set<string> {
   const held = new Set(locked())
   const used = new Set<string>()
   for (const id of candidates.length > 0 ? list('/proc').filter((name) => /^\d+$/.test(name)) : []) {
+    const maps = readText(`/proc/${id}/maps`)
+    // Threads of the kernel have no files, and those of other users' processes are hidden too.
+    if (maps === '') continue
     for (const path of writtenBy(id, byName)) used.add(path)
-    for (const mapped of identitiesIn(readText(`/proc/${id}/maps`), / .w.s \w+ (\w+):(\w+) (\d+) /g)) held.add(mapped)
+    for (const mapped of identitiesIn(maps, / .w.s \w+ (\w+):(\w+) (\d+) /g)) held.add(mapped)
   }
   // The list is read in pieces, and skips entries if locks come and go meanwhile.
   for (const identity of locked()) held.add(identity)

@@ -32,7 +32,7 @@ export class Grouping extends WakeableWorker {
   /** The value of `state.authored` when the state was last covered. */
   #authored = 0
   /** Monotonic times since when the state has not been covered, and since when no other machine has appended. */
-  #uncovered: { sinceMs: number; quietMs: number } | undefined
+  #uncovered: { sinceMs: number; quietMs: number; isUrgent?: boolean } | undefined
   #appendedAtMs = Number.NEGATIVE_INFINITY
   #refreshedAtMs = Number.NEGATIVE_INFINITY
   /** The store has lost a block. The manifests are read again, and the state too unless this machine repairs it as a holder. */
@@ -190,7 +190,9 @@ export class Grouping extends WakeableWorker {
           : isOwn || isAuthor || isAlone
             ? 'author'
             : 'check'
-    const isUrgent = !this.#folder.state.isCommitted || this.#set.isSealed
+    // A later commit does not take the urgency from an earlier change.
+    this.#uncovered.isUrgent ||= !this.#folder.state.isCommitted || this.#set.isSealed
+    const { isUrgent } = this.#uncovered
     const pauseMs = this.#appendedAtMs + (isUrgent ? groupTimes.appendEveryMs : groupTimes.appendStagedMs) - nowMs
     if (role !== 'check' && pauseMs > 0) return pauseMs
     if (role === 'adopt') {
