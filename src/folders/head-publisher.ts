@@ -105,8 +105,8 @@ export class HeadPublisher extends WakeableWorker {
   /** Never throws. If it fails, the worker retries. */
   async #publishWithheld(): Promise<void> {
     const { replication, state, isKnown } = this.#folder
-    // The last run may have ended while it withheld one.
-    const isFirst = this.#told === '' && state.cid !== undefined && isKnown === true
+    // The last run may have ended while it withheld one. A view never takes a step, and has no head.
+    const isFirst = this.#noted !== '' && this.#told === '' && state.cid !== undefined && isKnown === true
     if (!isFirst && this.#withheldSinceMs === undefined && !replication.pushes.delaysHead) return
     this.#withheldSinceMs = Number.NEGATIVE_INFINITY
     const publish = (signal: AbortSignal): Promise<StepResult> =>

@@ -169,3 +169,13 @@ test('a machine that goes away soon after a save is not called behind', async ()
     assert.equal((await statusAt(world, world[1])).state, 'in step')
   }
 })
+
+test('a listing makes no head for a machine that only reads the folder', async () => {
+  using world = await restedWorld([whole, whole, {}])
+  await world.call(world[2].program.peer.wait({ folder: poolFolder.name }))
+  await world.call(world[0].program.peer.wait())
+  assert.deepEqual(
+    world[0].program.folder.others.map(({ peer }) => peer),
+    [world[1].peer.peer],
+  )
+})
