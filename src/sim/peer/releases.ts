@@ -64,6 +64,13 @@ export class ReleaseWatch {
   look(running: readonly Peer[]): void {
     for (const peer of running) this.#noteStates(peer)
     for (const peer of running) {
+      // During its transaction a new root is visible already, and the folder still has the old state. The next look judges it.
+      if (
+        programOf(peer)
+          .online.folders?.plain.all()
+          .some(({ state }) => state.roots.state?.equals(state.cid) === false)
+      )
+        continue
       const watched = this.#onlyCopies.get(peer)!
       for (const [key, { cid }] of watched) if (this.#isExcused(peer, cid)) watched.delete(key)
       const rooted = new Set(watched.size > 0 ? this.#rootedOn(peer) : [])
