@@ -4,6 +4,7 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseSize, parseTime } from '../../core/units.ts'
+import { diskError } from '../../files/errors.ts'
 import { NodeError } from '../../home/errors.ts'
 import { countBuffersAsHeap } from '../../node/heap.ts'
 import type { Context } from '../context.ts'
@@ -72,7 +73,6 @@ export const registerBench: Register = (parent) =>
       const benches = await benchesNamed(names)
       countBuffersAsHeap()
       const text = (flag: string, fallback: string) => (flags[flag] as string | undefined) ?? fallback
-      const directory = await mkdtemp(join(resolve(text('dir', tmpdir())), 'potluck-bench-'))
       const sizes = {
         sizeBytes: parseSize(text('size', names[0] === 's3' ? '64MiB' : names[0] === 'mount' ? '2GB' : '256MiB')),
         files: count('files', text('files', names[0] === 'idle' ? '1000' : '10000')),
@@ -84,6 +84,7 @@ export const registerBench: Register = (parent) =>
         plannedPins,
         rows: (flags.rows as string | undefined)?.split(',').map((row) => row.trim()),
       }
+      const directory = await makeDirectory(text('dir', tmpdir()))
       try {
         for (const [name, bench] of benches) {
           const runs = count('runs', text('runs', defaultRuns[name] ?? (benches.length > 1 ? '3' : '5')))
@@ -99,6 +100,12 @@ export const registerBench: Register = (parent) =>
     },
   })
 
+function makeDirectory(parent: string): Promise<string> {
+  return mkdtemp(join(resolve(parent), 'potluck-bench-')).catch((error: unknown) => {
+    throw diskError(error, 'write', parent)
+  })
+}
+
 async function growth({ output, signal }: Context, flags: Record<string, unknown>): Promise<void> {
   const { benchGrowth, growthLines } = await import('../../bench/growth/growth.ts')
   const defaults = flags.million ? { files: '1000000', size: '100MB', rows: 'start', scales: '100' } : {}
@@ -112,7 +119,7 @@ async function growth({ output, signal }: Context, flags: Record<string, unknown
     rows: given.rows?.split(',').map((row) => row.trim()),
     scales: given.scales?.split(',').map((scale) => count('scales', scale)),
   }
-  const directory = await mkdtemp(join(resolve(given.dir ?? tmpdir()), 'potluck-bench-'))
+  const directory = await makeDirectory(given.dir ?? tmpdir())
   try {
     const result = await benchGrowth({ ...options, directory, signal, say: (sentence) => output.say(sentence) })
     await output.result(result, growthLines(result).join('\n'))
