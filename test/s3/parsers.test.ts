@@ -12,7 +12,7 @@ import { ChunkDecoder } from '../../src/s3/chunked.ts'
 import { listedParts } from '../../src/s3/completion.ts'
 import { copiedRange } from '../../src/s3/conditions.ts'
 import { readDocument } from '../../src/s3/documents.ts'
-import { S3Error } from '../../src/s3/errors.ts'
+import { S3Error, s3ErrorOf } from '../../src/s3/errors.ts'
 import { encodePath, parseRequest } from '../../src/s3/request.ts'
 import { operationOf } from '../../src/s3/routes.ts'
 import { ChunkSignatures, Signer } from '../../src/s3/signature-v4.ts'
@@ -256,4 +256,8 @@ test('attributes always fit their limit, and junk in their place reads like a fi
     }),
     seeded,
   )
+})
+
+test('an unexpected failure of the peer is answered with 503', () => {
+  assert.equal(s3ErrorOf(new Error('this peer stops')).status, 503)
 })

@@ -39,6 +39,7 @@ export class Pushes implements AsyncDisposable {
   readonly #sending = new Turns()
   #series: Series | undefined
   #needsHead = false
+  #isClosed = false
   /** The last state that was pushed to this machine. */
   #incoming: { state: CID; from: PeerId } | undefined
   #checkpointing: Promise<void> | undefined
@@ -91,7 +92,7 @@ export class Pushes implements AsyncDisposable {
     using _room = await this.#deps.headroom?.roomOf(options.id).claim(contentBytes)
     this.#incoming = { state: edit.state, from }
     await state.joinPushed(edit.state, verified, { signal })
-    if (!edit.state.equals(state.cid)) return undefined
+    if (this.#isClosed || !edit.state.equals(state.cid)) return undefined
     // Its head may have come first.
     if (!this.#series && !this.#set.covered?.equals(state.cid)) this.#extend({ isAuthor: false })
     return edit.state
@@ -120,6 +121,7 @@ export class Pushes implements AsyncDisposable {
 
   /** Call it while the folder's workers still run. */
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#isClosed = true
     await this.#scope.close()
     if (this.#series?.isAuthor) await this.checkpoint()
     this.#end()
