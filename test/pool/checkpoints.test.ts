@@ -132,11 +132,12 @@ test('an author takes its checkpoint when it stops', async () => {
   assert.ok(await world.cluster.time.run(500, () => world.slice(1).every(isGrouped)))
 })
 
-test('an edit is grouped at once if a receipt is missing', async () => {
+test('an edit is grouped at once if a receipt is missing', async (t) => {
   using world = await restedWorld()
-  world[2].cutOff()
-  await save(world, world[0], 'last', 5_000)
+  t.mock.method(world[2].program.folder.replication.pushes, 'receive', async () => undefined)
+  const { cid } = await save(world, world[0], 'last')
   assert.ok(isGrouped(world[0]))
+  assert.equal(world[2].disk.tree.get('letter'), `${cid}`)
 })
 
 test('a holder without a directory, and the holders of a lean file, get an edit at once', async () => {
