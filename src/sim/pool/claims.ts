@@ -120,7 +120,9 @@ export class Claims {
       return status
     this.states.set(first.toString(), first)
     this.#promise(first.toString(), [first], claim)
-    for (const file of candidates[0]!.files) this.#promise(ownerOf(file), dags.blocksOf(file.cid), claim)
+    // A file that lacked its copies shows that the answer was about a later state, which has replaced it.
+    const files = candidates[0]!.files.filter(({ cid }) => this.#counted(cid, claim).size >= copies)
+    for (const file of files) this.#promise(ownerOf(file), dags.blocksOf(file.cid), claim)
     return status
   }
 
