@@ -110,12 +110,21 @@ test('a large directory is listed once and in pages, and all of it deleted and r
   assert.ok(link.received - before < 150_000)
   const listed = await Promise.all(browse.mock.calls.map(({ result }) => result))
   assert.equal(listed.flatMap(({ entries }) => entries).length, 500)
+  await page.getByRole('button', { name: 'Select' }).focus()
   await page.evaluate(() => location.assign('#/folders/many?file=file 700'))
   await page.getByRole('heading', { name: 'file 700' }).waitFor()
+  const closed = await page.locator('dialog').evaluateHandle((dialog) => {
+    const focused = new Promise((resolve) => {
+      const look = () => dialog.isConnected || resolve(document.activeElement.textContent.trim())
+      new MutationObserver(look).observe(dialog.parentNode, { childList: true })
+    })
+    return { focused }
+  })
   await page.keyboard.press('Escape')
+  assert.equal(await closed.evaluate(({ focused }) => focused), 'Select', 'the focus returns as the dialog closes')
 
   const deleteMany = t.mock.method(folders, 'deleteMany')
-  await page.getByRole('button', { name: 'Select' }).press('Enter')
+  await page.keyboard.press('Enter')
   await page.getByRole('checkbox', { name: /^file 1 / }).click()
   await page.getByRole('checkbox', { name: /^file 3 / }).click({ modifiers: ['Shift'] })
   await page.getByText('3 selected').waitFor()

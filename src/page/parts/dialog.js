@@ -1,14 +1,15 @@
 // A question or a form over the page: the dialog of the browser, which keeps the keyboard inside, closes with Escape and is told to
 // screen readers. It is open as long as it is drawn.
 import { html } from 'htm/preact'
-import { useEffect, useId, useRef } from 'preact/hooks'
+import { useId, useLayoutEffect, useRef } from 'preact/hooks'
 import { Icon } from './icon.js'
 
 /** `onClose` has to stop drawing it. A `wide` one is for content, and not for a question. */
 export function Dialog({ title, onClose, wide, children }) {
   const dialog = useRef()
   const id = useId()
-  useEffect(() => {
+  // An ordinary effect ends a frame later, and would take the focus from where the user has put it by then.
+  useLayoutEffect(() => {
     const { current } = dialog
     const before = document.activeElement
     current.showModal()

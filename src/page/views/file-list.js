@@ -1,6 +1,6 @@
 // The entries of a directory as a list or a grid, selecting several of them, and the viewer for the one that the address names.
 import { html } from 'htm/preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { useNow } from '../live.js'
 import { Act } from '../parts/act.js'
 import { Grid, isMostlyPictures } from '../parts/grid.js'
@@ -88,7 +88,7 @@ function useSelection(entries, pager) {
     const names = (await pager.all()).map((entry) => entry.name)
     select((now) => now && new Set(names))
   }
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (!selected) return
     const press = (/** @type {KeyboardEvent} */ event) => {
       if (document.querySelector('dialog[open]')) return
