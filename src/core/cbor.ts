@@ -137,8 +137,9 @@ class Reader {
   }
 
   #list(length: number): unknown[] {
-    const list: unknown[] = []
-    for (let index = 0; index < length; index++) list.push(this.#item())
+    // The first push to an empty array allocates 17 slots, and most lists are shorter.
+    const list: unknown[] = length <= 16 ? new Array(length) : []
+    for (let index = 0; index < length; index++) list[index] = this.#item()
     return list
   }
 

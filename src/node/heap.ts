@@ -14,4 +14,6 @@ export function countBuffersAsHeap(): void {
   setFlagsFromString('--external-memory-accounted-in-global-limit')
   // Otherwise up to four times what is in use: a gigabyte for a folder of 100,000 files, at a tenth less processor time.
   setFlagsFromString('--heap-growing-percent=25')
+  // With so small a young generation, several threads spend more time on coordination than they save.
+  setFlagsFromString('--no-parallel-scavenge')
 }

@@ -27,7 +27,7 @@ import type { Stored } from './storage.ts'
 import { StoredJournals } from './stored-journals.ts'
 import { asBefore, marked, mayChangeUnseen, suspectEdit, suspectHold, suspectsAmong } from './suspects.ts'
 import type { Seen, UserFiles } from './user-files.ts'
-import { hasOtherInode, Walk, type WalkOptions } from './walk.ts'
+import { groupsOf, hasOtherInode, Walk, type WalkOptions } from './walk.ts'
 
 export interface FindingDeps extends Shared {
   origins: Origins
@@ -137,18 +137,19 @@ export class Finding {
     ).length
     try {
       for (const each of changed) origins.note(each)
-      const before = new Map(changed.map(({ path, now }) => [path, now]))
+      const before = new Map(changed.map((each) => [each.path, each]))
       // What is missing may be on a disk that is being taken away.
       if (
         changed.some(({ now, volume }) => !now || now.changedMs + volume.timeStepMs > lookedAtMs - times.folderQuietMs)
       ) {
         await sleep(clock, times.folderQuietMs, signal)
         lookedAtMs = clock.nowMs()
-        changed = await this.#changedAt([...before.keys()])
+        changed = await this.#changedAt([...before.keys()], before)
       }
       const { busy = [], resting = [] } = Object.groupBy(changed, (each) =>
-        !isQuiet(before.get(each.path), each) || this.#growing.waits(each, clock.nowMs()) ? 'busy' : 'resting',
+        !isQuiet(before.get(each.path)?.now, each) || this.#growing.waits(each, clock.nowMs()) ? 'busy' : 'resting',
       )
+      before.clear()
       for (const { path } of busy) this.again.set(path, 'busy')
       for (const path of await this.#deps.selectionMoves.followDisk(resting)) this.again.set(path, 'busy')
       if (resting.length > 0) await this.#tell(resting, lookedAtMs, { signal })
@@ -160,11 +161,11 @@ export class Finding {
   }
 
   /** Those of the paths that have to be read or told. */
-  async #changedAt(paths: readonly string[]): Promise<Looked[]> {
+  async #changedAt(paths: readonly string[], earlier?: ReadonlyMap<string, Looked>): Promise<Looked[]> {
     const { looking, reports, localChanges, leftOut, mode, files, root, memory, held } = this.#deps
     const changed: Looked[] = []
     const released: Change[] = []
-    for (const each of await looking.at(paths)) {
+    for (const each of await looking.at(paths, earlier)) {
       const { path } = each
       if (isHidden(each)) reports.problems.set(path, each.why)
       else if (leftOut.has(path, each.now?.kind === 'folder')) {
@@ -264,7 +265,9 @@ export class Finding {
     for (const { path } of hasWanted ? edits : []) if (!leftOut.selected.has(path)) changes.push({ done: path })
     // A file that came back empty after a loss of power would seem to have been emptied by somebody.
     await this.#sync(changes, files)
-    await memory.write([...changes.map((change) => marked(change, open)), ...rotten.map(suspectHold)])
+    // Only a large rename takes several commits. After a crash between them, the rest repeats edits that the state has.
+    for (const some of groupsOf([...changes, ...rotten.map(suspectHold)], limits.folderSmallEditsAtOnce))
+      await memory.write(some.map((change) => marked(change, open)))
     for (const path of damaged) onDamaged(path)
   }
 

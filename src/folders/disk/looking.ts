@@ -41,6 +41,7 @@ type Above = Pick<Looked, 'parent' | 'volume'> | Hidden
 
 /** What has been looked at in one call. */
 interface Call {
+  earlier?: ReadonlyMap<string, Looked> | undefined
   aboves: Map<string, Promise<Above>>
   /** Of what is in a folder. */
   names: Map<string, Promise<ReadonlySet<string> | undefined>>
@@ -73,16 +74,17 @@ export class Looking {
     this.#deps = deps
   }
 
-  /** In the order of the paths. Throws FOLDER_PAUSED. */
-  async at(paths: readonly string[]): Promise<(Looked | Hidden)[]> {
+  /** In the order of the paths. `earlier`: looks of the same turn, whose rows need not be read again. Throws FOLDER_PAUSED. */
+  async at(paths: readonly string[], earlier?: ReadonlyMap<string, Looked>): Promise<(Looked | Hidden)[]> {
     const { files, root, databases } = this.#deps
-    const call = await this.#call()
+    const call = { ...(await this.#call()), earlier }
     const found: (Looked | Hidden)[] = []
     for (let at = 0; at < paths.length; at += looksAtOnce) {
       const some = paths.slice(at, at + looksAtOnce)
       await this.#seeDeep(new Set(some.map(folderOf)), call)
       const aboves = await Promise.all(some.map((path) => this.#above(folderOf(path), call)))
-      const seen = await files.lookAll(some.map((path) => root.at(path)))
+      const hasParent = aboves.some((above) => !isHidden(above) && above.parent)
+      const seen = hasParent ? await files.lookAll(some.map((path) => root.at(path))) : []
       for (const [at, path] of some.entries()) found.push(await this.#looked(path, aboves[at]!, seen[at], call))
     }
     await this.#confirmMissing(found)
@@ -215,7 +217,7 @@ export class Looking {
     if (isHidden(above)) return above
     const { memory, root, volumes, databases, readOnly } = this.#deps
     const { parent } = above
-    const known = memory.get(path)
+    const { known } = call.earlier?.get(path) ?? { known: memory.get(path) }
     let now: Seen | undefined
     let isTaken = false
     if (parent && seen) {

@@ -23,32 +23,46 @@ export async function* inRenameOrder(
   deps: Deps,
   paths: AsyncIterable<string> | string[],
 ): AsyncGenerator<string | string[]> {
-  const [known, gone, added]: [string[], string[], string[]] = [[], [], []]
+  const [gone, added]: [string[], string[]] = [[], []]
+  const known = new Map<string, Seen>()
+  const departed = new Set<string>()
   async function* sift(): AsyncGenerator<string> {
-    for await (const [path, now] of looks(deps, known.splice(0)))
-      if (now?.kind === deps.memory.get(path)?.seen.kind) yield path
-      else gone.push(path)
+    for await (const [path, now] of looks(deps, [...known.keys()])) {
+      const before = known.get(path)!
+      if (now?.kind === before.kind) yield path
+      else {
+        gone.push(path)
+        for (const key of keysOf(before)) departed.add(key)
+      }
+    }
+    known.clear()
   }
   async function* rest(): AsyncGenerator<string | string[]> {
-    if (gone.length > 0 || known.length + added.length > limits.folderEditsAtOnce) yield* sift()
-    yield* known.splice(0)
-    const moved = await arrivalsAmong(deps, added, gone)
+    if (gone.length > 0 || known.size + added.length > limits.folderEditsAtOnce) yield* sift()
+    yield* known.keys()
+    known.clear()
+    const moved = await arrivalsAmong(deps, added, departed)
+    departed.clear()
     if (moved.size > 0) yield [...gone.splice(0), ...moved]
     yield* gone.splice(0)
     yield* added.splice(0).filter((path) => !moved.has(path))
   }
   for await (const path of paths) {
-    if (deps.memory.get(path)) known.push(path)
+    const before = deps.memory.get(path)?.seen
+    if (before) known.set(path, before)
     else added.push(path)
-    if (known.length >= limits.folderEditsAtOnce) yield* sift()
+    if (known.size >= limits.folderEditsAtOnce) yield* sift()
     if (Math.max(gone.length, added.length) >= diskLimits.originsKept) yield* rest()
   }
   yield* rest()
 }
 
 /** The new paths that may have come from those that are gone, with all new directories. Empty if no file has. */
-async function arrivalsAmong(deps: Deps, added: readonly string[], gone: readonly string[]): Promise<Set<string>> {
-  const departed = new Set(gone.flatMap((path) => deps.memory.get(path)?.seen ?? []).flatMap(keysOf))
+async function arrivalsAmong(
+  deps: Deps,
+  added: readonly string[],
+  departed: ReadonlySet<string>,
+): Promise<Set<string>> {
   const found = new Set<string>()
   let hasFile = false
   for await (const [path, now] of looks(deps, departed.size > 0 ? added : [])) {

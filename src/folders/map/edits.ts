@@ -1,11 +1,13 @@
 // What somebody did on a disk, written into the map. An edit replaces only what was on that disk: what others wrote meanwhile stays
 // beside it. Whoever edits, deletes or renames a file gives the other contents of that name rows of their own, under the names by
 // which they are shown. Otherwise one of them would take the file's name.
+import { posix } from 'node:path'
 import { sameBytes } from '../../base/bytes.ts'
 import type { Edit } from '../types.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
 import { addEntry, emptyRow, endEntries, isSameContent, isSameDot, isSuspect, keyOfDot } from './entries.ts'
 import { withExtensions } from './extensions.ts'
+import { mapLimits } from './limits.ts'
 import { departureOf, lastOf, linkRenames, type Rename, type Stranded } from './renames.ts'
 import { hasConflict, isShown, shownOf } from './shown.ts'
 import { parseTag, type Tag, tagOf } from './tags.ts'
@@ -31,13 +33,31 @@ export async function editState(
   author: Author,
 ): Promise<{ state: State; tags: (string | undefined)[]; stranded: Stranded[] }> {
   const editing = new Editing({ ...deps, form: state.form }, author, state.vector.get(author.writer) ?? 0)
-  const extended = await withExtensions(deps.nodes, state, edits)
-  const all = extended.map((edit, index) => ({ ...edit, index, names: edit.path.split('/') }))
-  const top = await editing.link(await editing.directory(state.top, all, 0))
+  let { top } = state
+  let index = 0
+  // Both ends of a rename come in one call, however large it is. The rows in memory stay bounded.
+  for (const batch of byDirectories(edits)) {
+    const extended = await withExtensions(deps.nodes, state, batch)
+    const placed = extended.map((edit) => ({ ...edit, index: index++, names: edit.path.split('/') }))
+    top = await editing.directory(top, placed, 0)
+  }
+  top = await editing.link(top)
   const tags = edits.map((_, index) => editing.tags.get(index))
   const { stranded } = editing
   if (!editing.count) return { state, tags, stranded }
   return { state: { ...state, vector: new Map(state.vector).set(author.writer, editing.count), top }, tags, stranded }
+}
+
+/** Batches end only where the directory changes, since the edits of one directory can depend on each other. */
+function* byDirectories(edits: readonly Edit[]): Generator<readonly Edit[]> {
+  let start = 0
+  for (let at = mapLimits.batchRows; at < edits.length; at++) {
+    if (at - start < mapLimits.batchRows || posix.dirname(edits[at]!.path) === posix.dirname(edits[at - 1]!.path))
+      continue
+    yield edits.slice(start, at)
+    start = at
+  }
+  yield edits.slice(start)
 }
 
 interface Placed extends Edit {

@@ -30,7 +30,7 @@ interface Side {
 export async function joinAndFollow(deps: DirectoriesDeps, [one, other]: [State, State], mover: Mover): Promise<State> {
   const joined = await joinStates(deps, one, other)
   if (!mover || includes(one, other)) return joined
-  return await followRenames(deps, joined, await strandedBetween(deps.nodes, one, other), mover)
+  return await followRenames(deps, joined, await strandedBetween(deps.nodes, one, other, joined), mover)
 }
 
 /** `editState`, then the moves. The tags are those from before the moves, since the disk has yet to make them. */
@@ -45,20 +45,22 @@ export async function editAndFollow(
 }
 
 /** What one of two states has renamed or deleted while the other wrote there. Their join no longer shows that. */
-async function strandedBetween(nodes: Nodes, one: State, other: State): Promise<Stranded[]> {
+async function strandedBetween(nodes: Nodes, one: State, other: State, joined: State): Promise<Stranded[]> {
   const stranded: Stranded[] = []
-  const compare = async (above: string, a: Directory | undefined, b: Directory | undefined): Promise<void> => {
-    if (!a || !b) return
+  const compare = async (above: string, [a, b, both]: (Directory | undefined)[]): Promise<void> => {
+    // Nothing is stranded in a directory that the join has left empty.
+    if (!a || !b || !both?.items) return
     for await (const some of nodes.differencesIn(a.names, b.names))
       for (const [name, left, right] of some) {
         if (!left || !right) continue
         const [path, own, its] = [above + name, { row: left, vector: one.vector }, { row: right, vector: other.vector }]
         const found = strandedIn(path, own, its) ?? strandedIn(path, its, own)
         if (found) stranded.push(found)
-        await compare(`${path}/`, left.below, right.below)
+        if (left.below && right.below)
+          await compare(`${path}/`, [left.below, right.below, (await nodes.row(both.names, name))?.below])
       }
   }
-  await compare('', one.top, other.top)
+  await compare('', [one.top, other.top, joined.top])
   return stranded
 }
 

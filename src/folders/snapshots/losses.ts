@@ -49,17 +49,39 @@ export function versionOf({ dot }: FileEntry, row: Row | undefined): Version | u
   return row?.past.find((version) => isSameDot(version.dot, dot))
 }
 
-/** The versions of files that were replaced, deleted or moved. Cheap for additions. */
+/** The versions of files that were replaced, deleted or moved, except in directories that have moved whole. Cheap for additions. */
 export async function endedBetween(nodes: Nodes, { before, now }: Pair): Promise<Version[]> {
   const ended: Version[] = []
-  const enters: Pair['enters'] = (name, before, now) =>
+  const mayHaveEnded: Pair['enters'] = (name, before, now) =>
     isWatched(name) && !!before?.files && now?.oldestMs !== undefined
-  if (!enters('', before, now)) return ended
-  for await (const some of differingFiles(nodes, { before, now, enters })) {
-    for (const { gone, now } of some) ended.push(...gone.flatMap((entry) => versionOf(entry, now) ?? []))
-    if (ended.length >= massLimits.lossesMax) break
+  const collect = async (pair: Pair): Promise<void> => {
+    for await (const some of differingFiles(nodes, pair)) {
+      if (ended.length >= massLimits.lossesMax) break
+      for (const { gone, now } of some) ended.push(...gone.flatMap((entry) => versionOf(entry, now) ?? []))
+    }
   }
+  const emptied: Pair[] = []
+  const enters: Pair['enters'] = (name, before, now) => {
+    if (!mayHaveEnded(name, before, now)) return false
+    if (!now!.files) emptied.push({ before, now, enters: mayHaveEnded })
+    return now!.files > 0
+  }
+  if (enters('', before, now)) await collect({ before, now, enters })
+  for (const pair of await withoutMoved(nodes, emptied, { before, now })) await collect(pair)
   return ended
+}
+
+/** A new directory with the same UnixFS root accounts for one emptied directory. This machine has computed both roots itself. */
+async function withoutMoved(nodes: Nodes, emptied: Pair[], whole: Pair): Promise<Pair[]> {
+  if (emptied.length === 0) return emptied
+  const byContent = Map.groupBy(emptied, ({ before }) => `${before!.picture}`)
+  const enters: Pair['enters'] = (name, before, now) => {
+    if (!isWatched(name) || !now?.files) return false
+    const source = before?.files ? undefined : byContent.get(`${now.picture}`)?.pop()
+    return source === undefined
+  }
+  for await (const _ of differingFiles(nodes, { ...whole, enters }));
+  return [...byContent.values()].flat()
 }
 
 /** Throws what the reader of the nodes throws. */
