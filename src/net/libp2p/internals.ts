@@ -55,6 +55,57 @@ export function recordsOf({ connection }: SecuredConnection): NoiseRecords | und
   return isKnown ? (records as typeof connection & NoiseRecords) : undefined
 }
 
+type Cipher = (bytes: Uint8Array | Uint8ArrayList) => Uint8Array | Uint8ArrayList
+
+interface Handshake extends Record<'encrypt' | 'decrypt', Cipher> {
+  readonly payload: { extensions?: { streamMuxers: string[] } }
+}
+
+interface HandshakeHooks {
+  /** The names that the handshake lists as stream muxers. */
+  offers: () => string[]
+  /** Runs before the first transport message. After `takeKeys`, it must replace both ciphers. */
+  onDone: (handshake: Handshake, takeKeys: () => Record<'sending' | 'receiving', Uint8Array>) => void
+}
+
+const handshakeRoles = ['performHandshakeInitiator', 'performHandshakeResponder'] as const
+
+interface NoiseInside extends Record<(typeof handshakeRoles)[number], (...given: unknown[]) => Promise<Handshake>> {
+  extensions: { streamMuxers?: string[] }
+  crypto: Record<'encrypt' | 'decrypt', (bytes: unknown, nonce: unknown, data: unknown, key: Uint8Array) => unknown>
+}
+
+/** Does nothing where Noise works in another way. */
+export function afterHandshakes(encrypter: object, { offers, onDone }: HandshakeHooks): void {
+  const inside = encrypter as NoiseInside
+  const { crypto, extensions } = inside
+  if (!extensions || !crypto?.encrypt || !crypto.decrypt || !handshakeRoles.every((role) => role in inside)) return
+  // Noise shows a transport key only to its cipher.
+  const keyOf = (handshake: Handshake, direction: 'encrypt' | 'decrypt'): Uint8Array => {
+    const cipher = crypto[direction]
+    let found: Uint8Array | undefined
+    crypto[direction] = (_bytes, _nonce, _data, key) => {
+      found = key
+    }
+    try {
+      handshake[direction](new Uint8Array(0))
+    } finally {
+      crypto[direction] = cipher
+    }
+    if (found?.byteLength !== 32) throw new Error('Noise has no transport key')
+    return found
+  }
+  for (const role of handshakeRoles) {
+    const perform = inside[role].bind(inside)
+    inside[role] = async (...given) => {
+      extensions.streamMuxers = offers()
+      const handshake = await perform(...given)
+      onDone(handshake, () => ({ sending: keyOf(handshake, 'encrypt'), receiving: keyOf(handshake, 'decrypt') }))
+      return handshake
+    }
+  }
+}
+
 /** What the identity at the other end has signed for Noise: another thing for each process. */
 export function noiseSignatureOf(connection: SecuredConnection['connection']): Uint8Array | undefined {
   const { handshake } = connection as typeof connection & { handshake?: { payload?: { identitySig?: Uint8Array } } }

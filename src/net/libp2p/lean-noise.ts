@@ -7,6 +7,7 @@ import type { ConnectionEncrypter, MessageStream, SecuredConnection } from '@lib
 import { type NoiseComponents, noise } from '@libp2p/noise'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { free } from '../../base/bytes.ts'
+import { noiseWithAes, piecesOf } from './aes-records.ts'
 import { type NoiseRecords, recordsOf } from './internals.ts'
 
 const tagBytes = 16
@@ -21,12 +22,14 @@ export interface Onlooker {
 export function leanNoise({
   prologueBytes,
   onlooker,
+  offersAes = false,
 }: {
+  offersAes?: boolean
   prologueBytes?: Uint8Array
   onlooker?: Onlooker | undefined
 } = {}): (components: NoiseComponents) => ConnectionEncrypter {
   return (components) => {
-    const plain = noise({
+    const plain = (offersAes ? noiseWithAes : noise)({
       ...(prologueBytes && { prologueBytes }),
       ...(onlooker && { staticNoiseKey: onlooker.noiseKey }),
     })(components)
@@ -108,8 +111,4 @@ class Opener {
     this.#length = 0
     return plain
   }
-}
-
-function piecesOf(bytes: Uint8Array | Uint8ArrayList): Uint8Array[] {
-  return bytes instanceof Uint8Array ? [bytes] : [...bytes]
 }

@@ -4,6 +4,7 @@ import type { ConnectionEncrypter, MessageStream, SecuredConnection } from '@lib
 import type { NoiseComponents } from '@libp2p/noise'
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
+import { hasAesInstructions } from '../../base/processor.ts'
 import type { Random } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -130,7 +131,11 @@ export class Keyring implements Admission {
   }
 
   #encrypter(secret: ValidSecret, components: NoiseComponents): ConnectionEncrypter {
-    const plain = leanNoise({ prologueBytes: secret.keys.networkKey, onlooker: this.#onlooker })(components)
+    const plain = leanNoise({
+      prologueBytes: secret.keys.networkKey,
+      onlooker: this.#onlooker,
+      offersAes: hasAesInstructions(),
+    })(components)
     const checked = async (stream: MessageStream, securing: Promise<SecuredConnection>) => {
       const secured = await securing
       if (this.#valid.connects(secret, remotePeerOf(secured))) return secured

@@ -1,0 +1,80 @@
+// AES-256-GCM for the transport messages of Noise, between two members whose processors both have AES instructions. The handshake
+// and the framing stay as they are. The offer travels in the handshake's encrypted payload, so nobody on the path can remove it.
+import { createCipheriv, createDecipheriv, createHmac, createSecretKey, type KeyObject } from 'node:crypto'
+import type { ConnectionEncrypter } from '@libp2p/interface'
+import { type NoiseComponents, type NoiseInit, noise } from '@libp2p/noise'
+import { Uint8ArrayList } from 'uint8arraylist'
+import { afterHandshakes } from './internals.ts'
+
+/** Listed after the stream muxers, where a peer ignores names that it does not know. */
+const offer = '/potluck/aes-256-gcm/1'
+const tagBytes = 16
+/** Copying this much is cheaper than a call of the cipher for each piece. */
+const joinedBytesMax = 4_096
+/** At most 64 GiB. RFC 8446, section 5.5, allows about 360 GiB for one key. */
+const messagesPerKey = 2 ** 20
+
+type Bytes = Uint8Array | Uint8ArrayList
+
+/** Noise that uses AES with every peer that offers it too. */
+export function noiseWithAes(init: NoiseInit): (components: NoiseComponents) => ConnectionEncrypter {
+  return (components) => {
+    const encrypter = noise(init)(components)
+    afterHandshakes(encrypter, {
+      offers: () => [...components.upgrader.getStreamMuxers().keys(), offer],
+      onDone(handshake, takeKeys) {
+        if (!handshake.payload.extensions?.streamMuxers.includes(offer)) return
+        const keys = takeKeys()
+        const [sending, receiving] = [new AesDirection(keys.sending), new AesDirection(keys.receiving)]
+        handshake.encrypt = (plain) => sending.seal(plain)
+        handshake.decrypt = (sealed) => receiving.open(sealed)
+      },
+    })
+    return encrypter
+  }
+}
+
+/** The messages of one direction, in order. Each key is derived from the one before, and the first from that of Noise. */
+export class AesDirection {
+  readonly #nonce = Buffer.alloc(12)
+  readonly #messagesPerKey: number
+  #key: KeyObject
+  #count = 0
+
+  constructor(noiseKey: Uint8Array, messagesMax: number = messagesPerKey) {
+    this.#key = createSecretKey(noiseKey)
+    this.#messagesPerKey = messagesMax
+  }
+
+  seal(plain: Bytes): Uint8ArrayList {
+    this.#advance()
+    const cipher = createCipheriv('aes-256-gcm', this.#key, this.#nonce)
+    const pieces = (plain.byteLength <= joinedBytesMax ? [plain.subarray()] : piecesOf(plain)).map((piece) =>
+      cipher.update(piece),
+    )
+    cipher.final()
+    return Uint8ArrayList.fromUint8Arrays([...pieces, cipher.getAuthTag()])
+  }
+
+  /** Throws for a message that was changed, repeated or reordered. */
+  open(sealed: Bytes): Uint8ArrayList {
+    this.#advance()
+    const length = sealed.byteLength - tagBytes
+    const cipher = createDecipheriv('aes-256-gcm', this.#key, this.#nonce, { authTagLength: tagBytes })
+    cipher.setAuthTag(sealed.subarray(length))
+    const body = sealed instanceof Uint8Array ? sealed.subarray(0, length) : sealed.sublist(0, length)
+    const pieces = piecesOf(body).map((piece) => cipher.update(piece))
+    cipher.final()
+    return Uint8ArrayList.fromUint8Arrays(pieces, length)
+  }
+
+  #advance(): void {
+    const count = this.#count++ % this.#messagesPerKey
+    if (count === 0) this.#key = createSecretKey(createHmac('sha256', this.#key).update(offer).digest())
+    this.#nonce.writeUInt32BE(count, 8)
+  }
+}
+
+export function piecesOf(bytes: Bytes): Uint8Array[] {
+  return bytes instanceof Uint8Array ? [bytes] : [...bytes]
+}
