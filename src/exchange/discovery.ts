@@ -58,8 +58,7 @@ export class Discovery {
   async run(hints: readonly PeerInfo[]): Promise<void> {
     const { root, clock, signal, onSearch, onSearched, needsMore, onRepeat } = this.#deps
     for (const hint of hints) this.#found(hint)
-    if (hints.some(({ peer }) => peer !== this.#deps.self))
-      await sleep(clock, exchangeLimits.hintHeadStartMs, AbortSignal.any([signal, this.#hurry.signal])).catch(() => {})
+    if (hints.some(({ peer }) => peer !== this.#deps.self)) await this.#waitForHints()
     let pauseMs = 0
     for (let againMs = searchAgainFirstMs; !signal.aborted; againMs = Math.min(againMs * 2, searchAgainMostMs)) {
       onSearch()
@@ -72,7 +71,15 @@ export class Discovery {
     }
   }
 
-  /** A peer has failed or lacks a block: the search no longer waits for the hints. */
+  /** A session that stays open after the hints have brought everything needs no search. */
+  async #waitForHints(): Promise<void> {
+    const { clock, wants, signal } = this.#deps
+    const ended = AbortSignal.any([signal, this.#hurry.signal])
+    await sleep(clock, exchangeLimits.hintHeadStartMs, ended).catch(() => {})
+    while (!ended.aborted && wants.size === 0) await sleep(clock, searchAgainFirstMs, ended).catch(() => {})
+  }
+
+  /** A peer has failed, or all lack a block: the search no longer waits for the hints. */
   hurry(): void {
     this.#hurry.abort()
   }

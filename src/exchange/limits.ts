@@ -20,7 +20,7 @@ export const exchangeLimits = {
   blockLookupsMax: 4,
   /** Unavailable blocks that a fetch keeps waiting for while it continues with the rest: about 150 MB. */
   unavailableMax: 250_000,
-  /** A fetch with hints searches only after this long, or when one of them fails. The search costs more than a small fetch. */
+  /** A fetch with hints searches only after this long, or when they do not suffice. The search costs more than a small fetch. */
   hintHeadStartMs: 500,
   /** Delay before a fetch reacts to an unavailable block, so that it handles a batch of answers together. */
   reviewMs: 25,

@@ -36,6 +36,7 @@ export class Suppliers {
   #hasMissed = false
   /** The first search for the root has ended, or has had a second. */
   #hasSearched = false
+  #isSearching = false
   readonly #tried = new Set<PeerId>()
   #cancelReview: (() => void) | undefined
 
@@ -56,7 +57,10 @@ export class Suppliers {
       onFound: (provider) => {
         if (!this.#lines.has(provider.peer)) this.#providers.found(provider)
       },
-      onSearch: () => options.onProgress?.({ phase: 'looking up', done: this.size, unit: 'peers' }),
+      onSearch: () => {
+        this.#isSearching = true
+        options.onProgress?.({ phase: 'looking up', done: this.size, unit: 'peers' })
+      },
       onSearched: () => {
         this.#hasSearched = true
         this.#reviewSoon()
@@ -112,7 +116,6 @@ export class Suppliers {
     this.#hasMissed = true
     if (!line.lacks) {
       line.lacks = true
-      this.#discovery.hurry()
       this.track(line)
       this.#providers.dialMore()
       this.#reviewSoon()
@@ -135,7 +138,7 @@ export class Suppliers {
   /** Called once a second. Drops suppliers that have stalled, and finds others for what silent ones hold up. */
   tick(): void {
     const { wants, clock } = this.#deps
-    this.#hasSearched = true
+    this.#hasSearched ||= this.#isSearching
     for (const line of this.lines) {
       const silentMs = clock.monotonicMs() - line.lastAnswerMs
       if (wants.owedBy(line.supplier.peer) > 0 && silentMs > times.stallMs)
@@ -203,6 +206,7 @@ export class Suppliers {
     const lacked = wants.lackedBy(peersOf(prompt)).filter((want) => !isHeldBySome(want))
     if (lacked.length > 0) this.#retireIdle()
     this.#providers.dialMore()
+    if (lacked.length > 0 && this.#providers.isSettled) this.#discovery.hurry()
     if (this.#hasSearched && this.#providers.isSettled) {
       this.#discovery.widen(lacked)
       if (this.#providers.isSettled && this.size > 0)

@@ -56,6 +56,18 @@ test('each of 20 saves costs at most 12 commits, 12 requests and 70 kB, until th
   assertWithin(costOf(20), { commits: 12, requests: 12, bytes: 70_000 })
 })
 
+test('a save that is grouped at once searches for no providers, and stays within its bounds', async (t) => {
+  using world = await restedWorld([whole, whole, {}])
+  const searches = world.map(({ program }) => t.mock.method(program.pins, 'holders').mock)
+  const costOf = meter(t, world)
+  for (let count = 0; count < 10; count++) await save(world, world[0], `${count}`, 6_000)
+  assertWithin(costOf(10), { commits: 36, requests: 44, bytes: 120_000 })
+  assert.deepEqual(
+    searches.map((mock) => mock.callCount()),
+    [0, 0, 0],
+  )
+})
+
 test('a small PUT is answered after two commits in sequence', async (t) => {
   using world = await restedWorld()
   const { time } = world.cluster
