@@ -265,10 +265,13 @@ export class Finding {
     for (const { path } of hasWanted ? edits : []) if (!leftOut.selected.has(path)) changes.push({ done: path })
     // A file that came back empty after a loss of power would seem to have been emptied by somebody.
     await this.#sync(changes, files)
-    // Only a large rename takes several commits. After a crash between them, the rest repeats edits that the state has.
-    for (const some of groupsOf([...changes, ...rotten.map(suspectHold)], limits.folderSmallEditsAtOnce))
-      await memory.write(some.map((change) => marked(change, open)))
+    await this.#record([...changes.map((change) => marked(change, open)), ...rotten.map(suspectHold)])
     for (const path of damaged) onDamaged(path)
+  }
+
+  /** Only a large rename takes several commits. After a crash between them, the rest repeats edits that the state has. */
+  async #record(changes: readonly Change[]): Promise<void> {
+    for (const some of groupsOf(changes, limits.folderSmallEditsAtOnce)) await this.#deps.memory.write(some)
   }
 
   /** One for each path, in order, and then those that end the old names of shared parents. */

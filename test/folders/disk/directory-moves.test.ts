@@ -2,6 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { limits } from '../../../src/core/limits.ts'
+import { Memory } from '../../../src/folders/disk/known.ts'
+import { mapLimits } from '../../../src/folders/map/limits.ts'
+import { endedBetween } from '../../../src/folders/snapshots/losses.ts'
 import { pair } from './pair.ts'
 import { root, started } from './world.ts'
 
@@ -58,5 +61,49 @@ test('a crash at any write of a followed rename loses nothing, and makes no edit
     assert.deepEqual(Object.keys(world.onDisk), Object.keys(filesIn('new', 3)), `after ${writes} writes`)
     assert.deepEqual([world.isInStep, world.state.root], [true, renamed], `after ${writes} writes`)
     if (!hasCrashed) assert.equal(world.files.seenAt(`${root}/new`).inode, inode)
+  }
+})
+
+test('a directory that has moved whole is no loss, and excuses only one of two equal ones', async (t) => {
+  const { anna, files, rest } = await pair(t, { ...filesIn('a', 9), ...filesIn('b', 9), 'other/file': 'text' })
+  const endedBy = async (act) => {
+    const before = anna.state.state.top
+    act()
+    await rest()
+    return (await endedBetween(anna.state.nodes, { before, now: anna.state.state.top })).length
+  }
+  assert.equal(await endedBy(() => anna.rename('a', 'other/a')), 0)
+  const moveOneOfTwo = () => {
+    anna.rename('b', 'c')
+    files.delete('/anna/other/a')
+  }
+  assert.equal(await endedBy(moveOneOfTwo), 9)
+  assert.equal(await endedBy(() => files.delete('/anna/c')), 9)
+})
+
+test('a rename in batches makes no further edit if only some of its rows were recorded', async (t) => {
+  t.mock.property(limits, 'folderSmallEditsAtOnce', 10)
+  t.mock.property(mapLimits, 'batchRows', 4)
+  const { write } = Memory.prototype
+  let writesLeft = -1
+  t.mock.method(Memory.prototype, 'write', function (changes, options) {
+    if (changes.length > 1 && writesLeft === 0) return Promise.reject(new Error('no power'))
+    if (changes.length > 1) writesLeft--
+    return write.call(this, changes, options)
+  })
+  for (const recorded of [1, 2, 3, 4]) {
+    const { anna, ben, rest, sync } = await pair(t, filesIn('old', 20))
+    let states = 0
+    anna.state.onChange(() => states++)
+    writesLeft = recorded
+    anna.rename('old', 'new')
+    await rest()
+    const { root: renamed } = anna.state
+    await anna.stop()
+    assert.deepEqual([writesLeft, states], [0, 1])
+    writesLeft = -1
+    await anna.start()
+    await sync()
+    assert.deepEqual([anna.state.root, anna.tree, ben.tree], [renamed, filesIn('new', 20), filesIn('new', 20)])
   }
 })
