@@ -2,7 +2,8 @@
 // every type is unknown.
 
 import { statfsSync } from 'node:fs'
-import { readFile, statfs } from 'node:fs/promises'
+import { readFile, readlink, stat, statfs } from 'node:fs/promises'
+import { basename } from 'node:path'
 import { noteMounts, onDisk } from '../../base/disk-calls.ts'
 import { platform } from '../../base/platform.ts'
 
@@ -21,6 +22,21 @@ export function parseMounts(mountinfo: string): Map<string, string> {
     if (device && point) mounts.set(point.replace(/\\([0-7]{3})/g, unescaped), device)
   }
   return mounts
+}
+
+/**
+ * Changes when the machine restarts or the file system on a device is mounted again: Linux makes its directory in sysfs with each
+ * mount, under a new inode number. Undefined unless it is ext4, XFS or F2FS.
+ */
+export async function mountInstanceOf(device: number): Promise<string | undefined> {
+  const [major, minor] = [(device >>> 8) & 0xfff, (device & 0xff) | ((device >>> 12) & 0xfff00)]
+  try {
+    const name = basename(await readlink(`/sys/dev/block/${major}:${minor}`))
+    const { ino } = await Promise.any(['ext4', 'xfs', 'f2fs'].map((type) => stat(`/sys/fs/${type}/${name}`)))
+    return `${(await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim()} ${ino}`
+  } catch {
+    return undefined
+  }
 }
 
 /** The properties of a file system that no experiment reveals without a remount or a power cut. */

@@ -40,6 +40,8 @@ export class Damage {
   readonly #recent = new Map<string, number>()
   /** When a directory that is not among them was. */
   #unlistedAtMs = Number.NEGATIVE_INFINITY
+  /** The mount of the root at the start, or when the disk came back. */
+  #mount: string | undefined
 
   constructor(deps: DamageDeps) {
     this.#deps = deps
@@ -65,18 +67,21 @@ export class Damage {
       this.#unlistedAtMs = atMs
     }
     const listed = isRecent(this.#unlistedAtMs) ? undefined : [...this.#recent.keys()]
-    return { lastWrite: { atMs, isClosed: false, directories: listed } }
+    return { lastWrite: { atMs, isClosed: false, directories: listed, mount: undefined } }
   }
 
   /**
    * After a start, or after the disk was away, and before anything is written to it: the times of its directories are the evidence.
-   * The files received last are read again, since a power cut may also have followed a clean stop.
+   * The files received last are read again, unless their disk has stayed mounted since a clean stop.
    */
-  async suspect(): Promise<void> {
+  async suspect({ device }: Seen): Promise<void> {
     const { memory, files, root } = this.#deps
     const { lastWrite } = memory
-    if (!lastWrite || Number.isFinite(this.#doubtSinceMs)) return
-    this.#doubtSinceMs = lastWrite.atMs - times.folderWrittenBackMs
+    const before = this.#mount
+    this.#mount = await files.mountInstanceOf?.(device)
+    if (!lastWrite || (Number.isFinite(this.#doubtSinceMs) && this.#mount === before)) return
+    const intactDevice = this.#mount !== undefined && this.#mount === lastWrite.mount ? device : undefined
+    this.#doubtSinceMs = Math.min(this.#doubtSinceMs, lastWrite.atMs - times.folderWrittenBackMs)
     this.#hasCrashed = !lastWrite.isClosed
     const rows = lastWrite.directories?.values().flatMap((directory) => memory.in(directory)) ?? memory.all()
     const breaks = new Breaks(this.#deps.clock)
@@ -92,7 +97,8 @@ export class Damage {
             { forget: path },
             ...(tag === undefined || memory.wanted(path) ? [] : [{ wanted: { path, item, tag } }]),
           )
-        else if (item.type === 'file') changes.push({ known: { ...known, seen: toBeRead(known.seen, seen[at]) } })
+        else if (item.type === 'file' && known.seen.device !== intactDevice)
+          changes.push({ known: { ...known, seen: toBeRead(known.seen, seen[at]) } })
       }
       if (changes.length > 0) await memory.write(changes)
     }
@@ -112,7 +118,7 @@ export class Damage {
   async close(): Promise<void> {
     const { memory } = this.#deps
     const { lastWrite } = memory
-    if (lastWrite) await memory.write([{ lastWrite: { ...lastWrite, isClosed: true } }])
+    if (lastWrite) await memory.write([{ lastWrite: { ...lastWrite, isClosed: true, mount: this.#mount } }])
   }
 
   /** The changes that get a damaged file written again; undefined if `found` is somebody's doing. */

@@ -335,7 +335,7 @@ export class Disk implements FolderDisk {
     const top = await this.#root.require()
     const { mark } = top
     if (!this.#isRecovered) await turns.run(() => this.#writing.directoryMoves.finish())
-    if (!this.#isRecovered) await turns.run(() => rolledBack.beforeWriting(top).then(() => damage.suspect()))
+    if (!this.#isRecovered) await turns.run(() => rolledBack.beforeWriting(top).then(() => damage.suspect(top)))
     await volumes.at('', top)
     if (mark !== this.#mark && this.#mark !== undefined) {
       // The system goes on telling of the folder that was there.

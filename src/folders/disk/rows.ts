@@ -107,8 +107,8 @@ export type Opening = TypeOf<typeof opening>
 export const openingRows = message(opening, { refuse: invalid })
 export const rulesRows = message(row('row', { rules: text('rules', any) }), { refuse: invalid })
 const paths = maybe(list('list of paths', text('path', any), any))
-/** `directories`: where the recent writes went; undefined for anywhere. */
-const lastWrite = row('row', { atMs: time, isClosed: flag, directories: paths })
+/** `directories`: where the recent writes went; undefined for anywhere. `mount`: the instance on which it was closed. */
+const lastWrite = row('row', { atMs: time, isClosed: flag, directories: paths, mount: maybe(text('mount', any)) })
 export const lastWriteRows = message(lastWrite, { refuse: invalid })
 const rehash = row('row', { after: maybe(text('path', any)), doneAtMs: maybe(time) })
 export const rehashRows = message(rehash, { refuse: invalid })

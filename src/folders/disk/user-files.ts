@@ -48,7 +48,7 @@ import {
   type SmallFile,
   writeAll,
 } from '../../files/system/many-files.ts'
-import { readMounts } from '../../files/system/mounts.ts'
+import { mountInstanceOf, readMounts } from '../../files/system/mounts.ts'
 import { syncTogether } from '../../files/system/sync-together.ts'
 import type { Part } from '../../files/unixfs/unixfs.ts'
 import { fillFrom } from '../../files/write/fill.ts'
@@ -104,6 +104,8 @@ export interface UserFiles {
   capabilities(folder: string, options: { mayWrite: boolean }): Promise<Capabilities>
   /** The mount points that the system lists, bind mounts included. */
   mountPoints(): Promise<{ has(path: string): boolean }>
+  /** Stays the same for as long as a device stays mounted, where the system tells. */
+  mountInstanceOf?(device: number): Promise<string | undefined>
   /** For how long the disk of a path has answered no call. */
   silentMs?(path: string): number
   /** Those of the files that a program has open for writing or locked, as far as the system tells. */
@@ -240,6 +242,7 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
       return capabilities
     },
     mountPoints: readMounts,
+    mountInstanceOf,
     silentMs,
     inUse: filesInUse,
     lockedBySqlite: filesLockedBySqlite,
