@@ -61,6 +61,7 @@ async function compareFetch(
 ): Promise<Figure[]> {
   await using scope = new AsyncDisposableStack()
   const own: Figure = { what, unit, values: [], others: [] }
+  const cpu: Figure = { what: `${what}: CPU time of both sides`, unit: 's', values: [], others: [] }
   const peak = (who: string): Figure => ({ what: `${what}: peak memory of who ${who}`, unit: 'MB', values: [] })
   const [memory, served] = [peak('fetches'), peak('serves')]
   const contenders: ({ fetch: OtherFetcher['fetch']; values: number[] } | undefined)[] = []
@@ -69,7 +70,12 @@ async function compareFetch(
   const serving = await server.ask({ role: 'serve', home: `${source}-server`, paths: [source] })
   const common = { role: 'fetch', line: serving.line ?? '', rawAddress: '', cid: serving.cids?.[0] ?? '' } as const
   const fetch = async (to: string) => {
-    const { seconds, peakRssBytes } = await fetcher.ask({ ...common, home: `${to}-home`, output: to, settleMs })
+    const {
+      seconds,
+      peakRssBytes,
+      cpuSeconds = 0,
+    } = await fetcher.ask({ ...common, home: `${to}-home`, output: to, settleMs, serverPid: server.pid })
+    cpu.values.push(cpuSeconds)
     // Each of them opens a store of its own, and the process has not yet given back what the ones before took.
     if (memory.values.length === 0) memory.values.push(peakRssBytes / 1e6)
     return seconds
@@ -79,8 +85,10 @@ async function compareFetch(
     const command = await findProgram(name)
     if (command === undefined) continue
     const values: number[] = []
-    own.others?.push({ what: name === 'syncthing' ? await syncthingName(command) : name, values })
+    const program = name === 'syncthing' ? await syncthingName(command) : name
+    own.others?.push({ what: program, values })
     const other = scope.use(await start(command, `${source}-${name}`, source))
+    if (other.cpuSeconds) cpu.others?.push({ what: program, values: other.cpuSeconds })
     contenders.push({ fetch: (to) => other.fetch(to), values })
   }
   for (let run = 0; run < runs; run++) {
@@ -105,7 +113,8 @@ async function compareFetch(
   }
   const { peakRssBytes } = await server.ask({ role: 'fetch', home: '', line: '', rawAddress: '' })
   served.values.push(peakRssBytes / 1e6)
-  return [own, memory, served]
+  cpu.others = cpu.others?.filter(({ values }) => values.length === runs) ?? []
+  return [own, memory, served, ...(cpu.values.includes(0) ? [] : [cpu])]
 }
 
 export async function benchEtcd(options: BenchOptions): Promise<BenchResult> {

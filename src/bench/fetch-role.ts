@@ -10,7 +10,7 @@ import { newIdentity } from '../net/identity.ts'
 import { countBuffersAsHeap } from '../node/heap.ts'
 import { openPeer } from '../operations/open.ts'
 import { openStore } from '../store/open.ts'
-import { secondsOf } from './others/program.ts'
+import { cpuSecondsOf, secondsOf } from './others/program.ts'
 import { rawProtocol, receiveRaw, sendRaw } from './raw-stream.ts'
 import { answerParent } from './role.ts'
 
@@ -34,11 +34,14 @@ export type FetchCommand =
       output?: string
       /** Between joining and fetching: both ends have work to do for a new member. */
       settleMs?: number
+      serverPid?: number | undefined
     }
 
 export interface RoleAnswer {
   seconds: number
   peakRssBytes: number
+  /** Of this process and the server. */
+  cpuSeconds?: number
   line?: string
   rawAddress?: string
   cids?: string[]
@@ -88,7 +91,10 @@ async function fetch(command: FetchCommand & { role: 'fetch' }): Promise<Partial
   await using peer = await online(command.home, givesNothing)
   await peer.join(command.line)
   await sleep(systemClock, command.settleMs ?? 0)
-  return { seconds: await secondsOf(() => (output === undefined ? peer.pinAdd(cid) : peer.get(cid, { output }))) }
+  const pids = [process.pid, command.serverPid]
+  const cpuBefore = await cpuSecondsOf(pids)
+  const seconds = await secondsOf(() => (output === undefined ? peer.pinAdd(cid) : peer.get(cid, { output })))
+  return { seconds, cpuSeconds: (await cpuSecondsOf(pids)) - cpuBefore }
 }
 
 async function readRaw(home: string, address: string, sizeBytes: number): Promise<void> {

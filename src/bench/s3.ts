@@ -16,6 +16,7 @@ import { findProgram, secondsOf } from './others/program.ts'
 import { type BenchOptions, type BenchResult, type Figure, median } from './report.ts'
 import { BenchClient } from './s3-client.ts'
 import { benchBucket, type S3Cluster, startGarage, startPotluck, startPotluckPeer } from './s3-clusters.ts'
+import { type Measured, measureRclone } from './s3-rclone.ts'
 
 const smallBytes = 4_096
 const largeObjects = 4
@@ -24,10 +25,10 @@ const fewObjects = 10_000
 const pagesTimed = 21
 const fillBatch = 10_000
 
-const allRows = ['small', 'large', 'listing']
+const usualRows = ['small', 'large', 'listing']
+const allRows = [...usualRows, 'rclone']
 
 type S3Options = BenchOptions & { durationMs?: number; rows?: string[] | undefined }
-type Measured = Pick<Figure, 'what' | 'unit'> & { value: number }
 
 interface Contender {
   what: string
@@ -36,10 +37,12 @@ interface Contender {
 }
 
 export async function benchS3(options: S3Options): Promise<BenchResult> {
-  const { rows = allRows } = options
+  const { rows = usualRows } = options
   const unknown = rows.find((row) => !allRows.includes(row))
   if (unknown !== undefined)
     throw new NodeError('REQUEST_INVALID', `there is no row '${unknown}'; there are ${allRows.join(', ')}`)
+  if (rows.includes('rclone') && !(await findProgram('rclone')))
+    throw new NodeError('REQUEST_INVALID', "the row 'rclone' needs rclone on the PATH")
   const figures = rows.some((row) => row !== 'listing') ? await compareClusters(options) : []
   if (rows.includes('listing')) figures.push(await measureListing(options))
   return { bench: 's3', figures }
@@ -84,12 +87,13 @@ async function installedOthers({ signal, say }: S3Options): Promise<Contender[]>
 
 /** Every object has different content, so nothing is deduplicated. */
 async function measure(options: S3Options, { endpoint, programs }: S3Cluster): Promise<Measured[]> {
-  const { rows = allRows, signal } = options
+  const { rows = usualRows, signal } = options
   using client = new BenchClient(endpoint, signal)
   const small = rows.includes('small') ? await measureSmall(client, options) : []
+  const copied = rows.includes('rclone') ? await measureRclone(endpoint, options) : []
   const large = rows.includes('large') ? await measureLarge(client, options) : []
   const value = Math.max(...(await Promise.all(programs.map(({ pid }) => peakMegabytes(pid)))))
-  return [...small, ...large, { what: 'peak resident memory of the largest process', unit: 'MB', value }]
+  return [...small, ...large, ...copied, { what: 'peak resident memory of the largest process', unit: 'MB', value }]
 }
 
 async function measureSmall(client: BenchClient, { durationMs = 5_000 }: S3Options): Promise<Measured[]> {

@@ -2,6 +2,7 @@
 // its own id.
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { readFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { promisify } from 'node:util'
 import { sleep, systemClock } from '../../base/clock.ts'
@@ -10,6 +11,8 @@ import { sleep, systemClock } from '../../base/clock.ts'
 export interface OtherFetcher extends AsyncDisposable {
   /** Fetches what it serves into a new folder; gives the seconds that took. */
   fetch(to: string): Promise<number>
+  /** The CPU time of both sides for each fetch so far, if that is measured. */
+  readonly cpuSeconds?: number[]
 }
 
 const readyMs = 60_000
@@ -74,4 +77,11 @@ export async function secondsOf(work: () => Promise<unknown>): Promise<number> {
   const startedMs = systemClock.monotonicMs()
   await work()
   return (systemClock.monotonicMs() - startedMs) / 1_000
+}
+
+/** The CPU time that these processes have used so far. Zero except on Linux. */
+export async function cpuSecondsOf(pids: readonly (number | undefined)[]): Promise<number> {
+  const stats = await Promise.all(pids.map((pid) => readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '')))
+  const ticks = stats.flatMap((stat) => stat.slice(stat.lastIndexOf(')')).split(' ').slice(12, 14))
+  return ticks.reduce((sum, count) => sum + Number(count), 0) / 100
 }

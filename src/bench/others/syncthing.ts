@@ -3,7 +3,7 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { systemClock } from '../../base/clock.ts'
-import { freePort, type OtherFetcher, Program, run, until } from './program.ts'
+import { cpuSecondsOf, freePort, type OtherFetcher, Program, run, until } from './program.ts'
 
 const apiKey = 'bench'
 const settings = {
@@ -23,6 +23,7 @@ const fetchMs = 120_000
 
 export interface Node {
   id: string
+  pid: number | undefined
   address: string
   ask(method: string, path: string, body?: object): Promise<Record<string, unknown>>
 }
@@ -54,7 +55,10 @@ export async function startSyncthing(command: string, directory: string, source:
   }
   const status = (node: Node, id: string) => node.ask('GET', `db/status?folder=${id}`)
   let runs = 0
+  const cpuSeconds: number[] = []
+  const cpu = (): Promise<number> => cpuSecondsOf([server.pid, fetcher.pid])
   return {
+    cpuSeconds,
     async fetch(to) {
       const id = `run-${runs++}`
       await mkdir(join(dirname(source), '.stfolder'), { recursive: true })
@@ -65,12 +69,14 @@ export async function startSyncthing(command: string, directory: string, source:
       await share(fetcher, id, to, 'receiveonly')
       await until('Syncthing pulls', async () => (await status(fetcher, id)).state === 'syncing', fetchMs)
       const startedMs = systemClock.monotonicMs()
+      const cpuBefore = await cpu()
       const isHere = async () => {
         const { needBytes, state } = await status(fetcher, id)
         return needBytes === 0 && state === 'idle'
       }
       await until('Syncthing has fetched', isHere, fetchMs)
       const seconds = (systemClock.monotonicMs() - startedMs) / 1_000
+      cpuSeconds.push((await cpu()) - cpuBefore)
       // Or the next run would find all of it here.
       for (const node of [fetcher, server]) await node.ask('DELETE', `config/folders/${id}`)
       return seconds
@@ -108,7 +114,7 @@ async function startNode(command: string, home: string, scope: AsyncDisposableSt
   const api = `--gui-address=127.0.0.1:${apiPort}`
   const args = ['serve', `--home=${home}`, '--no-browser', api, `--gui-apikey=${apiKey}`]
   // Or it runs in a child that it watches over, which would outlive it.
-  scope.use(new Program(command, args, { STMONITORED: 'yes', STNOUPGRADE: '1' }))
+  const { pid } = scope.use(new Program(command, args, { STMONITORED: 'yes', STNOUPGRADE: '1' }))
   const ask: Node['ask'] = async (method, what, body) => {
     const answer = await fetch(`http://127.0.0.1:${apiPort}/rest/${what}`, {
       method,
@@ -120,5 +126,5 @@ async function startNode(command: string, home: string, scope: AsyncDisposableSt
     return text ? JSON.parse(text) : {}
   }
   await until('Syncthing runs', async () => Boolean((await ask('GET', 'system/status')).myID))
-  return { id: String((await ask('GET', 'system/status')).myID), address, ask }
+  return { id: String((await ask('GET', 'system/status')).myID), pid, address, ask }
 }

@@ -57,7 +57,7 @@ export const registerBench: Register = (parent) =>
       ['--period <time>', 'idle, work: length of the initial idle period and of each run (default 2m)'],
       [
         '--rows <names>',
-        'growth: any of edit,start,gc,add,file,deep,locked; s3: any of small,large,listing; mount: any of seek,read,list,write,memory,change; work: any of plain,private,lean,holder (default: all)',
+        'growth: any of edit,start,gc,add,file,deep,locked; s3: any of small,large,listing,rclone; mount: any of seek,read,list,write,memory,change; work: any of plain,private,lean,holder (default: all but rclone)',
       ],
       ['--scales <numbers>', 'growth: any of 1,10,100 (default: all)'],
       ['--conflicts <count>', 'growth: repeat the edit with this many conflicts; 0 skips that (default 10000)'],
