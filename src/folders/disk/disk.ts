@@ -377,7 +377,9 @@ export class Disk implements FolderDisk {
   async #rehashSlice(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
     const beganMs = clock.monotonicMs()
-    if (this.#scanning.isScanned) await this.#rehash.slice({ signal })
+    // Saves keep this worker awake, and must not make it read the whole folder more often than when idle.
+    const isDone = this.#scanning.reliesOnWatcher && this.#rehash.isDoneForBatch
+    if (this.#scanning.isScanned && !isDone) await this.#rehash.slice({ signal })
     return whileActive(rehashPauseMs(clock.monotonicMs() - beganMs), { unless: this.#rehash.isOverdue })
   }
 

@@ -31,14 +31,19 @@ export class Rehash {
 
   constructor(deps: RehashDeps) {
     this.#deps = deps
-    const { memory, clock } = deps
+    const { memory } = deps
     const isEmpty = memory.all().take(1).toArray().length === 0
-    this.isOverdue = !isEmpty && batchAt(memory.rehash.doneAtMs ?? 0) !== batchAt(clock.nowMs())
+    this.isOverdue = !isEmpty && !this.isDoneForBatch
   }
 
   /** When the last pass ended. After a crash it may be an earlier one. */
   get doneAtMs(): number | undefined {
     return this.#unstoredAtMs ?? this.#deps.memory.rehash.doneAtMs
+  }
+
+  /** A pass has ended since the last batch of checks began. */
+  get isDoneForBatch(): boolean {
+    return batchAt(this.doneAtMs ?? 0) === batchAt(this.#deps.clock.nowMs())
   }
 
   async close(): Promise<void> {

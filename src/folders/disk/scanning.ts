@@ -43,10 +43,10 @@ export class Scanning {
 
   /** True if the watcher can be relied on, and a scan has found whatever it missed. */
   get mayPause(): boolean {
-    return this.#reliesOnWatcher && this.#deps.finding.again.size === 0
+    return this.reliesOnWatcher && this.#deps.finding.again.size === 0
   }
 
-  get #reliesOnWatcher(): boolean {
+  get reliesOnWatcher(): boolean {
     const { scansAlways, activity, clock } = this.#deps
     if (scansAlways || !activity || !this.isScanned || activity.parentEvents !== this.#scannedEvents) return false
     return this.#coverage === 'full' && clock.monotonicMs() >= this.#distrustedUntilMs
@@ -123,7 +123,7 @@ export class Scanning {
   }
 
   get #scanEveryMs(): number {
-    if (this.#reliesOnWatcher) return times.batchEveryMs
+    if (this.reliesOnWatcher) return times.batchEveryMs
     return scanPauseMs(this.last ?? { files: 0, tookMs: 0 }, this.#coverage)
   }
 

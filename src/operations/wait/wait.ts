@@ -67,7 +67,8 @@ async function waitForWork(deps: WaitDeps, { folder, timeoutMs, ...options }: Wa
   // A hub, or a peer of an open network, has no folders and no copies.
   if (components.members.standing === 'none' && folder === undefined) return { folders: [], pins: 0 }
   requireMember(components)
-  deps.activities?.machine.note()
+  // Each folder is scanned below. An event for the disks would cause a second scan.
+  for (const part of [deps.activities?.members, deps.activities?.store]) part?.note()
   let waiting: Waiting | undefined
   const run = (signal: AbortSignal): Promise<Settled> => {
     waiting = new Waiting(deps, signal, options.onProgress)
