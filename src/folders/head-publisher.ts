@@ -30,7 +30,7 @@ interface Folder {
   readonly disk: FolderDisk
   readonly replication: {
     head(): Pick<Head, 'isWhole' | 'keeps' | 'grouped' | 'acceptsPushes'>
-    readonly pushes: Pick<Pushes, 'delaysHead' | 'due' | 'checkpoint'>
+    readonly pushes: Pick<Pushes, 'delaysHead' | 'awaitsCheckpoint' | 'due' | 'checkpoint'>
     onGrouped(listener: () => void): void
     untilFetchable(signal: AbortSignal): Promise<void>
   }
@@ -70,9 +70,7 @@ export class HeadPublisher extends WakeableWorker {
     const { pushes } = folder.replication
     pushes.due.add(() => this.wake())
     this.#stops = [
-      deps.records.beforeListingHeads(folder.options.id, () =>
-        Promise.all([this.#publishWithheld(), pushes.checkpoint()]),
-      ),
+      deps.records.beforeListingHeads(folder.options.id, () => this.#prepareListing()),
       deps.membership.onChange(() => void this.#publishWithheld()),
     ]
   }
@@ -102,12 +100,23 @@ export class HeadPublisher extends WakeableWorker {
     await this.#turns.run(async () => {})
   }
 
+  /** The head of a private folder names its grouped state, which the checkpoint changes. */
+  async #prepareListing(): Promise<void> {
+    const { pushes } = this.#folder.replication
+    const { awaitsCheckpoint } = pushes
+    await Promise.all([this.#publishWithheld(), pushes.checkpoint()])
+    if (awaitsCheckpoint) await this.#publishUrgently()
+  }
+
   /** Never throws. If it fails, the worker retries. */
   async #publishWithheld(): Promise<void> {
     const { replication, state, isKnown } = this.#folder
     // The last run may have ended while it withheld one. A view never takes a step, and has no head.
     const isFirst = this.#noted !== '' && this.#told === '' && state.cid !== undefined && isKnown === true
-    if (!isFirst && this.#withheldSinceMs === undefined && !replication.pushes.delaysHead) return
+    if (isFirst || this.#withheldSinceMs !== undefined || replication.pushes.delaysHead) await this.#publishUrgently()
+  }
+
+  async #publishUrgently(): Promise<void> {
     this.#withheldSinceMs = Number.NEGATIVE_INFINITY
     const publish = (signal: AbortSignal): Promise<StepResult> =>
       abortable(this.step(signal, { isUrgent: true }), signal)

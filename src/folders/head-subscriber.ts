@@ -288,7 +288,9 @@ export class HeadSubscriber extends WakeableWorker {
     const { membership } = this.#deps
     const others = membership.view().members.filter(({ peer }) => peer !== membership.self)
     const isComplete = others.length > 0 && !others.some(({ peer }) => this.#isAway(peer))
-    return isComplete && !this.#failure && this.#earlier.areMerged
+    // A state of a private folder cannot be merged before it is grouped, and may have edits that this machine has pushed.
+    const hasUngrouped = this.#folder.others.some(({ root, grouped }) => grouped && !grouped.equals(root))
+    return isComplete && !hasUngrouped && !this.#failure && this.#earlier.areMerged
   }
 
   /** A machine may be lost with its last change, or all have closed the folder: what members keep of it is there all the same. */

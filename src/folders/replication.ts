@@ -54,7 +54,7 @@ export class FolderReplication implements AsyncDisposable {
     folder.state.requireUpgraded = (feature, options) => pool.upgrades.requireForm3(feature, options)
     const expiry =
       folder.access === 'write' && !isView ? [new VersionExpiry(folder, deps), new HistoryBudget(folder, deps)] : []
-    this.workers = [this.set.worker, ...expiry, ...(this.set.isSealed ? [] : [this.#legacyWorker()])]
+    this.workers = [this.set.worker, ...expiry, this.#legacyWorker()]
   }
 
   /** What this machine tells the others about its copy. */
@@ -63,7 +63,7 @@ export class FolderReplication implements AsyncDisposable {
     return {
       isWhole: isWhole && this.#countsWhole,
       keeps,
-      acceptsPushes: this.pushes.isEnabled,
+      acceptsPushes: this.pushes.accepts,
       ...(this.set.isSealed && { grouped: this.set.covered }),
     }
   }

@@ -11,11 +11,14 @@ import { linksOf } from '../files/unixfs/links.ts'
 import { AllFolders } from '../folders/all-folders.ts'
 import { Conversions } from '../folders/conversion/conversions.ts'
 import { Folders } from '../folders/folders.ts'
+import type { FoldersDeps } from '../folders/folders-deps.ts'
 import type { OpenDisk } from '../folders/private/private-folder.ts'
 import { PrivateFolders } from '../folders/private/private-folders.ts'
 import { FolderRecords } from '../folders/records.ts'
 import { Headroom } from '../folders/space/headroom.ts'
 import type { Config } from '../home/config.ts'
+import { levelIn } from '../rights/state.ts'
+import { isPrivateId } from '../rights/statement.ts'
 import { blockSpace, type DiskSpace } from '../store/disk-space.ts'
 import type { Store } from '../store/open.ts'
 import type { Components } from './assemble.ts'
@@ -57,6 +60,11 @@ export async function openFolders(deps: FoldersPorts, components: Components): P
     onNews: () => observer?.folderChanged(),
   }
   const { members, records, exchange, pins, circles, ledger, keys, sealed, openVault } = components
+  const staging: NonNullable<FoldersDeps['staging']> = {
+    call: (...given) => deps.staging()?.call(...given) ?? Promise.reject(new Error('this peer is starting')),
+    isLimited: () => settings()['limit.upload'] > 0 || settings()['limit.download'] > 0,
+    isWriter: (id, peer) => !isPrivateId(id) || levelIn(ledger.state, id, peer) === 'write',
+  }
   const table = store.table('folders')
   const plainRecords = new FolderRecords(records, (author, atMs) => ledger.wasAdmin(author, atMs))
   await using scope = new Scope()
@@ -70,17 +78,14 @@ export async function openFolders(deps: FoldersPorts, components: Components): P
       measure: async (cid, { earlier, ...options } = {}) =>
         earlier ? measureLaterDag(store, cid, earlier, options) : (await measureDag(store, cid, options)).dagBytes,
       records: plainRecords,
-      staging: {
-        call: (...given) => deps.staging()?.call(...given) ?? Promise.reject(new Error('this peer is starting')),
-        isLimited: () => settings()['limit.upload'] > 0 || settings()['limit.download'] > 0,
-      },
+      staging,
       isJoining: () => settings().bootstrap.length > 0 && members.view().members.length < 2,
       beforeRename: async (from, to) => await beforeFolderRename?.(components, from, to),
       openDisk: (state, options) => ports.openDisk({ store, table }, state, options),
     }),
   )
   const isForgotten: Components['members']['isForgotten'] = (peer) => members.isForgotten(peer)
-  const parts = { table, exchange, ledger, keys, sealed, openVault, isForgotten, linksOf }
+  const parts = { table, exchange, ledger, keys, sealed, openVault, isForgotten, linksOf, staging }
   const hidden = await PrivateFolders.open({ ...ports, ...circles.vault, ...parts })
   const both = { plain, private: hidden, table, records: plainRecords, fetcher: exchange, pins }
   const all = new AllFolders(plain, plainRecords, hidden, new Conversions({ ...ports, ...circles.readable, ...both }))

@@ -49,7 +49,7 @@ export async function openObjects(
   )
   const answer: AnswerCall = async (bytes, from, options) => {
     const request = stageRequests.decode(bytes)
-    const edited = request.edit && folders.plain.all().find(({ ids }) => ids.includes(request.id))
+    const edited = request.edit && folders.all().find(({ ids }) => ids.includes(request.id))
     return stageAnswers.encode({
       receipt: await edited?.replication.pushes.receive(request, from, options),
       noRoom: request.edit ? undefined : await staging.stage(request, from, options),

@@ -69,6 +69,8 @@ export interface FolderSet extends StoredSet {
   ): Promise<Listed | undefined>
   /** The current state is about to become `next` by a commit. For each of its manifests, these machines have staged it. */
   noteStaged(next: OpaqueState, stagers: Parts): void
+  /** For stored blocks of a private folder that came as plaintext: holding their ciphertext then takes no second copy. */
+  recognize(blocks: readonly Block[], options: Abortable): Promise<void>
   /** The key of a group that lists a block. */
   groupOf(block: CID): string | undefined
   /** The members that hold some of the folder. */

@@ -7,6 +7,7 @@ import { planPush } from '../../src/folders/replication/push-plan.ts'
 const member = fc.record({
   liveness: fc.constantFrom('alive', 'alive', 'suspect', 'dead'),
   accepts: fc.boolean(),
+  depends: fc.boolean(),
   holds: fc.boolean(),
 })
 
@@ -15,12 +16,19 @@ test('a push reaches every holder that is here, and makes as many copies as an a
   const check = (drawn, copies) => {
     const members = drawn.map((one, at) => ({ ...one, peer: `${at}`, state: 'joined', capacity: 1 }))
     const having = (flag) => new Set(members.filter((one) => one[flag]).map(({ peer }) => peer))
-    const plan = planPush({ self: '0', members, accepting: having('accepts'), holders: having('holds'), copies })
+    const plan = planPush({
+      self: '0',
+      members,
+      accepting: having('accepts'),
+      dependent: having('depends'),
+      holders: having('holds'),
+      copies,
+    })
     if (!plan) return
     plans++
     const present = members.slice(1).filter(({ liveness }) => liveness !== 'dead')
     assert.ok(plan.targets.every((peer) => peer !== '0' && members[peer].accepts))
-    assert.ok(present.every(({ peer, holds }) => !holds || plan.targets.includes(peer)))
+    assert.ok(present.every(({ peer, holds, depends }) => !(holds || depends) || plan.targets.includes(peer)))
     assert.ok(plan.targets.length >= Math.max(1, Math.min(copies - 1, present.length)))
     assert.equal(plan.reachesAll, plan.targets.length === members.length - 1)
   }

@@ -2,7 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CallLine } from '../../src/core/calls/line.ts'
+import { Rehash } from '../../src/folders/disk/rehash.ts'
 import { folderLimits } from '../../src/folders/limits.ts'
+import { Pushes } from '../../src/folders/replication/pushes.ts'
 import { poolFolder } from '../../src/sim/pool/workload.ts'
 import { client } from '../objects/buckets.ts'
 import { fileOf, worldOf } from './world.ts'
@@ -23,6 +25,14 @@ async function restedWorld(machines = [whole, whole, whole], options = {}) {
   const world = await worldOf(machines, { groupBytes: 1e8, ...options })
   await save(world, world[0], 'first', 2 * folderLimits.checkpointMs)
   return world
+}
+
+function plainAndPrivate(name, check) {
+  for (const isPrivate of [false, true])
+    test(`${name} (${isPrivate ? 'private' : 'plain'})`, async () => {
+      using world = await restedWorld(undefined, { isPrivate })
+      await check(world)
+    })
 }
 
 /** The result gives the sums over all machines since this call. */
@@ -87,8 +97,7 @@ test('a small PUT is answered after two commits in sequence', async (t) => {
   assert.ok(world.holders(fileOf('last', 4_096).cid) >= 2)
 })
 
-test('status, risk and wait bring the checkpoint forward, on any machine', async () => {
-  using world = await restedWorld()
+plainAndPrivate('status, risk and wait bring the checkpoint forward, on any machine', async (world) => {
   const questions = [
     async (machine) => {
       const { state, replication } = await statusAt(world, machine)
@@ -107,19 +116,19 @@ test('status, risk and wait bring the checkpoint forward, on any machine', async
     }
 })
 
-test('a pushed edit survives the loss of its author and a power cut everywhere else', async () => {
-  using world = await restedWorld()
+plainAndPrivate('a pushed edit survives the loss of its author and a power cut everywhere else', async (world) => {
+  const has = ({ program }, { cid }) => program.folder.store.has(cid)
   const { cluster } = world
   const [author, ...rest] = world
   const files = [await save(world, author, 'earlier'), await save(world, author, 'later', 0)]
-  assert.ok(await cluster.time.run(500, () => world.holders(files[1].cid) === 3))
+  assert.ok(await cluster.time.run(500, () => world.every((machine) => has(machine, files[1]))))
   assert.ok(!world.some(isGrouped))
   cluster.wipe(author.peer)
   for (const { peer } of rest) cluster.crash(peer, { power: true })
   await cluster.startAll(rest.map(({ peer }) => peer))
   await world.pass(0, 2)
   for (const machine of rest) {
-    assert.ok(isGrouped(machine) && files.every(({ cid }) => machine.holds(cid)))
+    assert.ok(isGrouped(machine) && files.every((file) => has(machine, file)))
     assert.deepEqual(
       [...machine.disk.tree].filter(([path]) => path !== 'keep'),
       [['letter', `${files[1].cid}`]],
@@ -128,16 +137,17 @@ test('a pushed edit survives the loss of its author and a power cut everywhere e
   }
 })
 
-test('the others take the checkpoint of an author that has gone silent, and are not safe before', async () => {
-  using world = await restedWorld()
-  await save(world, world[0], 'last')
-  world[0].cutOff()
-  assert.notEqual((await statusAt(world, world[1])).replication.state, 'safe')
-  assert.ok(await world.cluster.time.run(40_000, () => world.slice(1).every(isGrouped)))
-})
+plainAndPrivate(
+  'the others take the checkpoint of an author that has gone silent, and are not safe before',
+  async (world) => {
+    await save(world, world[0], 'last')
+    world[0].cutOff()
+    assert.notEqual((await statusAt(world, world[1])).replication.state, 'safe')
+    assert.ok(await world.cluster.time.run(40_000, () => world.slice(1).every(isGrouped)))
+  },
+)
 
-test('an author takes its checkpoint when it stops', async () => {
-  using world = await restedWorld()
+plainAndPrivate('an author takes its checkpoint when it stops', async (world) => {
   await save(world, world[0], 'last')
   assert.ok(!world.some(isGrouped))
   await world.call(world.cluster.stop(world[0].peer))
@@ -152,15 +162,54 @@ test('an edit is grouped at once if a receipt is missing', async (t) => {
   assert.equal(world[2].disk.tree.get('letter'), `${cid}`)
 })
 
-test('a holder without a directory, and the holders of a lean file, get an edit at once', async () => {
-  for (const machines of [
-    [whole, whole, {}],
-    [{ role: 'lean' }, whole, whole],
-  ]) {
-    using world = await restedWorld(machines)
-    const { cid } = await save(world, world[0], 'last')
-    assert.ok(isGrouped(world[0]) && world.slice(1).every((machine) => machine.holds(cid)))
-  }
+test('a holder without a directory gets an edit at once', async () => {
+  using world = await restedWorld([whole, whole, {}])
+  const { cid } = await save(world, world[0], 'last')
+  assert.ok(isGrouped(world[0]) && world.holders(cid) === 3)
+})
+
+test('a lean author keeps every pushed version until the checkpoint, and none afterwards', async () => {
+  using world = await restedWorld([{ role: 'lean' }, whole, whole])
+  const files = [await save(world, world[0], 'earlier'), await save(world, world[0], 'later')]
+  await world.call(world[0].program.collect())
+  assert.ok(!isGrouped(world[0]) && files.every(({ cid }) => world.holders(cid) === 3))
+  await world.call(world[0].program.peer.wait())
+  await world.pass(0, 2)
+  assert.ok(files.every(({ cid }) => world.holders(cid) === 2 && !world[0].holds(cid)))
+})
+
+test('a private edit is pushed only between writers, which store it once', async (t) => {
+  using world = await restedWorld(undefined, { isPrivate: true, copies: 2 })
+  const [author, writer, former] = world
+  const storedBytes = () => writer.program.store.stats().inlineBytes
+  const before = storedBytes()
+  await save(world, author, 'pushed')
+  assert.ok(!isGrouped(author))
+  await world.call(author.program.peer.wait())
+  assert.ok(storedBytes() - before < 30_000)
+  const { mock } = t.mock.method(Pushes.prototype, 'receive')
+  await world.call(author.program.peer.folders.revoke(poolFolder.name, former.peer.peer))
+  await world.pass(0, 4)
+  const { cid } = await save(world, author, 'secret', 2_000)
+  assert.equal(writer.disk.tree.get('letter'), `${cid}`)
+  assert.ok(mock.calls.every((call) => call.this === writer.program.folder.replication.pushes))
+  const { state, replication } = writer.program.folder
+  const request = { edit: { base: state.cid, state: state.cid }, blocks: [], contentBytes: 0 }
+  const receiptFor = ({ peer }) => world.call(replication.pushes.receive(request, peer.peer, {}))
+  assert.deepEqual([await receiptFor(author), await receiptFor(former)], [state.cid, undefined])
+})
+
+test('a reader of a private folder that gets no push has the edit at once', async () => {
+  using world = await restedWorld([whole, whole, { role: 'lean' }], { isPrivate: true, copies: 2 })
+  const { cid } = await save(world, world[0], 'last')
+  assert.equal(world[2].disk.tree.get('letter'), `${cid}`)
+})
+
+test('saves cause no second rehash within a batch of checks', async (t) => {
+  using world = await restedWorld([whole])
+  const { mock } = t.mock.method(Rehash.prototype, 'slice')
+  for (let count = 0; count < 45; count++) await save(world, world[0], `${count}`, 60_000)
+  assert.equal(mock.callCount(), 1)
 })
 
 test('a machine that gets no push hears of the edit at once', async () => {
@@ -191,4 +240,15 @@ test('a listing makes no head for a machine that only reads the folder', async (
     world[0].program.folder.others.map(({ peer }) => peer),
     [world[1].peer.peer],
   )
+})
+
+plainAndPrivate('a purge frees the content on the machine that shared the folder', async (world) => {
+  const [{ program, disk }, other] = world
+  const { cid } = await save(world, world[0], 'purged')
+  await save(world, other, 'later')
+  disk.remove('letter')
+  await world.pass()
+  await world.call(program.purge('letter'))
+  await world.pass(0, 4)
+  assert.ok(!program.folder.store.has(cid))
 })

@@ -43,7 +43,7 @@ function withShorthands(program, { clock }) {
 }
 
 /** `machines`: the role and capacity of each. The first shares the folder, unless it is a holder. */
-export async function worldOf(machines, { copies = 3, ...options } = {}) {
+export async function worldOf(machines, { copies = 3, isPrivate = false, ...options } = {}) {
   const [disks, spaces] = [new Map(), new Map()]
   const start = async (ports) => {
     const disk = disks.get(ports.name) ?? new UserDisk(ports, new Map(), { isPlain: true })
@@ -90,8 +90,14 @@ export async function worldOf(machines, { copies = 3, ...options } = {}) {
   const all = []
   for (const machine of machines) all.push(await add(machine))
   assert.ok(await time.run(600_000, () => new Set(all.map(({ program }) => program.epoch)).size === 1))
-  for (const [at, { role = 'holder' }] of machines.entries())
-    if (role !== 'holder') await call(all[at].program[at === 0 ? 'share' : 'open'](poolFolder, role, 30 * dayMs))
+  for (const [at, { role = 'holder' }] of machines.entries()) {
+    if (role === 'holder') continue
+    if (isPrivate && at > 0) {
+      await call(all[0].program.peer.folders.grant(poolFolder.name, all[at].peer.peer))
+      await time.run(5_000)
+    }
+    await call(all[at].program[at === 0 ? 'share' : 'open']({ ...poolFolder, isPrivate }, role, 30 * dayMs))
+  }
   await time.run(15_000)
   /** Skips time, lets the work that has become due run, and collects garbage. */
   const pass = async (skipMs = 0, times = 1) => {

@@ -32,7 +32,10 @@ export type OpenDisk = (
 ) => ReturnType<FoldersDeps['openDisk']>
 
 export interface PrivateFolderDeps
-  extends Pick<FoldersDeps, 'membership' | 'rights' | 'copies' | 'machine' | 'clock' | 'random' | 'log' | 'headroom'> {
+  extends Pick<
+    FoldersDeps,
+    'membership' | 'rights' | 'copies' | 'machine' | 'clock' | 'random' | 'log' | 'headroom' | 'staging'
+  > {
   store: Store
   sealed: { store: BlockStore; readable: BlockStore }
   /** That of all folders. */

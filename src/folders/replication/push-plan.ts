@@ -9,6 +9,8 @@ export interface PushSituation {
   members: readonly Pick<Member, 'peer' | 'state' | 'liveness' | 'capacity'>[]
   /** The other machines whose heads say that they accept pushes. */
   accepting: ReadonlySet<PeerId>
+  /** Machines that can read an edit only from the groups unless it is pushed: those that have a private folder open. */
+  dependent: ReadonlySet<PeerId>
   /** Of any group of the folder. */
   holders: ReadonlySet<PeerId>
   copies: number
@@ -21,7 +23,14 @@ export interface PushPlan {
 }
 
 /** Undefined if an append could make a copy on a machine that the push would not reach. */
-export function planPush({ self, members, accepting, holders, copies }: PushSituation): PushPlan | undefined {
+export function planPush({
+  self,
+  members,
+  accepting,
+  dependent,
+  holders,
+  copies,
+}: PushSituation): PushPlan | undefined {
   // A checkpoint is requested by a listing, which only reaches members that give space.
   if (!members.some(({ peer, capacity }) => peer === self && capacity > 0)) return undefined
   if (members.some(({ state }) => state === 'leaving')) return undefined
@@ -30,6 +39,7 @@ export function planPush({ self, members, accepting, holders, copies }: PushSitu
   if (targets.length === 0 || targets.length > folderLimits.pushTargetsMax) return undefined
   const missed = others.filter(({ peer }) => !targets.includes(peer))
   const hasAllHolders = holders.size >= copies && holders.isSubsetOf(new Set([self, ...targets]))
-  if (!hasAllHolders && missed.some(({ liveness }) => liveness !== 'dead')) return undefined
+  if (missed.some(({ peer, liveness }) => liveness !== 'dead' && (!hasAllHolders || dependent.has(peer))))
+    return undefined
   return { targets, reachesAll: missed.length === 0 }
 }

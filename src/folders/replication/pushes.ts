@@ -54,12 +54,17 @@ export class Pushes implements AsyncDisposable {
     this.#scope.defer(set.onCovered(() => void (set.covered?.equals(folder.state.cid) && this.#end())))
   }
 
-  /** True if this machine sends and accepts pushes. Custody protects only what is in groups, so restricted roles exclude them. */
-  get isEnabled(): boolean {
-    const { options, state, access } = this.#folder
+  /** Only a state with all versions keeps the pushed content. */
+  get accepts(): boolean {
+    return this.#isEnabled && this.#folder.state.roots.keeps === 'all'
+  }
+
+  /** Custody protects only what is in groups, so restricted roles exclude pushes. */
+  get #isEnabled(): boolean {
+    const { options, access } = this.#folder
     const { staging, rights } = this.#deps
-    const isWhole = state.roots.keeps === 'all' && !options.isPaused && !options.isView && access === 'write'
-    return isWhole && !this.#set.isSealed && !rights?.isRestricted && staging?.isLimited() === false
+    const isWriter = !options.isPaused && !options.isView && access === 'write'
+    return isWriter && !rights?.isRestricted && staging?.isLimited() === false
   }
 
   /** The machine that has pushed the present state, whatever its head says. */
@@ -86,12 +91,13 @@ export class Pushes implements AsyncDisposable {
     { signal }: Abortable,
   ): Promise<CID | undefined> {
     const { state, options, isKnown } = this.#folder
-    if (!edit || !this.isEnabled || !isKnown || ![edit.base, edit.state].some((cid) => cid.equals(state.cid)))
-      return undefined
+    if (!this.accepts || !this.#deps.staging!.isWriter(options.id, from)) return undefined
+    if (!edit || !isKnown || ![edit.base, edit.state].some((cid) => cid.equals(state.cid))) return undefined
     const verified = blocks.map(({ cid, bytes }) => Block.verify(cid, bytes))
     using _room = await this.#deps.headroom?.roomOf(options.id).claim(contentBytes)
     this.#incoming = { state: edit.state, from }
     await state.joinPushed(edit.state, verified, { signal })
+    await this.#set.recognize(verified, { signal })
     if (this.#isClosed || !edit.state.equals(state.cid)) return undefined
     // Its head may have come first.
     if (!this.#series && !this.#set.covered?.equals(state.cid)) this.#extend({ isAuthor: false })
@@ -128,13 +134,16 @@ export class Pushes implements AsyncDisposable {
   }
 
   #noteChange(): void {
-    const { state, others } = this.#folder
-    const { membership, copies, log } = this.#deps
+    const { state, others, options } = this.#folder
+    const { membership, copies, staging, log } = this.#deps
     const { edited } = state
     this.#needsHead = false
     if (this.author) return void this.#extend({ isAuthor: false })
-    const accepting = new Set(others.flatMap(({ peer, acceptsPushes }) => (acceptsPushes ? [peer] : [])))
-    const cluster = { self: membership.self, members: membership.members(), copies: copies(), accepting }
+    const accepting = new Set(
+      others.flatMap(({ peer, acceptsPushes }) => (acceptsPushes && staging?.isWriter(options.id, peer) ? [peer] : [])),
+    )
+    const dependent = new Set(this.#set.isSealed ? others.map(({ peer }) => peer) : [])
+    const cluster = { self: membership.self, members: membership.members(), copies: copies(), accepting, dependent }
     const plan = edited && this.#mayPush(edited) && planPush({ ...cluster, holders: this.#set.holders() })
     if (!plan) return void this.#end()
     this.#needsHead = !plan.reachesAll
@@ -156,7 +165,7 @@ export class Pushes implements AsyncDisposable {
     // Members of release e252ece count whole states.
     const isOrdinary = this.#folder.isKnown === true && !this.#folder.state.roots.whole && !mayHaveLocks(after.state)
     const isSmall = contentBytes <= folderLimits.pushBytesMax && before.state.form === after.state.form
-    return this.isEnabled && hasBase && isOrdinary && isSmall
+    return this.#isEnabled && hasBase && isOrdinary && isSmall
   }
 
   /** Throws unless every target has given a receipt. */
@@ -164,6 +173,10 @@ export class Pushes implements AsyncDisposable {
     const { state, options } = this.#folder
     const { store, staging } = this.#deps
     const content = (await this.#set.blocksOf(contents, {})).filter((cid) => !this.#set.groupOf(cid))
+    await this.#copyIntoStore(
+      content.filter((cid) => !store.has(cid)),
+      contentBytes,
+    )
     const cids = [...content, ...(await nodesSince(state.nodes, after.state.top, before.state.top)), after.cid]
     const sizeBytes = cids.reduce((sum, cid) => sum + (store.sizeOf(cid) ?? 0), 0)
     if (sizeBytes > 2 * folderLimits.pushBytesMax) throw new Error('it changes too much of the file list')
@@ -179,6 +192,17 @@ export class Pushes implements AsyncDisposable {
     }
     await Promise.all(targets.map(push))
     series.unanswered--
+  }
+
+  /** The next edit destroys the content of a lean file, and the checkpoint needs it. The root of the write keeps it until then. */
+  async #copyIntoStore(blocks: readonly CID[], sizeBytes: number): Promise<void> {
+    if (blocks.length === 0) return
+    const { store, headroom } = this.#deps
+    using _room = await headroom?.roomOf(this.#folder.options.id).claim(sizeBytes)
+    using lease = store.lease('a pushed edit')
+    await using writer = store.writer(lease)
+    for (const cid of blocks) await writer.put(await this.#set.readable.get(cid))
+    await writer.flush()
   }
 
   /** An author counts from its first edit. A receiver counts from the last, so that it adopts only what a lost author has left. */

@@ -2,6 +2,7 @@
 // Types only; they are structural, so that the folder can own its replication without an import cycle.
 
 import type { Log } from '../../base/log.ts'
+import type { PeerId } from '../../core/peer.ts'
 import type { Calls, Table } from '../../core/ports.ts'
 import type { Rights } from '../../core/rights.ts'
 import type { ReplicatedFolder } from '../../pins/folder-set.ts'
@@ -28,7 +29,11 @@ export interface ReplicationDeps extends KeepingDeps {
   /** Default: everybody is an admin. */
   rights?: Rights | undefined
   /** Sends pushes. They bypass the limits of block traffic, so a machine with such a limit has none. */
-  staging?: Pick<Calls, 'call'> & { isLimited: () => boolean }
+  staging?: Pick<Calls, 'call'> & {
+    isLimited: () => boolean
+    /** A push is plaintext, so in a private folder it passes only between machines that may write it now. */
+    isWriter: (id: string, peer: PeerId) => boolean
+  }
   headroom?: Headroom
   table: Table
   log: Log

@@ -212,6 +212,13 @@ export class FolderGroups extends LiveSet implements FolderSet {
     return { manifests: built.map(({ root }) => root), blocks: pushed, last, sizeBytes, nodes }
   }
 
+  async recognize(blocks: readonly Block[], options: Abortable): Promise<void> {
+    await this.deps.sealing?.seal(
+      blocks.map(({ cid, bytes }) => entryOf(cid, bytes.byteLength)),
+      options,
+    )
+  }
+
   holders(): Set<PeerId> {
     return new Set(this.records.values().flatMap(({ holders }) => holders))
   }
