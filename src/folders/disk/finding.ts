@@ -271,7 +271,11 @@ export class Finding {
 
   /** Only a large rename takes several commits. After a crash between them, the rest repeats edits that the state has. */
   async #record(changes: readonly Change[]): Promise<void> {
-    for (const some of groupsOf(changes, limits.folderSmallEditsAtOnce)) await this.#deps.memory.write(some)
+    const areIndependent = changes.every(
+      (change) => 'known' in change || 'forget' in change || 'directoryTimes' in change,
+    )
+    for (const some of areIndependent ? groupsOf(changes, limits.folderSmallEditsAtOnce) : [changes])
+      await this.#deps.memory.write(some)
   }
 
   /** One for each path, in order, and then those that end the old names of shared parents. */

@@ -31,7 +31,9 @@ export class LossWindow {
       last &&
       nowMs - last.lastMs < massLimits.pauseMs &&
       nowMs - last.firstMs < massLimits.checkpointMs &&
-      filesIn(before) <= filesIn(last)
+      filesIn(before) <= filesIn(last) &&
+      // A checkpoint from before a rename cannot count the loss of the renamed files.
+      lost.filter((dot) => !hasSeen(last.state.vector, dot)).length < massLimits.buildingFiles
     if (!continues) this.checkpoints.push({ ...before, firstMs: nowMs, lastMs: nowMs, lost: [] })
     const newest = this.checkpoints.at(-1)!
     extend(newest, { lastMs: nowMs, lost: lost.filter((dot) => hasSeen(newest.state.vector, dot)) })

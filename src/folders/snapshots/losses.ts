@@ -49,7 +49,7 @@ export function versionOf({ dot }: FileEntry, row: Row | undefined): Version | u
   return row?.past.find((version) => isSameDot(version.dot, dot))
 }
 
-/** The versions of files that were replaced, deleted or moved, except in directories that have moved whole. Cheap for additions. */
+/** The versions of files that were replaced, deleted or moved, except in large directories that have moved whole. Cheap for additions. */
 export async function endedBetween(nodes: Nodes, { before, now }: Pair): Promise<Version[]> {
   const ended: Version[] = []
   const mayHaveEnded: Pair['enters'] = (name, before, now) =>
@@ -60,11 +60,14 @@ export async function endedBetween(nodes: Nodes, { before, now }: Pair): Promise
       for (const { gone, now } of some) ended.push(...gone.flatMap((entry) => versionOf(entry, now) ?? []))
     }
   }
+  // Smaller moves stay in the window: their files may be deleted next, a few at a time.
+  const filesLeast = massThreshold(before?.files ?? 0)
   const emptied: Pair[] = []
   const enters: Pair['enters'] = (name, before, now) => {
     if (!mayHaveEnded(name, before, now)) return false
-    if (!now!.files) emptied.push({ before, now, enters: mayHaveEnded })
-    return now!.files > 0
+    const isEmptied = now!.files === 0 && before!.files >= filesLeast
+    if (isEmptied) emptied.push({ before, now, enters: mayHaveEnded })
+    return !isEmptied
   }
   if (enters('', before, now)) await collect({ before, now, enters })
   for (const pair of await withoutMoved(nodes, emptied, { before, now })) await collect(pair)

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { limits } from '../../../src/core/limits.ts'
 import { Memory } from '../../../src/folders/disk/known.ts'
 import { mapLimits } from '../../../src/folders/map/limits.ts'
+import { LossWindow } from '../../../src/folders/snapshots/loss-window.ts'
 import { endedBetween } from '../../../src/folders/snapshots/losses.ts'
 import { pair } from './pair.ts'
 import { root, started } from './world.ts'
@@ -64,8 +65,13 @@ test('a crash at any write of a followed rename loses nothing, and makes no edit
   }
 })
 
-test('a directory that has moved whole is no loss, and excuses only one of two equal ones', async (t) => {
-  const { anna, files, rest } = await pair(t, { ...filesIn('a', 9), ...filesIn('b', 9), 'other/file': 'text' })
+test('a large directory that has moved whole is no loss, and excuses only one of two equal ones', async (t) => {
+  const { anna, files, rest } = await pair(t, {
+    ...filesIn('a', 120),
+    ...filesIn('b', 120),
+    ...filesIn('small', 3),
+    'other/file': 'text',
+  })
   const endedBy = async (act) => {
     const before = anna.state.state.top
     act()
@@ -73,12 +79,13 @@ test('a directory that has moved whole is no loss, and excuses only one of two e
     return (await endedBetween(anna.state.nodes, { before, now: anna.state.state.top })).length
   }
   assert.equal(await endedBy(() => anna.rename('a', 'other/a')), 0)
+  assert.equal(await endedBy(() => anna.rename('small', 'moved')), 3)
   const moveOneOfTwo = () => {
     anna.rename('b', 'c')
     files.delete('/anna/other/a')
   }
-  assert.equal(await endedBy(moveOneOfTwo), 9)
-  assert.equal(await endedBy(() => files.delete('/anna/c')), 9)
+  assert.equal(await endedBy(moveOneOfTwo), 120)
+  assert.equal(await endedBy(() => files.delete('/anna/c')), 120)
 })
 
 test('a rename in batches makes no further edit if only some of its rows were recorded', async (t) => {
@@ -106,4 +113,13 @@ test('a rename in batches makes no further edit if only some of its rows were re
     await sync()
     assert.deepEqual([anna.state.root, anna.tree, ben.tree], [renamed, filesIn('new', 20), filesIn('new', 20)])
   }
+})
+
+test('a file that keeps changing does not hide the deletion of a renamed directory', () => {
+  const window = new LossWindow()
+  const dots = (from, length) => Array.from({ length }, (_, at) => ({ writer: 'anna', count: from + at }))
+  const [first, renamed] = [301, 902].map((count) => ({ vector: new Map([['anna', count]]), top: { files: 301 } }))
+  window.add({ state: first }, dots(301, 1), 0)
+  window.add({ state: renamed }, dots(603, 300), 1_000)
+  assert.equal(window.start?.state, renamed)
 })
