@@ -30,7 +30,7 @@ interface Folder {
   readonly disk: FolderDisk
   readonly replication: {
     head(): Pick<Head, 'isWhole' | 'keeps' | 'grouped' | 'acceptsPushes'>
-    readonly pushes: Pick<Pushes, 'delaysHead' | 'awaitsCheckpoint' | 'due' | 'checkpoint'>
+    readonly pushes: Pick<Pushes, 'delaysHead' | 'due' | 'checkpoint'>
     onGrouped(listener: () => void): void
     untilFetchable(signal: AbortSignal): Promise<void>
   }
@@ -52,6 +52,7 @@ export class HeadPublisher extends WakeableWorker {
   #day = 0
   /** The last state that this machine, or another one before it, has published. */
   #toldRoot: CID | undefined
+  #toldGrouped: Head['grouped']
   #toldAtMs = Number.NEGATIVE_INFINITY
   /** Since when it has had something to tell that can wait. */
   #waitingSinceMs: number | undefined
@@ -103,9 +104,12 @@ export class HeadPublisher extends WakeableWorker {
   /** The head of a private folder names its grouped state, which the checkpoint changes. */
   async #prepareListing(): Promise<void> {
     const { pushes } = this.#folder.replication
-    const { awaitsCheckpoint } = pushes
     await Promise.all([this.#publishWithheld(), pushes.checkpoint()])
-    if (awaitsCheckpoint) await this.#publishUrgently()
+    if (this.#hasGroupedNews) await this.#publishWithheld()
+  }
+
+  get #hasGroupedNews(): boolean {
+    return this.#told !== '' && this.#folder.replication.head().grouped?.equals(this.#toldGrouped) === false
   }
 
   /** Never throws. If it fails, the worker retries. */
@@ -113,10 +117,8 @@ export class HeadPublisher extends WakeableWorker {
     const { replication, state, isKnown } = this.#folder
     // The last run may have ended while it withheld one. A view never takes a step, and has no head.
     const isFirst = this.#noted !== '' && this.#told === '' && state.cid !== undefined && isKnown === true
-    if (isFirst || this.#withheldSinceMs !== undefined || replication.pushes.delaysHead) await this.#publishUrgently()
-  }
-
-  async #publishUrgently(): Promise<void> {
+    const isWithheld = this.#withheldSinceMs !== undefined || replication.pushes.delaysHead
+    if (!isFirst && !isWithheld && !this.#hasGroupedNews) return
     this.#withheldSinceMs = Number.NEGATIVE_INFINITY
     const publish = (signal: AbortSignal): Promise<StepResult> =>
       abortable(this.step(signal, { isUrgent: true }), signal)
@@ -156,6 +158,7 @@ export class HeadPublisher extends WakeableWorker {
       await records.tell(options.id, { peer: membership.self, ...head }, { signal })
       this.#told = now
       this.#toldFacts = facts
+      this.#toldGrouped = replica.grouped
       this.#toldAtMs = clock.monotonicMs()
       this.#toldRoot = replica.grouped ?? root
     }

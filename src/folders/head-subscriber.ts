@@ -2,7 +2,7 @@
 import type { CID } from 'multiformats/cid'
 import { SharedWork, withDeadline } from '../base/abort.ts'
 import type { Activity } from '../base/activity.ts'
-import type { Clock } from '../base/clock.ts'
+import { type Clock, sleep } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../base/worker.ts'
@@ -42,6 +42,8 @@ interface Folder {
 export function mergeable(heads: Iterable<Head>): Head[] {
   return [...heads].flatMap((head) => (head.grouped === null ? [] : [{ ...head, root: head.grouped ?? head.root }]))
 }
+
+const isUngrouped = ({ root, grouped }: Head): boolean => grouped?.equals(root) === false
 
 /** What a merge of all heads has missed. */
 export interface MergeGaps {
@@ -183,6 +185,21 @@ export class HeadSubscriber extends WakeableWorker {
     return gaps
   }
 
+  /** The same, but it also waits a while for writers of a private folder that have yet to group their state. */
+  async catchUpFully(signal: AbortSignal): Promise<MergeGaps> {
+    const { clock } = this.#deps
+    const gaps = await this.catchUp(signal)
+    const isAwaited = ({ peer, root, grouped, acceptsPushes, isScanning }: Head): boolean => {
+      const isWorking = acceptsPushes === true && !isScanning && !this.#isAway(peer)
+      return isWorking && !this.#folder.state.told.has(root) && grouped!.equals(this.#heads.get(peer)?.grouped)
+    }
+    const awaited = this.#folder.others.filter(isUngrouped).filter(isAwaited)
+    const untilMs = clock.monotonicMs() + folderLimits.copiesStalledMs
+    while (awaited.some(isAwaited) && clock.monotonicMs() < untilMs)
+      await sleep(clock, folderLimits.copiesPollMs, signal)
+    return awaited.length > 0 ? await this.catchUp(signal) : gaps
+  }
+
   #join(root: CID, signal: AbortSignal): Promise<void> {
     const key = root.toString()
     const running = this.#joining.get(key)
@@ -289,7 +306,7 @@ export class HeadSubscriber extends WakeableWorker {
     const others = membership.view().members.filter(({ peer }) => peer !== membership.self)
     const isComplete = others.length > 0 && !others.some(({ peer }) => this.#isAway(peer))
     // A state of a private folder cannot be merged before it is grouped, and may have edits that this machine has pushed.
-    const hasUngrouped = this.#folder.others.some(({ root, grouped }) => grouped && !grouped.equals(root))
+    const hasUngrouped = this.#folder.others.some(isUngrouped)
     return isComplete && !hasUngrouped && !this.#failure && this.#earlier.areMerged
   }
 

@@ -36,6 +36,8 @@ export const folderLimits = {
   /** How long a listing or a shutdown waits for a checkpoint, well within the time of a call; and how often it looks. */
   checkpointWaitMs: 2_000,
   checkpointPollMs: 50,
+  /** After this part of that wait, a receiver groups the edits of a private folder in place of their author. */
+  checkpointAuthorMs: 750,
   /** How long a write waits for its head to be published. The write is durable either way. */
   publishMs: 2_000,
   /** A view outlives its last read by this long, so that a series of commands fetches the file list once. */

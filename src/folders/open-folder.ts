@@ -260,12 +260,12 @@ export class OpenFolder implements AsyncDisposable {
 
   /** Merges the newest states that can be reached, also beside a directory. */
   mergeHeads(signal: AbortSignal): Promise<MergeGaps> {
-    return this.#subscriber.catchUp(signal)
+    return this.#subscriber.catchUpFully(signal)
   }
 
   /** Merges what the others have published, and publishes it. False if this machine has no state in groups although others do. */
   async takeOver(signal: AbortSignal): Promise<boolean> {
-    await this.#subscriber.catchUp(signal)
+    await this.mergeHeads(signal)
     if (!this.state.cid) return true
     const wait = (signal: AbortSignal): Promise<void> => this.replication.untilFetchable(signal)
     await withDeadline(this.#deps.clock, folderLimits.copiesStalledMs, 'grouping', wait, { signal }).catch(() => {})

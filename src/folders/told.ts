@@ -18,6 +18,10 @@ export class Told {
     this.#included.set(root.toString(), true)
   }
 
+  has(root: CID): boolean {
+    return this.#included.get(root.toString()) === true
+  }
+
   /** Throws why a state was refused, if it was. */
   requireSound(root: CID): void {
     const refusal = this.#refused.get(root.toString())
@@ -26,7 +30,7 @@ export class Told {
 
   /** Has a state taken in, unless it was before. Throws what `join` throws. */
   async once(root: CID, join: () => Promise<void>): Promise<void> {
-    if (this.#included.get(root.toString())) return
+    if (this.has(root)) return
     this.requireSound(root)
     try {
       await join()

@@ -41,6 +41,8 @@ export interface FolderSet extends StoredSet {
   /** Calls back after each change of `covered` to a new state. The returned function stops the calls. */
   onCovered(listener: () => void): () => void
 
+  /** Appends the ungrouped blocks that are here, without waiting for their author any longer. */
+  appendNow(): void
   /** Reads the records, unless the worker has done so. */
   load(options: Abortable): Promise<void>
   /** The copies of the current state, and the files that are lost. Needs `load`. */

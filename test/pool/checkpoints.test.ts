@@ -252,3 +252,37 @@ plainAndPrivate('a purge frees the content on the machine that shared the folder
   await world.pass(0, 4)
   assert.ok(!program.folder.store.has(cid))
 })
+
+for (const [what, act] of Object.entries({
+  'does nothing': async () => {},
+  'closes the folder': ([, { program }]) => program.peer.folders.close(poolFolder.name),
+  'is revoked': ([, { peer }, { program }]) => program.peer.folders.revoke(poolFolder.name, peer.peer),
+}))
+  test(`a new reader has the private edit of a lost author after 'wait', if its receiver ${what}`, async () => {
+    using world = await restedWorld([whole, whole, {}], { isPrivate: true, copies: 2 })
+    const [author, , reader] = world
+    await world.call(author.program.peer.folders.grant(poolFolder.name, reader.peer.peer))
+    await world.cluster.time.run(5_000)
+    const { cid } = await save(world, author, 'last')
+    assert.ok(!isGrouped(author))
+    world.cluster.wipe(author.peer)
+    await world.call(act(world))
+    await world.call(reader.program.open(poolFolder, 'whole'))
+    await world.call(reader.program.peer.wait({ folder: poolFolder.name }))
+    assert.equal(reader.disk.tree.get('letter'), `${cid}`)
+  })
+
+test('a recovery key brings back an edit that was only pushed', async () => {
+  using world = await restedWorld(undefined, { isPrivate: true })
+  const { cluster } = world
+  const { key } = await world.call(world[0].program.peer.folders.key(poolFolder.name))
+  const fresh = Object.assign(cluster.add(), { invitedBy: [] })
+  cluster.fabric.unplugged.add(fresh.machine)
+  await cluster.startAll([fresh])
+  await world.pass()
+  const { cid } = await save(world, world[0], 'last')
+  assert.ok(!world.some(isGrouped))
+  const { program } = fresh.run
+  await world.call(program.peer.folders.recover(key, poolFolder.root, { from: world[1].peer.machine.address }))
+  assert.ok(program.folder.store.has(cid))
+})

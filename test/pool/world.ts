@@ -4,6 +4,7 @@ import { seededRandom } from '../../src/base/random.ts'
 import { Block, codecs } from '../../src/core/block.ts'
 import { Cluster } from '../../src/sim/cluster.ts'
 import { UserDisk } from '../../src/sim/folders/user-disk.ts'
+import { Doors } from '../../src/sim/kits/doors.ts'
 import { PeerProgram } from '../../src/sim/peer/program.ts'
 import { ContentMaker } from '../../src/sim/pins/content.ts'
 import { poolFolder } from '../../src/sim/pool/workload.ts'
@@ -53,6 +54,7 @@ export async function worldOf(machines, { copies = 3, isPrivate = false, ...opti
       await PeerProgram.start(Object.assign(ports, { space: () => spaces.get(ports.name)?.() }), {
         ...options,
         copies,
+        doors,
         disks: [disk],
       }),
       ports,
@@ -60,6 +62,7 @@ export async function worldOf(machines, { copies = 3, isPrivate = false, ...opti
   }
   const log = { debug() {}, info() {}, warn() {}, error() {} }
   const cluster = new Cluster({ start, log: () => log }, { seed: 1, zones: 1 })
+  const doors = new Doors(cluster)
   const { time, fabric } = cluster
   const call = (promise) => time.until(promise, 600_000)
   const add = async ({ capacity }) => {

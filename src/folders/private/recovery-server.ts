@@ -140,6 +140,8 @@ async function sendRecords(deps: RecoveryServerDeps, channel: Channel, id: strin
     reads: await read(`folder-reads/${id}`),
     isRemoved: definition.siblings.length > 0 && valuesOf(definition).length === 0,
   })
+  // A listing has the writers take their checkpoints.
+  await records.list(`folder-head/${id}/`, options).catch(() => options.signal?.throwIfAborted())
   for (const peer of ledger.state.folders.get(id)!.readers.keys()) {
     if (!isAuthorIn(ledger.state, id, peer)) continue
     for (const sealed of valuesOf(await records.get(`folder-head/${id}/${peer}`, options), peer))

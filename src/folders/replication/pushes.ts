@@ -109,12 +109,14 @@ export class Pushes implements AsyncDisposable {
     const { clock } = this.#deps
     const { cid } = this.#folder.state
     const untilProven = async (signal: AbortSignal): Promise<void> => {
+      const authorDueMs = clock.monotonicMs() + folderLimits.checkpointAuthorMs
       while (this.#folder.state.cid === cid) {
+        if (this.#hasUnreadableState && clock.monotonicMs() >= authorDueMs) this.#set.appendNow()
         await sleep(clock, folderLimits.checkpointPollMs, signal)
         if (this.#set.covered?.equals(cid) && (await this.#set.status({ signal })).state !== 'copying') return
       }
     }
-    if (this.#series) {
+    if (this.#series || (this.#hasUnreadableState && (this.author || this.#isClosed))) {
       this.#end()
       this.#checkpointing = withDeadline(clock, folderLimits.checkpointWaitMs, 'a checkpoint', untilProven).catch(
         () => {},
@@ -129,8 +131,13 @@ export class Pushes implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true
     await this.#scope.close()
-    if (this.#series?.isAuthor) await this.checkpoint()
+    if (this.#series?.isAuthor || this.#hasUnreadableState) await this.checkpoint()
     this.#end()
+  }
+
+  /** Others read a private folder only from its groups, so this machine may be the last that can pass on a pushed edit. */
+  get #hasUnreadableState(): boolean {
+    return this.#set.isSealed && this.accepts && this.#set.covered?.equals(this.#folder.state.cid) === false
   }
 
   #noteChange(): void {

@@ -82,6 +82,10 @@ export class FolderGroups extends LiveSet implements FolderSet {
     return this.worker.covered.add(listener)
   }
 
+  appendNow(): void {
+    this.worker.appendNow()
+  }
+
   async load(options: Abortable): Promise<void> {
     for (const id of this.#folder.ids) this.follow(id)
     if (!this.worker.isLoaded) await this.refresh(options)

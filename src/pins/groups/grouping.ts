@@ -37,6 +37,8 @@ export class Grouping extends WakeableWorker {
   #refreshedAtMs = Number.NEGATIVE_INFINITY
   /** The store has lost a block. The manifests are read again, and the state too unless this machine repairs it as a holder. */
   #isDamaged = false
+  /** A state that this machine groups in place of its author. */
+  #standsInFor: CID | undefined
   #isAdapted = false
   /** The conversion of a folder that is held whole waits for its holders. */
   #isDeferred: boolean
@@ -82,6 +84,11 @@ export class Grouping extends WakeableWorker {
       this.#set.isCurrent &&
       this.#upkeep.isSettled(this.#rank() === 0)
     )
+  }
+
+  appendNow(): void {
+    this.#standsInFor = this.#folder.state.cid
+    this.wake()
   }
 
   noteLoss(): void {
@@ -187,7 +194,7 @@ export class Grouping extends WakeableWorker {
         ? 'check'
         : isDue
           ? 'adopt'
-          : isOwn || isAuthor || isAlone
+          : isOwn || isAuthor || isAlone || cid === this.#standsInFor
             ? 'author'
             : 'check'
     // A later commit does not take the urgency from an earlier change.
