@@ -7,7 +7,7 @@ import { Uint8ArrayList } from 'uint8arraylist'
 import { afterHandshakes } from './internals.ts'
 
 /** Listed after the stream muxers, where a peer ignores names that it does not know. */
-const offer = '/potluck/aes-256-gcm/1'
+const offer = 'potluck-aes-256-gcm-1'
 const tagBytes = 16
 /** Copying this much is cheaper than a call of the cipher for each piece. */
 const joinedBytesMax = 4_096
