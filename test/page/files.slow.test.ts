@@ -59,7 +59,7 @@ test('files of a folder on another machine are selected, moved, renamed and dele
   await page.getByText('b.txt was moved to old').waitFor()
   assert.deepEqual(await namesIn(folders, 'notes', 'old'), [`a ${hostile}`, 'b (2).txt', 'b.txt'])
 
-  const heights = await page.locator('p.facts').evaluate((facts) =>
+  const heights = await page.locator('p.facts:has(.state)').evaluate((facts) =>
     ['OK', 'Up to date, with a longer text'].map((text) => {
       const copy = facts.insertAdjacentElement('afterend', facts.cloneNode(true))
       copy.querySelector('.state').textContent = text
