@@ -1,7 +1,7 @@
 // Which file systems are mounted where, and what follows from their type. Only Linux reports either; elsewhere the table is empty and
 // every type is unknown.
 
-import { statfsSync } from 'node:fs'
+import { readFileSync, statfsSync } from 'node:fs'
 import { readFile, readlink, stat, statfs } from 'node:fs/promises'
 import { basename } from 'node:path'
 import { noteMounts, onDisk } from '../../base/disk-calls.ts'
@@ -9,7 +9,8 @@ import { platform } from '../../base/platform.ts'
 
 /** Device numbers as `major:minor`, by mount point. A bind mount is listed although `stat` cannot tell it from a directory. */
 export async function readMounts(): Promise<ReadonlyMap<string, string>> {
-  const mounts = parseMounts(await readFile('/proc/self/mountinfo', 'utf8').catch(() => ''))
+  // Every save asks several times. The kernel answers from memory, faster than the thread pool can be reached.
+  const mounts = parseMounts(await Promise.try(() => readFileSync('/proc/self/mountinfo', 'utf8')).catch(() => ''))
   if (mounts.size > 0) noteMounts(mounts)
   return mounts
 }
