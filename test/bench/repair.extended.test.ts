@@ -18,7 +18,8 @@ test('what a killed member held is copied once, and seen to be', async ({ signal
       runs: 1,
       files: 1,
       sizeBytes: 50_000,
-      pins: 36,
+      // A round of audits may fall into the repair, and fetches up to eight blocks. Each pin has one.
+      pins: 240,
       graceMs: 15_000,
       pinnedBytes: 6e6,
       budget: 20_000,
