@@ -301,15 +301,14 @@ class Download {
     const { heads, hasLockedHead } = this.#source.records
     const latestMs = Math.max(...heads.map(({ atMs }) => atMs))
     const machines: string[] = []
-    for (const { root, grouped, machine, atMs } of heads) {
+    for (const { grouped, machine, atMs } of heads) {
       if (!grouped) continue
       const state = await this.#stateAt(grouped)
       const hasWrites = ([writer, count]: [string, number]): boolean =>
         found.some((one) => (one.state.vector.get(writer) ?? 0) >= count)
       // The state of a machine that has long been away leaves the groups once the others have merged it.
       const isReplaced = this.#absent === 0 && (atMs < latestMs || hasLockedHead)
-      const hasLaterEdits = !root.equals(grouped) && !isReplaced && atMs === latestMs && !(await this.#stateAt(root))
-      if (hasLaterEdits || !(state ? [...state.vector].every(hasWrites) : isReplaced)) machines.push(machine)
+      if (!(state ? [...state.vector].every(hasWrites) : isReplaced)) machines.push(machine)
     }
     return machines
   }
