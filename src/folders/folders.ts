@@ -132,6 +132,8 @@ export class Folders implements AsyncDisposable {
   async requireNotClosed(name: string, options: Abortable): Promise<void> {
     if (this.get(name)) return
     const { ids } = await this.#definition(name, options)
+    // During a rename or a merge, it is still open under its former name.
+    if (this.all().some(({ options }) => ids.includes(options.id))) return
     if (ids.some((id) => keptState(this.#deps.store.pins, id))) this.need(name)
   }
 
