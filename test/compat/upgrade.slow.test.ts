@@ -8,10 +8,10 @@ import { text } from 'node:stream/consumers'
 import { after, before, describe, test } from 'node:test'
 import manifest from '../../package.json' with { type: 'json' }
 import type { RiskReport } from '../../src/api/risk.ts'
-import { freePort } from '../../src/bench/others/program.ts'
 import { Phone } from '../devices/phone.ts'
 import { halves } from '../thumbnails/pictures.ts'
 import { installRelease, lacksRelease, releases } from '../twins/last-release.ts'
+import { reservedPort } from '../twins/ports.ts'
 import { Program, type RunningPeer } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
 import { hasContents, hasFolders, ok, readTree, untilSynced, writeTree } from './peers.ts'
@@ -52,7 +52,7 @@ async function fill(old: Program, withFolders: boolean) {
 
 async function fillFolderAndTrash(old: Program, anna: RunningPeer, carl: RunningPeer): Promise<string> {
   const [here, there] = [`${anna.home}-docs`, `${carl.home}-docs`]
-  await ok(anna, 'config', 'gateway', `127.0.0.1:${await freePort()}`)
+  await ok(anna, 'config', 'gateway', `127.0.0.1:${await reservedPort()}`)
   await writeTree(here, { ...album, edited: 'draft', deleted: 'deleted text', disputed: 'base' })
   await writeFile(join(here, 'photo.jpg'), await halves().jpeg().toBuffer())
   await ok(anna, 'folder', 'share', here, '--name', 'docs')

@@ -4,10 +4,10 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { reservedPort } from '../twins/ports.ts'
 import { until } from '../twins/until.ts'
 import { openLinks } from './links.ts'
 
@@ -20,14 +20,6 @@ function example(language: string, changes: [string | RegExp, string][]): string
     assert.notEqual(changed.replace(old, replacement), changed, `${old} is in the example`)
     return changed.replace(old, replacement)
   }, text)
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await new Promise((resolve) => server.once('listening', resolve))
-  const { port } = server.address() as { port: number }
-  await new Promise((resolve) => server.close(resolve))
-  return port
 }
 
 interface WebServer {
@@ -72,7 +64,7 @@ for (const [name, { program, config, args }] of Object.entries(servers))
     await using stack = new AsyncDisposableStack()
     stack.defer(() => rm(directory, { recursive: true, force: true }))
     const { links, gateway, file } = stack.use(await openLinks())
-    const port = await freePort()
+    const port = await reservedPort()
     const path = join(directory, 'config')
     await writeFile(path, config(new URL(gateway).host, port, directory))
     const running = spawn(program, args(path), { stdio: 'ignore', env: { HOME: directory, XDG_DATA_HOME: directory } })

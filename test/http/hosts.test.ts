@@ -12,8 +12,8 @@ import { openGateway } from '../../src/gateway/server.ts'
 import { entranceOf } from '../../src/http/hosts.ts'
 import { openApiServer } from '../../src/http/server.ts'
 import { Sessions } from '../../src/http/sessions.ts'
-import { freePort } from '../net/hosts.ts'
 import { clusterOf } from '../twins/cluster.ts'
+import { reservedPort } from '../twins/ports.ts'
 
 const settings = { 'page.origins': ['https://nas.test', 'http://nas.test:8080'], 'links.url': 'https://files.test' }
 
@@ -145,7 +145,7 @@ test('the hosts and the listener of links serve nothing else', async () => {
   }
   for (const host of ['nas.test', 'localhost']) assert.equal((await send(host, pathname, token)).status, 404)
 
-  const home = `127.0.0.1:${await freePort()}`
+  const home = `127.0.0.1:${await reservedPort()}`
   await peer.config('links.home', home)
   await assert.rejects(peer.config('links.home', new URL(gateway.address).host), {
     code: 'API_FAILED',

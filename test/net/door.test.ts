@@ -10,9 +10,10 @@ import { knock } from '../../src/net/door/knock.ts'
 import { doorLimits } from '../../src/net/door/limits.ts'
 import { type Host, openHost } from '../../src/net/host.ts'
 import { newIdentity, peerIdOf } from '../../src/net/identity.ts'
+import { reservedPort } from '../twins/ports.ts'
 import { MemoryTable } from '../twins/table.ts'
 import { until } from '../twins/until.ts'
-import { addressOf, freePort, privateNetwork, testHost } from './hosts.ts'
+import { addressOf, privateNetwork, testHost } from './hosts.ts'
 
 const identity = newIdentity()
 const service = '/test/1'
@@ -60,7 +61,7 @@ test('a shut door, an unknown service, another peer and a closed port are told a
   await assert.rejects(visit(host, { service: '/other/1' }), { code: 'PROTOCOL_UNSUPPORTED' })
   const bare = addressOf(host).replace(/\/p2p\/.*/, '')
   await assert.rejects(visit(host, { address: `${bare}/p2p/${peerIdOf(newIdentity())}` }), /another peer answers/)
-  await assert.rejects(visit(host, { address: `/ip4/127.0.0.1/tcp/${await freePort()}` }), { code: 'DIAL_FAILED' })
+  await assert.rejects(visit(host, { address: `/ip4/127.0.0.1/tcp/${await reservedPort()}` }), { code: 'DIAL_FAILED' })
   const channel = await visit(host, { address: bare })
   stop()
   await assert.rejects(channel.read(), { code: 'STREAM_BROKEN' })

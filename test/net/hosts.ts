@@ -1,6 +1,4 @@
 // Hosts for tests: on loopback, on free ports, with state in memory, in one private network unless told otherwise.
-import { once } from 'node:events'
-import { createServer } from 'node:net'
 import { systemClock } from '../../src/base/clock.ts'
 import { silentLog } from '../../src/base/log.ts'
 import { systemRandom } from '../../src/base/random.ts'
@@ -37,16 +35,6 @@ export function addressOf(host: Host): string {
   const [address] = host.network.addresses()
   if (!address) throw new Error('this host does not listen')
   return address
-}
-
-/** A port that nobody listens on now. */
-export async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as { port: number }
-  server.close()
-  await once(server, 'close')
-  return port
 }
 
 /** So many hosts, all connected to the first and known to its DHT. */

@@ -8,6 +8,7 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { heapFlags } from '../../src/node/heap.ts'
 import { canReuseProcess, runInReusedProcess } from './command-runner.ts'
+import { reservedPort } from './ports.ts'
 
 /** What starts the program that is tested. */
 const present = fileURLToPath(new URL('../../src/cli/launch.js', import.meta.url))
@@ -86,7 +87,7 @@ export class Program implements AsyncDisposable {
 
   async start(name: string, ...flags: string[]): Promise<RunningPeer> {
     const home = this.path(name)
-    const listen = flags.includes('--listen') ? [] : ['--listen', '/ip4/127.0.0.1/tcp/0']
+    const listen = flags.includes('--listen') ? [] : ['--listen', `/ip4/127.0.0.1/tcp/${await reservedPort()}`]
     const local = [...listen, '--api', '127.0.0.1:0', '--no-mdns', '--no-upnp']
     const child = this.spawn(['--home', home, '--json', 'start', ...local, ...flags])
     const stderr = collect(child, 'stderr')

@@ -14,8 +14,9 @@ import type { Channel } from '../../../src/core/ports.ts'
 import type { Host } from '../../../src/net/host.ts'
 import { newIdentity, peerIdOf } from '../../../src/net/identity.ts'
 import { type CircuitMessage, encodeCircuit, hopProtocol } from '../../../src/net/relay/messages.ts'
+import { reservedPort } from '../../twins/ports.ts'
 import { until } from '../../twins/until.ts'
-import { addressOf, freePort, testHost } from '../hosts.ts'
+import { addressOf, testHost } from '../hosts.ts'
 
 const nowhere = '/ip4/127.0.0.1/tcp/9'
 
@@ -91,7 +92,7 @@ test('DHT, gossip and calls run between peers that meet only through a relay', a
 
 test('new streams go over the direct connection, and gossip goes on when the relayed one closes', async () => {
   await using relay = await testHost()
-  const listen = [`/ip4/127.0.0.1/tcp/${await freePort()}`]
+  const listen = [`/ip4/127.0.0.1/tcp/${await reservedPort()}`]
   // It tells nobody where it is: the two would find the direct way by themselves.
   await using here = await testHost({ listen, announce: [nowhere], bootstrap: [addressOf(relay)] })
   await using there = await hidden([relay])
@@ -132,7 +133,7 @@ test('who loses a relay gets another one, and the first again when it is back', 
 
 test('a relay that is back and calls through another one first gives a place all the same', async () => {
   await using second = await testHost()
-  const [identity, port] = [newIdentity(), await freePort()]
+  const [identity, port] = [newIdentity(), await reservedPort()]
   const listen = [`/ip4/127.0.0.1/tcp/${port}`]
   await using here = await hidden([second], { bootstrap: [`${listen}/p2p/${peerIdOf(identity)}`, addressOf(second)] })
   await until('it has a place', () => relayed(here).length > 0)
