@@ -1,7 +1,9 @@
 // Finds peers on the local network by multicast DNS, over IPv4 and IPv6, in the format of libp2p's specification. The service names
 // and the addresses are read at each use, so a new cluster secret or a new address needs no restart.
 import { networkInterfaces } from 'node:os'
-import makeSocket, { type MulticastDNS, type Options, type QueryPacket, type ResponsePacket } from 'multicast-dns'
+import makeSocket, { type MulticastDNS, type QueryPacket, type ResponsePacket } from 'multicast-dns'
+import { isBridgePort } from '../base/bridge-port.ts'
+import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import { platform } from '../base/platform.ts'
 import type { Random } from '../base/random.ts'
@@ -11,6 +13,7 @@ import { limits } from '../core/limits.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
 import { times } from '../core/times.ts'
 import { isAddress, parseAddress, peerOfAddress } from './addresses.ts'
+import { type LocalLink, localLinks } from './local-links.ts'
 
 export interface LocalDiscoveryDeps {
   /** The service names to ask for and to answer. */
@@ -19,6 +22,7 @@ export interface LocalDiscoveryDeps {
   addresses(): string[]
   /** Called for every answer, also of a peer that has this one's identity. */
   onFound(info: PeerInfo): void
+  clock: Clock
   random: Random
   log: Log
 }
@@ -28,6 +32,8 @@ type Answers = NonNullable<ResponsePacket['answers']>
 const addressKey = 'dnsaddr='
 const textBytesMax = 255
 const ttl = 120
+/** On one link, as RFC 6762 requires in section 6. */
+const answerEveryMs = 1_000
 
 /** One for each valid secret, so that a member which has missed a rotation still finds the others. */
 export function servicesOf(keyIds: readonly string[] | undefined): string[] {
@@ -56,24 +62,22 @@ export function peersIn(records: Answers, services: readonly string[], own: stri
   return [...byPeer].flatMap(([peer, some]) => (peer ? [{ peer, addresses: some.map(withoutPeerId) }] : []))
 }
 
-/** One socket for IPv4, and one for each interface that has only IPv6. */
-function socketOptions(): Map<string, Options> {
-  const wanted = new Map<string, Options>([['IPv4', {}]])
-  for (const [name, entries = []] of Object.entries(networkInterfaces())) {
-    const [first] = entries
-    if (first?.internal !== false || entries.some(({ family }) => family === 'IPv4')) continue
-    // Windows names a scope by its number.
-    const scope = platform.name === 'win32' ? entries.find(({ scopeid }) => scopeid)?.scopeid : name
-    wanted.set(`IPv6 ${name}`, { type: 'udp6', ip: 'ff02::fb', bind: '::', interface: `::%${scope}` })
-  }
-  return wanted
+interface Link extends LocalLink {
+  socket: MulticastDNS
+  /** The services that wait for an answer. */
+  asked: Set<string>
+  /** Set while the link rests after an answer. */
+  cancelRest?: (() => void) | undefined
+  failure?: string | undefined
 }
 
+/** The system passes a group's packets to every socket on the wildcard address, so for IPv4 one socket listens and the links only send. */
 export class LocalDiscovery implements Worker, Disposable {
   readonly name = 'looking for peers on the local network'
   readonly #deps: LocalDiscoveryDeps
   readonly #instance: string
-  readonly #sockets = new Map<string, MulticastDNS>()
+  readonly #links = new Map<string, Link>()
+  #listener: MulticastDNS | undefined
 
   constructor(deps: LocalDiscoveryDeps) {
     this.#deps = deps
@@ -81,46 +85,96 @@ export class LocalDiscovery implements Worker, Disposable {
   }
 
   status(): string {
-    return `asks over ${[...this.#sockets.keys()].join(', ')}`
+    const links = Array.from(this.#links.values(), ({ key, failure }) =>
+      failure ? `${key}, which fails: ${failure}` : key,
+    )
+    return links.length > 0 ? `asks over ${links.join('; ')}` : 'has no network to ask'
   }
 
   async step(): Promise<StepResult> {
-    const wanted = socketOptions()
-    for (const [key, socket] of this.#sockets) if (!wanted.has(key)) this.#close(key, socket)
-    for (const [key, options] of wanted) if (!this.#sockets.has(key)) this.#open(key, options)
-    // Earlier releases read only the first question of a query.
-    for (const socket of this.#sockets.values())
-      for (const name of this.#deps.services()) socket.query({ questions: [{ name, type: 'PTR' }] })
+    this.#listener ??= this.#listen()
+    this.#followInterfaces()
+    // Earlier releases read only the first question of a query. The known answer keeps this peer from answering itself.
+    for (const link of this.#links.values())
+      for (const name of this.#deps.services()) {
+        const query = { questions: [{ name, type: 'PTR' as const }], answers: answersFor(name, this.#instance, []) }
+        link.socket.query(query, (error) => {
+          link.failure = error?.message
+        })
+      }
     return { next: 'later', delayMs: times.mdnsEveryMs, idleMs: times.idleDiscoveryMs }
   }
 
   [Symbol.dispose](): void {
-    for (const [key, socket] of this.#sockets) this.#close(key, socket)
+    this.#listener?.destroy()
+    for (const link of this.#links.values()) this.#close(link)
   }
 
-  #open(key: string, options: Options): void {
-    const { log, services, onFound } = this.#deps
-    const socket = makeSocket(options)
-    this.#sockets.set(key, socket)
-    socket.on('query', (query) => this.#answer(socket, query))
-    socket.on('response', ({ answers = [], additionals = [] }) => {
-      for (const info of peersIn([...answers, ...additionals], services(), this.#instance)) onFound(info)
+  #listen(): MulticastDNS {
+    const socket = makeSocket()
+    socket.on('response', (response) => this.#hear(response))
+    socket.on('query', (query, { address }) => {
+      const asked = this.#askedIn(query)
+      if (asked.length === 0) return
+      if (!this.#links.values().some((link) => link.hasSender(address))) this.#followInterfaces()
+      const all = [...this.#links.values()].filter(({ family }) => family === 'IPv4')
+      // A reflector, or a second subnet on one cable, brings queries from unknown networks.
+      const near = all.filter((link) => link.hasSender(address))
+      for (const link of near.length > 0 ? near : all) this.#answer(link, asked)
     })
     socket.on('error', ({ message }) => {
-      log.debug(`multicast DNS over ${key} failed: ${message}`)
-      this.#close(key, socket)
+      this.#deps.log.debug(`multicast DNS cannot listen: ${message}`)
+      if (this.#listener === socket) this.#listener = undefined
+      socket.destroy()
     })
+    return socket
   }
 
-  #close(key: string, socket: MulticastDNS): void {
-    if (this.#sockets.get(key) === socket) this.#sockets.delete(key)
+  #followInterfaces(): void {
+    const wanted = localLinks(networkInterfaces(), { name: platform.name, isBridgePort })
+    for (const link of this.#links.values())
+      if (link.failure || !wanted.some(({ key }) => key === link.key)) this.#close(link)
+    for (const link of wanted) if (!this.#links.has(link.key)) this.#open(link)
+  }
+
+  #open(local: LocalLink): void {
+    const link: Link = { ...local, socket: makeSocket(local.options), asked: new Set() }
+    const { key, socket, hasSender } = link
+    this.#links.set(key, link)
+    socket.on('error', ({ message }) => {
+      link.failure = message
+    })
+    if (link.family === 'IPv4') return
+    socket.on('query', (query, { address }) => hasSender(address) && this.#answer(link, this.#askedIn(query)))
+    socket.on('response', (response, { address }) => hasSender(address) && this.#hear(response))
+  }
+
+  #close({ key, socket, cancelRest }: Link): void {
+    this.#links.delete(key)
+    cancelRest?.()
     socket.destroy()
   }
 
-  #answer(socket: MulticastDNS, { questions = [] }: QueryPacket): void {
-    const asked = this.#deps.services().filter((service) => questions.some(({ name }) => name === service))
-    const addresses = asked.length > 0 ? this.#deps.addresses() : []
+  #hear({ answers = [], additionals = [] }: ResponsePacket): void {
+    const { services, onFound } = this.#deps
+    for (const info of peersIn([...answers, ...additionals], services(), this.#instance)) onFound(info)
+  }
+
+  #askedIn({ questions = [], answers = [] }: QueryPacket): string[] {
+    if (answers.some((known) => known.type === 'PTR' && known.data.startsWith(`${this.#instance}.`))) return []
+    return this.#deps.services().filter((service) => questions.some(({ name }) => name === service))
+  }
+
+  #answer(link: Link, services: readonly string[]): void {
+    for (const service of services) link.asked.add(service)
+    if (link.cancelRest || link.asked.size === 0) return
+    const addresses = this.#deps.addresses()
     if (addresses.length > 0)
-      for (const service of asked) socket.respond(answersFor(service, this.#instance, addresses))
+      for (const service of link.asked) link.socket.respond(answersFor(service, this.#instance, addresses))
+    link.asked.clear()
+    link.cancelRest = this.#deps.clock.timer(answerEveryMs, () => {
+      link.cancelRest = undefined
+      this.#answer(link, [])
+    })
   }
 }

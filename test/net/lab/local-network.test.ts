@@ -1,5 +1,6 @@
 // In the laboratory: peers on one network that know no address of each other, and have only multicast DNS to find one.
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
 import { configKeys } from '../../../src/home/config.ts'
 import { Cast } from './cast.ts'
@@ -35,4 +36,14 @@ test('peers with the default settings find each other in a network without IPv4'
   const nas = await cast.start(places[0], defaults)
   const laptop = await cast.start(places[1], defaults)
   assert.match(await wayBetween(laptop, nas), /^\/ip6\/fd00:40::1\/tcp\//)
+})
+
+test('each network is asked once, containers are skipped, and answers come at most once a second', { skip }, () => {
+  const program = [process.execPath, `${import.meta.dirname}/many-links.ts`]
+  assert.deepEqual(JSON.parse(execFileSync('unshare', ['--net', '--mount', ...program], { encoding: 'utf8' })), {
+    status: 'asks over lan1 (10.0.1.2); lan2 (10.0.2.2)',
+    round: ['query 10.0.1.2', 'query 10.0.2.2'],
+    answers: ['response 10.0.2.2'],
+    later: ['response 10.0.2.2'],
+  })
 })
