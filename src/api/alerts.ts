@@ -43,7 +43,7 @@ const tested = object({
       channel: word(alertChannels),
       state: word(
         ['sent', 'failed', 'off', 'unavailable'],
-        'off: it is not configured; unavailable: this machine has no desktop',
+        'off: it is not configured; unavailable: this machine has no desktop, or nobody is at it',
       ),
       why: optional(text('why it failed; never includes the URL')),
     }),

@@ -3,11 +3,14 @@ import { times } from '../core/times.ts'
 import { exactTime, parseTime } from '../core/units.ts'
 import { amount, flag, invalid, oneOf } from './config-parsers.ts'
 
+const alertFormats = ['json', 'ntfy', 'slack', 'mattermost', 'discord', 'gotify'] as const
+export type AlertFormat = (typeof alertFormats)[number]
+
 export interface AlertsConfig {
   /** Empty: off. Both may contain secrets. */
   readonly 'alerts.url': string
   readonly 'alerts.heartbeat': string
-  readonly 'alerts.format': 'auto' | 'json' | 'ntfy'
+  readonly 'alerts.format': 'auto' | AlertFormat
   /** Milliseconds. */
   readonly 'alerts.after': number
   readonly 'alerts.desktop': boolean
@@ -44,8 +47,8 @@ export const alertKeys = {
     atOnce: true,
     fallback: 'auto',
     explain:
-      'format of the requests to `alerts.url`: `json`, `ntfy`, or `auto`, which is `ntfy` if the host name contains that word',
-    ...oneOf(['auto', 'json', 'ntfy']),
+      'format of the requests to `alerts.url`: `json`, `ntfy`, `slack`, `mattermost`, `discord`, `gotify`, or `auto`, which chooses by the URL',
+    ...oneOf(['auto', ...alertFormats]),
   },
   'alerts.heartbeat': {
     atOnce: true,

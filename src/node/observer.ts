@@ -1,7 +1,8 @@
 // How the online part of a peer reaches the monitor of problems, which outlives it, and how alerts leave the machine.
-import type { AlertsTested, ProblemKind } from '../api/alerts.ts'
+import type { ProblemKind } from '../api/alerts.ts'
 import type { Abortable } from '../base/abort.ts'
 import type { AnswerCall } from '../core/ports.ts'
+import type { AlertFormat } from '../home/config-alerts.ts'
 
 export const problemsProtocol = '/potluck/problems/1.0.0'
 
@@ -31,11 +32,12 @@ export interface Alert {
   at: string
 }
 
-export type Delivered = Extract<AlertsTested['channels'][number]['state'], 'sent' | 'unavailable'>
+/** `unavailable`: this machine has no desktop. `unseen`: nobody is at it now. */
+export type Delivered = 'sent' | 'unavailable' | 'unseen'
 
 /** Errors must not contain the URL. */
 export interface AlertPorts {
-  post(url: string, alert: Alert, options: Abortable & { format: 'json' | 'ntfy' }): Promise<void>
+  post(url: string, alert: Alert, options: Abortable & { format: AlertFormat }): Promise<void>
   heartbeat(url: string, options: Abortable): Promise<void>
   notify(alert: Alert, options: Abortable): Promise<Delivered>
   /**

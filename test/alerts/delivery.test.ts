@@ -10,7 +10,8 @@ import { Scope } from '../../src/base/scope.ts'
 import { runWorkers } from '../../src/base/worker.ts'
 import { mergeConfig, parseSetting } from '../../src/home/config.ts'
 import { Alerts } from '../../src/operations/alerts/alerts.ts'
-import { notifierOf, requestOf } from '../../src/operations/alerts/delivery.ts'
+import { notifierOf } from '../../src/operations/alerts/delivery.ts'
+import { formatOfUrl, requestOf } from '../../src/operations/alerts/requests.ts'
 import { VirtualClock } from '../twins/clock.ts'
 import { bytesOf, clusterOf, eventually, MiB } from '../twins/cluster.ts'
 import { MemoryTable } from '../twins/table.ts'
@@ -20,7 +21,7 @@ const rot = { id: 'rot', kind: 'rot', what: 'it rots', mend: 'replace it' }
 function senderOf(settings) {
   const [clock, table] = [new VirtualClock(), new MemoryTable()]
   const log = { debug() {}, info() {}, warn() {} }
-  const seen = { posts: [], tries: 0, beats: 0, isDown: false }
+  const seen = { posts: [], tries: 0, beats: 0, isDown: false, desktop: 'unavailable', shown: [] }
   const ports = {
     async post(url, { event }) {
       seen.tries++
@@ -28,7 +29,10 @@ function senderOf(settings) {
       seen.posts.push(`${new URL(url).host} ${event}`)
     },
     heartbeat: async () => void seen.beats++,
-    notify: async () => 'unavailable',
+    async notify({ event, kind }) {
+      if (seen.desktop === 'sent') seen.shown.push(`${event} ${kind}`)
+      return seen.desktop
+    },
   }
   const deps = { clock, log, random: seededRandom(1), store: { table: () => table }, environment: { alerts: ports } }
   let [alerts, scope] = [undefined, new Scope()]
@@ -140,4 +144,37 @@ test('a real peer tries its channels, and posts rot until verify finds none', as
   assert.partialDeepStrictEqual((await machine.peer.status()).problems, [{ kind: 'rot' }])
   await machine.peer.verify()
   assert.deepEqual((await machine.peer.status()).problems, [])
+})
+
+test('each chat service gets its own form, in which a name mentions nobody', () => {
+  const bodyAt = (url, message = '`<!channel> @all\n[a](b)') =>
+    JSON.parse(requestOf({ event: 'begin', id: 'f0', title: 't', message }, formatOfUrl(url)).body)
+  assert.partialDeepStrictEqual(bodyAt('https://hooks.slack.com/services/T/B/x'), {
+    text: '`&lt;!channel&gt; @all\n[a](b)',
+    mrkdwn: false,
+  })
+  assert.deepEqual(bodyAt(`https://chat.test/hooks/${'a1'.repeat(13)}`), {
+    text: "`'<\u200b!channel> @\u200ball [a](b)`",
+  })
+  assert.deepEqual(bodyAt('https://discord.com/api/webhooks/1/x'), {
+    content: "`'<!channel> @all [a](b)`",
+    allowed_mentions: { parse: [] },
+  })
+  assert.ok(bodyAt('https://discord.com/api/webhooks/1/x', 'x'.repeat(9_000)).content.length <= 2_000)
+  assert.deepEqual(bodyAt('https://push.test/message?token=x', 'm'), { title: 't', message: 'm', priority: 8 })
+  assert.equal(bodyAt('https://home.test/hooks/potluck').id, 'f0')
+})
+
+test('a desktop alert waits for a login for as long as its problem lasts', async () => {
+  await using sender = senderOf({})
+  await sender.restart()
+  sender.desktop = 'unseen'
+  await sender.have([{ ...rot, id: 'brief', kind: 'disk' }, rot])
+  await sender.have([rot], 5 * 86_400_000)
+  sender.desktop = 'sent'
+  await sender.have([rot], 180_000)
+  assert.deepEqual(
+    sender.shown.filter((one) => one.startsWith('begin')),
+    ['begin rot'],
+  )
 })

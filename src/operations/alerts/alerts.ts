@@ -16,13 +16,14 @@ import type { Alert, Delivered } from '../../node/observer.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import type { Operations } from '../operations.ts'
 import { kind, refuseStored, words } from '../problems/formats.ts'
-import { alertLimits, soon } from '../problems/limits.ts'
+import { alertLimits, problemLimits, soon } from '../problems/limits.ts'
 import { forOutside, type Problem } from '../problems/problem.ts'
 import { StoredRow } from '../problems/stored.ts'
 import { ill } from '../safety.ts'
 import { Heartbeat } from './heartbeat.ts'
 import { type Incident, nextStep } from './incidents.ts'
 import { Outbox } from './outbox.ts'
+import { formatOfUrl } from './requests.ts'
 
 interface AlertsDeps extends Pick<OnlineDeps, 'store' | 'clock' | 'random' | 'log' | 'environment'> {
   config: () => Config
@@ -69,7 +70,7 @@ export class Alerts {
     for (const { id, isOpen, repeats, alert } of incidents)
       this.#incidents.set(id, { state: isOpen ? 'open' : 'closed', sinceMs, repeats, alert })
     this.#target = target
-    const parts = { ...deps, save: () => this.#save() }
+    const parts = { ...deps, isCurrent: (one: Alert) => this.#isCurrent(one), save: () => this.#save() }
     this.#url = new Outbox({ ...parts, send: (one, signal) => this.#post(one, signal) }, 'url', url)
     this.#desktop = new Outbox({ ...parts, send: (one, signal) => this.#notify(one, signal) }, 'desktop', desktop)
     this.#heartbeat = new Heartbeat({ ...deps, isWell: () => this.#isWell })
@@ -147,7 +148,10 @@ export class Alerts {
       const attempt = async (channel: Tried['channel'], isOn: boolean, send: Send): Promise<Tried> => {
         if (!isOn) return { channel, state: 'off' }
         return await withDeadline(clock, alertLimits.requestMs, 'the request', send, { signal }).then(
-          (result): Tried => ({ channel, state: result === 'unavailable' ? result : 'sent' }),
+          (result): Tried => ({
+            channel,
+            state: result === 'unavailable' || result === 'unseen' ? 'unavailable' : 'sent',
+          }),
           (error: unknown): Tried => ({ channel, state: 'failed', why: sentenceOf(error) }),
         )
       }
@@ -160,6 +164,12 @@ export class Alerts {
       if (channels[0].state === 'sent') this.#url.wake()
       return { channels }
     })
+
+  /** Events about kits have no end, and count for as long as `status` shows them. */
+  #isCurrent({ event, id, kind, at }: Alert): boolean {
+    const isNews = kind === 'kit' && this.#deps.clock.nowMs() - Date.parse(at) < problemLimits.noticeMs
+    return event === 'begin' && (isNews || this.#open().some((open) => open.id === id))
+  }
 
   #open(): Alert[] {
     return [...this.#incidents.values()].flatMap((one) => (isOpen(one) && one.alert) || [])
@@ -201,7 +211,7 @@ export class Alerts {
   async #post(alert: Alert, signal: AbortSignal): Promise<void> {
     const { 'alerts.url': url, 'alerts.format': chosen } = this.#deps.config()
     if (url === '') return
-    const format = chosen === 'auto' ? (new URL(url).hostname.includes('ntfy') ? 'ntfy' : 'json') : chosen
+    const format = chosen === 'auto' ? formatOfUrl(url) : chosen
     await this.#deps.environment.alerts.post(url, alert, { format, signal })
   }
 

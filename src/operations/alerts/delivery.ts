@@ -5,17 +5,9 @@ import { codeOf } from '../../base/errors.ts'
 import { platform, windowsProgram } from '../../base/platform.ts'
 import { version } from '../../home/version.ts'
 import type { Alert, AlertPorts, Delivered } from '../../node/observer.ts'
+import { alertLimits } from '../problems/limits.ts'
 import { networks } from './networks.ts'
-
-interface Request {
-  method: 'GET' | 'POST'
-  headers: Record<string, string>
-  body?: string
-}
-
-/** ntfy turns a longer message into an attachment. */
-const ntfyBytesMax = 4_000
-const titleBytesMax = 250
+import { escapeMarkup, type Request, requestOf } from './requests.ts'
 
 /** `POTLUCK_DESKTOP=off` keeps notifications from the desktop of whoever runs tests or the demo. */
 export function realAlertPorts({ hasDesktop }: { hasDesktop: boolean }): AlertPorts {
@@ -28,29 +20,16 @@ export function realAlertPorts({ hasDesktop }: { hasDesktop: boolean }): AlertPo
   }
 }
 
-export function requestOf(alert: Alert, format: 'json' | 'ntfy'): Request {
-  if (format === 'json')
-    return { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(alert) }
-  const title = cut(alert.title, titleBytesMax)
-  const isPlain = /^[ -~]*$/.test(title) && !title.includes('=?')
-  const headers = {
-    'content-type': 'text/plain; charset=utf-8',
-    // RFC 2047, which ntfy decodes.
-    title: isPlain ? title : `=?UTF-8?B?${Buffer.from(title).toString('base64')}?=`,
-    priority: alert.event === 'begin' ? 'high' : 'default',
-    tags: alert.event === 'begin' ? 'warning' : 'heavy_check_mark',
-  }
-  return { method: 'POST', headers, body: cut(alert.message, ntfyBytesMax) }
-}
-
-function cut(text: string, bytesMax: number): string {
-  return text.slice(0, new TextEncoder().encodeInto(text, new Uint8Array(bytesMax)).read)
-}
-
 /** Redirects are not followed, since they would pass a secret on. The body of the answer is not read. */
 async function send(url: string, { method, headers, body }: Request, signal: AbortSignal | undefined): Promise<void> {
   const { request } = url.startsWith('https:') ? await import('node:https') : await import('node:http')
-  const options = { method, headers: { ...headers, 'user-agent': `potluck/${version}` }, agent: false, signal }
+  const options = {
+    method,
+    headers: { ...headers, 'user-agent': `potluck/${version}` },
+    agent: false,
+    signal,
+    autoSelectFamilyAttemptTimeout: alertLimits.connectMs,
+  }
   const status = await new Promise<number>((resolve, reject) => {
     const sending = request(url, options, (response) => {
       resolve(response.statusCode ?? 0)
@@ -79,7 +58,7 @@ const balloon = [
 /** Pure. */
 export function notifierOf(
   system: NodeJS.Platform,
-  alert: Pick<Alert, 'title' | 'message'>,
+  alert: Pick<Alert, 'event' | 'title' | 'message'>,
 ): { program: string; args: string[]; env?: Record<string, string> } {
   const [title = '', message = ''] = [alert.title, alert.message].map((text) => text.replace(/\p{Cc}/gu, ' '))
   if (system === 'win32') {
@@ -88,23 +67,36 @@ export function notifierOf(
     return { program, args: ['-NoProfile', '-NonInteractive', '-Command', balloon], env }
   }
   if (system === 'darwin') {
-    const script = ['on run argv', 'display notification (item 2 of argv) with title (item 1 of argv)', 'end run']
+    // A notification is dropped silently until Script Editor may show them. A dialog needs no permission, and reports that it was seen.
+    const show =
+      alert.event === 'end'
+        ? 'display notification (item 2 of argv) with title (item 1 of argv)'
+        : 'display alert (item 1 of argv) message (item 2 of argv) giving up after 10'
+    const script = ['on run argv', show, 'end run']
     return { program: '/usr/bin/osascript', args: [...script.flatMap((line) => ['-e', line]), '--', title, message] }
   }
   // notify-send expands backslashes in the body, and the desktop reads it as markup.
-  const body = message.replaceAll('\\', '\\\\').replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;')
+  const body = escapeMarkup(message.replaceAll('\\', '\\\\'))
   return { program: 'notify-send', args: ['--app-name=potluck', '--', title, body] }
 }
 
 function notify(alert: Alert, signal: AbortSignal | undefined): Promise<Delivered> {
   const { program, args, env } = notifierOf(platform.name, alert)
   const hasScreen = platform.name !== 'linux' || Boolean(process.env.DISPLAY || process.env.WAYLAND_DISPLAY)
+  // A system service is not told where the bus of its user's desktop is.
+  const session = !hasScreen && { XDG_RUNTIME_DIR: `/run/user/${process.getuid?.()}` }
   return new Promise((resolve, reject) => {
-    execFile(program, args, { env: { ...process.env, ...env }, windowsHide: true, signal }, (error) => {
-      if (!error) resolve('sent')
-      else if (signal?.aborted) reject(signal.reason)
-      else if (error.code === 'ENOENT' || !hasScreen) resolve('unavailable')
-      else reject(new Error(`${program} failed (${error.code ?? error.signal})`))
-    })
+    execFile(
+      program,
+      args,
+      { env: { ...session, ...process.env, ...env }, windowsHide: true, signal },
+      (error, said) => {
+        if (!error) resolve(said.includes('gave up:true') ? 'unseen' : 'sent')
+        else if (signal?.aborted) reject(signal.reason)
+        else if (error.code === 'ENOENT') resolve('unavailable')
+        else if (!hasScreen) resolve('unseen')
+        else reject(new Error(`${program} failed (${error.code ?? error.signal})`))
+      },
+    )
   })
 }

@@ -12,6 +12,8 @@ interface OutboxDeps {
   clock: Clock
   log: Log
   send: (alert: Alert, signal: AbortSignal) => Promise<unknown>
+  /** Whether it is still worth waiting for somebody to see it. */
+  isCurrent: (alert: Alert) => boolean
   save: () => Promise<void>
 }
 
@@ -52,8 +54,11 @@ export class Outbox extends WakeableWorker {
     const [alert] = this.waiting
     if (!alert) return { next: 'later', delayMs: alertLimits.rememberedMs }
     try {
-      await withDeadline(clock, alertLimits.requestMs, 'the request', (signal) => send(alert, signal), { signal })
+      const result = await withDeadline(clock, alertLimits.requestMs, 'the request', (signal) => send(alert, signal), {
+        signal,
+      })
       this.failure = undefined
+      if (result === 'unseen' && this.#deps.isCurrent(alert)) return { next: 'later', delayMs: alertLimits.unseenMs }
     } catch (error) {
       signal.throwIfAborted()
       const why = sentenceOf(error)

@@ -55,6 +55,10 @@ export const alertLimits = {
   rememberedMs: dayMs,
   heartbeatMs: 5 * minuteMs,
   requestMs: 15_000,
+  /** For each address of a server but the last. Node.js would give up after half a second, which a full uplink exceeds. */
+  connectMs: 4_000,
+  /** An alert is shown again at this interval while nobody is at the desktop. */
+  unseenMs: 2 * minuteMs,
   retry: { firstMs: 1_000, mostMs: 10 * minuteMs },
   /** For each channel: how often an alert is tried (for the URL three days), and how many may wait before the oldest is dropped. */
   url: { triesMax: 440, waitingMax: 200 },

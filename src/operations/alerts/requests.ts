@@ -1,0 +1,66 @@
+// The HTTP request for an alert, in the format of the service that receives it. Names that users chose stay text: they mention
+// nobody, and become neither links nor markup. Pure.
+import type { AlertFormat } from '../../home/config-alerts.ts'
+import type { Alert } from '../../node/observer.ts'
+
+export interface Request {
+  method: 'GET' | 'POST'
+  headers: Record<string, string>
+  body?: string
+}
+
+/** ntfy turns a longer message into an attachment. */
+const ntfyBytesMax = 4_000
+const titleBytesMax = 250
+/** Discord refuses more than 2,000 characters. */
+const chatBytesMax = 1_990
+
+/** What `alerts.format auto` chooses. */
+export function formatOfUrl(url: string): AlertFormat {
+  const { hostname, pathname, searchParams } = new URL(url)
+  if (hostname.includes('ntfy')) return 'ntfy'
+  // Slack's workflows, at other paths, take any JSON.
+  if (/^hooks\.slack(-gov)?\.com$/.test(hostname) && pathname.startsWith('/services/')) return 'slack'
+  if (/(^|\.)discord(app)?\.com$/.test(hostname)) return 'discord'
+  if (/\/hooks\/[a-z\d]{26}$/.test(pathname)) return 'mattermost'
+  return pathname.endsWith('/message') && searchParams.has('token') ? 'gotify' : 'json'
+}
+
+const documents: Record<Exclude<AlertFormat, 'ntfy'>, (alert: Alert) => object> = {
+  json: (alert) => alert,
+  slack: ({ message }) => ({ text: escapeMarkup(cut(message, chatBytesMax)), mrkdwn: false, unfurl_links: false }),
+  // It replaces Slack's <!channel> and <@user> before it reads the Markdown.
+  mattermost: ({ message }) => ({ text: codeSpan(message.replace(/[<@]/g, '$&\u200b')) }),
+  discord: ({ message }) => ({ content: codeSpan(message), allowed_mentions: { parse: [] } }),
+  gotify: ({ event, title, message }) => ({ title, message, priority: event === 'begin' ? 8 : 4 }),
+}
+
+export function requestOf(alert: Alert, format: AlertFormat): Request {
+  if (format !== 'ntfy') {
+    const body = JSON.stringify(documents[format](alert))
+    return { method: 'POST', headers: { 'content-type': 'application/json' }, body }
+  }
+  const title = cut(alert.title, titleBytesMax)
+  const isPlain = /^[ -~]*$/.test(title) && !title.includes('=?')
+  const headers = {
+    'content-type': 'text/plain; charset=utf-8',
+    // RFC 2047, which ntfy decodes.
+    title: isPlain ? title : `=?UTF-8?B?${Buffer.from(title).toString('base64')}?=`,
+    priority: alert.event === 'begin' ? 'high' : 'default',
+    tags: alert.event === 'begin' ? 'warning' : 'heavy_check_mark',
+  }
+  return { method: 'POST', headers, body: cut(alert.message, ntfyBytesMax) }
+}
+
+export function escapeMarkup(text: string): string {
+  return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;')
+}
+
+/** Markdown in which nothing has a meaning. */
+function codeSpan(text: string): string {
+  return `\`${cut(text.replaceAll('`', "'").replace(/\p{Cc}/gu, ' '), chatBytesMax)}\``
+}
+
+function cut(text: string, bytesMax: number): string {
+  return text.slice(0, new TextEncoder().encodeInto(text, new Uint8Array(bytesMax)).read)
+}
