@@ -6,7 +6,6 @@ import { mkdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { open } from 'lmdb'
 import { textOf } from '../base/bytes.ts'
-import { sentenceOf } from '../base/errors.ts'
 import { readVarint, varintBytes } from '../base/frames.ts'
 import { asOne } from '../base/leave.ts'
 import { platform } from '../base/platform.ts'
@@ -18,7 +17,7 @@ import { CommitQueue, type Transactions } from './commit-queue.ts'
 import { withoutCommitTraces } from './commit-traces.ts'
 import { DeferringMap } from './deferring-map.ts'
 import { decodeEntry, type Entry, encodeEntry, ownBytesOf } from './entry.ts'
-import { catalogDamaged, StoreError, writeError } from './errors.ts'
+import { catalogDamaged, openError, StoreError, writeError } from './errors.ts'
 import { diskTags, homeTag, tagOf } from './file-ids.ts'
 import { DiskHomeWatch, type HomeWatch, noHome } from './home-watch.ts'
 import { InlineBlocks, versionWithSlots } from './inline-blocks.ts'
@@ -182,10 +181,7 @@ export class Catalog implements AsyncDisposable {
       const flush = platform.commitNeedsFlush ? commitFlusher(join(path, 'data.mdb')) : undefined
       return new Catalog(root, path, new DiskHomeWatch(directory, lastTransaction), flush)
     } catch (error) {
-      if (error instanceof StoreError) throw error
-      // Opening the catalog of an earlier release creates the maps that it lacks.
-      const failure = writeError(error, path)
-      throw failure.code === 'STORE_FULL' ? failure : catalogDamaged(path, sentenceOf(error), error)
+      throw openError(error, path)
     }
   }
 

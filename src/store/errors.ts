@@ -61,6 +61,20 @@ export function writeError(error: unknown, directory: string): StoreError {
   return new StoreError('STORE_FAILED', `cannot write to ${directory}: ${sentenceOf(error)}`, { cause: error })
 }
 
+/** Why a catalog did not open. Only its content can be damage: the advice for that would cost an intact home its pins. */
+export function openError(error: unknown, path: string): StoreError {
+  // Opening the catalog of an earlier release creates the maps that it lacks.
+  const failure = writeError(error, path)
+  if (failure === error || failure.code !== 'STORE_FAILED') return failure
+  const { code, syscall } = error as { code?: unknown; syscall?: string }
+  // LMDB passes on the numbers of the system's errors, and its own are negative.
+  if (!syscall && !(typeof code === 'number' && code > 0)) return catalogDamaged(path, sentenceOf(error), error)
+  const why = /no such device/i.test(sentenceOf(error))
+    ? "its file system has no shared memory maps, as with mergerfs. Nothing was changed: put the whole home on an ordinary disk, and use this one with 'potluck disk add'"
+    : sentenceOf(error)
+  return new StoreError('STORE_FAILED', `the catalog ${path} cannot be opened: ${why}`, { cause: error })
+}
+
 const nearlyNothingBytes = 64 * 1024
 
 function isFull(directory: string): boolean {
