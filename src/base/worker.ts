@@ -134,7 +134,8 @@ export class WorkerLoop {
         this.#errors++
         this.#lastError = sentenceOf(error)
         // Most first failures are over by the next try, as when others are joining at this moment.
-        const level = ++this.#failuresInARow > 1 ? 'warn' : 'debug'
+        // One that lasts, as on a laptop that is offline, is repeated ever more rarely.
+        const level = Math.log2(++this.#failuresInARow) % 4 === 1 ? 'warn' : 'debug'
         this.#log[level](`${this.#worker.name}: ${this.#lastError}`)
         result = { next: 'later', delayMs: backOffMs(this.#failuresInARow, afterFailure) }
       }

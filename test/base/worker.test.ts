@@ -112,3 +112,11 @@ test('a worker need not take the way to wake it', () => {
   const worker: Worker = { name: 'plain', status: () => '', step: async () => ({ next: 'never' }) }
   new WorkerLoop({ worker, clock: new VirtualClock(), log: silentLog }).wake()
 })
+
+test('a failure that lasts for a day is logged three times', async () => {
+  const { clock, loop, lines } = setUp((count) => Promise.reject(new Error(`offline ${count}`)))
+  loop.start()
+  await clock.advance(86_400_000)
+  await loop.stop()
+  assert.equal(lines.length, 3)
+})
