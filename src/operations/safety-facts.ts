@@ -4,6 +4,7 @@ import type { Abortable } from '../base/abort.ts'
 import type { Member } from '../core/member.ts'
 import { times } from '../core/times.ts'
 import type { OpenFolder } from '../folders/open-folder.ts'
+import { missingAdmission } from '../node/access/give-role.ts'
 import type { Circle } from '../node/circles.ts'
 import { hasMetNobody } from '../node/membership.ts'
 import type { Online } from '../node/online.ts'
@@ -16,6 +17,9 @@ import { lostContent } from './lost.ts'
 import { hasSites, offSiteOf, type SiteFacts } from './off-site.ts'
 import type { SafetyFacts } from './safety.ts'
 
+const ableIn = ({ membership }: Circle): number =>
+  membership.members().filter(({ state, capacity }) => state === 'joined' && capacity > 0).length
+
 /** What is known of the copies of everything, and of folders that are open here. */
 export async function safetyFacts(
   { components, folders, machines: { names } }: Pick<Online, 'components' | 'folders' | 'machines'>,
@@ -24,8 +28,9 @@ export async function safetyFacts(
 ): Promise<SafetyFacts> {
   const { members, pins } = components
   if (members.standing !== 'member') return { replicas: undefined, waiting: undefined, folders: [], machines: 0 }
-  const ableIn = ({ membership }: Circle): number =>
-    membership.members().filter(({ state, capacity }) => state === 'joined' && capacity > 0).length
+  // No member would answer, so each question would wait for its deadline.
+  const exclusion = missingAdmission(components)
+  if (exclusion) return { replicas: pins.summary(), waiting: undefined, folders: [], machines: 0, exclusion }
   const { readable, vault: everybody } = components.circles
   const isStorage = components.ledger.roleOf(members.self) === 'storage'
   // After leaving a cluster, a folder without a directory has nothing here.
