@@ -32,6 +32,7 @@ export type { NameInfo, NameReadOptions, NameWriteOptions, PastValue } from './a
 export type { PeerNames } from './api/operations.ts'
 export type { CheckResult, PreviewOptions, Status } from './api/peer.ts'
 export type { Collected, PinInfo, PinOptions, PlaceInfo, PreviewInfo, Verified } from './api/pins.ts'
+export type { SetupOptions, SetupResult } from './api/setup.ts'
 export type { Settled, WaitOptions, WaitReason } from './api/wait.ts'
 export { parseMoment } from './core/input/moment.ts'
 export type { Progress } from './core/progress.ts'

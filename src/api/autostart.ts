@@ -1,7 +1,13 @@
 // Operations on the service that starts this peer automatically. None of them starts or stops a process, so a running peer is
 // neither ended nor doubled.
 import { operation } from './operation.ts'
-import { flag, object, optional, type TypeOf, text, word } from './schema.ts'
+import { either, flag, list, object, optional, record, type Schema, type TypeOf, text, word } from './schema.ts'
+
+const starts = word(
+  ['boot', 'login', 'session'],
+  'boot: with the machine; login: when the user logs in; session: at login, and it stops at logout because lingering was refused',
+)
+const texts: Schema<readonly string[]> = list(text())
 
 const status = object({
   available: flag('false if this machine has no supported service manager'),
@@ -11,20 +17,20 @@ const status = object({
   name: optional(text('name of the service; this and the following fields are present if `available`')),
   file: optional(text('the file that defines the service')),
   log: optional(text("the service's log file, or the command that shows it")),
+  starts: optional(starts),
 })
 export type ServiceStatus = TypeOf<typeof status>
 
-const installed = object({
+export const installedService = object({
   name: text(),
   file: text(),
   log: text(),
-  starts: word(
-    ['boot', 'login', 'session'],
-    'boot: with the machine; login: when the user logs in; session: at login, and it stops at logout because lingering was refused',
-  ),
+  starts,
+  user: optional(text('the user that a system service runs as')),
+  ports: optional(record(either([text(), texts]), 'settings that were saved because the default ports are in use')),
   versionedPath: optional(text('a path in the service that an upgrade may remove; install it again then')),
 })
-export type InstalledService = TypeOf<typeof installed>
+export type InstalledService = TypeOf<typeof installedService>
 
 export const serviceOperations = {
   status: operation({
@@ -37,7 +43,7 @@ export const serviceOperations = {
     path: 'service/install',
     summary: 'Start this peer automatically from the next login or boot on; the running peer continues',
     allows: 'manage',
-    result: installed,
+    result: installedService,
   }),
   remove: operation({
     path: 'service/remove',

@@ -4,9 +4,11 @@ import type { Liveness, MemberState } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import { type Role, roles } from '../core/rights.ts'
 import { addresses } from './content.ts'
+import { converted } from './folder-conversion.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
 import {
   count,
+  either,
   flag,
   list,
   nullable,
@@ -41,6 +43,7 @@ export const member = object({
   zone: text(),
   capacity: count('bytes offered to the cluster'),
   used: nullable(count(), 'bytes stored or reserved; null if not reported'),
+  stored: optional(count('bytes of all its blocks, with those of its own folders, which `used` leaves out')),
   free: optional(count('bytes left: the smaller of the unused capacity and the free disk space')),
   share: number('fraction of the ring for which this member is the first owner, 0 to 1'),
   latencyMs: optional(number()),
@@ -58,11 +61,13 @@ export type Visible = TypeOf<typeof visible>
 
 const joinPreview = object({
   ...broughtAlong,
+  origin: optional(word(['own', 'outdated', 'other'], "the line's cluster; outdated: its own, with an earlier secret")),
+  storage: optional(flag('the line is for a storage machine, which brings nothing along')),
   disclosure: optional(text('what third parties learn; present if joining with the line turns the rendezvous on')),
 })
 export type JoinPreview = TypeOf<typeof joinPreview>
 
-const joined = object({
+export const joined = object({
   bootstrap: addresses('addresses contained in the invite'),
   connected: flag('true if the running peer has switched to the cluster; false if it will at the next start'),
   zone: optional(text('the zone that this machine has taken from the invite')),
@@ -117,8 +122,26 @@ const invited = object({
   role: optional(word(roles, 'present if the line is a ticket, which this machine redeems')),
   zone: optional(text('the zone that the invited machine takes')),
   rotated: optional(rotated),
+  folders: optional(
+    list(
+      object({ name: text(), private: flag(), why: optional(text('why making it private failed')) }),
+      'for a friend: the folders that were plain; only those that are private now go there',
+    ),
+  ),
+  withoutRendezvous: optional(
+    list(text<PeerId>(), 'for a friend: members that lack the rendezvous which this one uses'),
+  ),
 })
 export type Invited = TypeOf<typeof invited>
+
+const friendPreview = object({
+  folders: list(
+    object({ name: text(), conversion: optional(converted), why: optional(text('why it cannot be made private now')) }),
+    'the plain folders, and what making each private would affect',
+  ),
+  disclosure: optional(text('present while the rendezvous is off: what third parties learn with the public one')),
+})
+export type FriendPreview = TypeOf<typeof friendPreview>
 
 const who = object({ peerId: text<PeerId>() })
 
@@ -198,8 +221,22 @@ export const clusterOperations = {
       zone: optional(
         text('where the invited machine stands, such as the name of another house; default: it keeps its zone'),
       ),
+      friend: optional(text('invite one storage machine, in the zone of this name')),
+      convert: optional(
+        either(
+          [flag(), list(text())],
+          'with `friend`: make all plain folders private, or these; this cannot be undone',
+        ),
+      ),
+      rendezvous: optional(text("with `friend`: change this machine's setting of that name first")),
     },
     result: invited,
+  }),
+  friendPreview: operation({
+    path: 'invite/preview',
+    summary: "List what a copy at a friend's house would need, and what that would end or disclose",
+    allows: 'manage',
+    result: friendPreview,
   }),
   role: operation({
     path: 'role',

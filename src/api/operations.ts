@@ -16,6 +16,7 @@ import type { Methods } from './operation.ts'
 import { overviewOperations } from './overview.ts'
 import { peerOperations, type StatusMethod } from './peer.ts'
 import { pinOperations } from './pins.ts'
+import { setup } from './setup.ts'
 import { wait } from './wait.ts'
 
 export const operations = {
@@ -25,6 +26,7 @@ export const operations = {
   ...peerOperations,
   ...eventOperations,
   wait,
+  setup,
   names: nameOperations,
   folders: folderOperations,
   keys: keyOperations,

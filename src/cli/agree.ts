@@ -2,9 +2,11 @@
 // what that meant.
 import { createInterface } from 'node:readline/promises'
 
+export const hasTerminal = (): boolean => process.stdin.isTTY && process.stderr.isTTY && !process.stdin.readableEnded
+
 /** Undefined without a terminal. */
 export async function agrees(question: string, signal: AbortSignal): Promise<boolean | undefined> {
-  if (!process.stdin.isTTY || !process.stderr.isTTY || process.stdin.readableEnded) return undefined
+  if (!hasTerminal()) return undefined
   const lines = createInterface({ input: process.stdin, output: process.stderr, terminal: false })
   const ended = new Promise<string>((resolve) => lines.once('close', () => resolve('')))
   try {

@@ -8,6 +8,7 @@ type Groups = Record<string, Record<string, string>>
 
 const programGroups: Groups = {
   'Everyday use': {
+    setup: 'set this machine up, and install its service',
     start: 'run a peer on this machine',
     stop: 'stop the running peer',
     ui: 'open the web page, or pair a phone',
@@ -42,7 +43,7 @@ const programGroups: Groups = {
   },
   'Setup and maintenance': {
     config: 'show or change settings',
-    service: 'start the peer automatically at boot or login',
+    service: 'install, start or stop the service that runs the peer',
     disk: 'choose the disks that store blocks',
     space: 'show disk usage over time',
     gc: 'delete blocks that are no longer needed',

@@ -2,16 +2,22 @@
 // running one if there is one, else, for commands that only need the store, the store itself.
 
 import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Peer } from '../api/operations.ts'
 import { sleep, systemClock } from '../base/clock.ts'
 import { BaseError, codeOf } from '../base/errors.ts'
 import { leave } from '../base/leave.ts'
+import { systemRandom } from '../base/random.ts'
+import { shellWord } from '../base/shell-word.ts'
 import { times } from '../core/times.ts'
 import { parseTime } from '../core/units.ts'
 import { exitCodes, NodeError } from '../home/errors.ts'
 import { Home, homePath } from '../home/home.ts'
 import { isTaken } from '../home/lock.ts'
+import { version } from '../home/version.ts'
 import { countBuffersAsHeap } from '../node/heap.ts'
+import { Autostart } from '../operations/autostart/autostart.ts'
+import { sudoUser } from '../operations/autostart/owners.ts'
 import { loaded } from './loaded.ts'
 import { Output } from './output.ts'
 import { noPeer, remotePeer } from './remote-peer.ts'
@@ -33,10 +39,14 @@ export class Interrupted extends Error {
   }
 }
 
+const byHand = "'potluck start'"
 const startingPollMs = 100
 
 export class Context {
-  readonly home: Home
+  /** A command may go on with another one: that of the user who ran sudo, or a friend's second home. */
+  home: Home
+  /** By `--home` or POTLUCK_HOME. */
+  readonly #isHomeChosen: boolean
   readonly output: Output
   readonly signal: AbortSignal
   #scratch: ReturnType<typeof scratchHome> | undefined
@@ -45,6 +55,7 @@ export class Context {
 
   constructor(options: GlobalOptions) {
     this.home = new Home(homePath(options.home, process.env))
+    this.#isHomeChosen = (options.home ?? process.env.POTLUCK_HOME) !== undefined
     this.output = new Output({ json: false, quiet: false, verbose: false, ...options })
     const controller = new AbortController()
     this.signal = controller.signal
@@ -76,6 +87,70 @@ export class Context {
     return Math.round(limitMs)
   }
 
+  get autostart(): Autostart {
+    return new Autostart({ home: this.home, random: systemRandom })
+  }
+
+  /** Under sudo the default home is root's. If root has none, the user's is meant. */
+  async #homeOfSudoUser(): Promise<Home | undefined> {
+    const user = !this.#isHomeChosen && sudoUser()
+    if (!user || !(await this.home.isMissing()) || (await this.autostart.installed())) return undefined
+    return new Home(join(user.userHome, '.potluck'))
+  }
+
+  async useHomeOfSudoUser(): Promise<void> {
+    this.home = (await this.#homeOfSudoUser()) ?? this.home
+  }
+
+  /** Keeps root from opening a home whose system service runs as a user, and from making a second one beside it. */
+  async requireOwner(): Promise<void> {
+    if (process.getuid?.() !== 0) return
+    const home = (await this.#homeOfSudoUser()) ?? this.home
+    const autostart = new Autostart({ home, random: systemRandom })
+    const owner = (await autostart.installed()) && (await autostart.otherOwner())
+    if (owner)
+      throw new NodeError(
+        'REQUEST_INVALID',
+        `the service of ${home.path} runs as ${owner.name}: run this as that user, without sudo`,
+      )
+  }
+
+  /** How the user addresses this home. */
+  get command(): string {
+    return this.home.path === homePath(undefined, process.env)
+      ? 'potluck'
+      : `potluck --home ${shellWord(this.home.path)}`
+  }
+
+  /** Undefined unless a service is installed for this home. */
+  async serviceCommand(verb: 'start' | 'restart'): Promise<string | undefined> {
+    const service = await this.autostart.installed()
+    if (service?.runsAsRoot && process.getuid?.() !== 0)
+      return `sudo potluck --home ${shellWord(this.home.path)} service ${verb}`
+    return service && `${this.command} service ${verb}`
+  }
+
+  /** Where a service is installed, advises that in place of a peer that would end with its terminal. */
+  async advised(text: string, verb: 'start' | 'restart' = 'start'): Promise<string> {
+    const command = text.includes(byHand) && (await this.serviceCommand(verb))
+    return command ? text.replaceAll(byHand, () => `'${command}'`) : text
+  }
+
+  /** An upgrade does not restart the peer. `running` saves asking it for its version. */
+  async warnOfOlderPeer(running?: string): Promise<void> {
+    const api = running === undefined && (await isTaken(this.home)) && (await this.home.readApi())
+    const theirs = api
+      ? await remotePeer(api)
+          .version({ signal: this.signal })
+          .catch(() => undefined)
+      : running
+    if (theirs === undefined || theirs === version || theirs.localeCompare(version, 'en', { numeric: true }) > 0) return
+    const command = await this.serviceCommand('restart')
+    this.output.say(
+      `the running peer (${theirs}) is older than the installed program (${version}): ${command ? `run '${command}'` : 'restart it'}`,
+    )
+  }
+
   /** The running peer. Throws NO_PEER. */
   async runningPeer(): Promise<Peer> {
     const running = await this.#running()
@@ -102,14 +177,15 @@ export class Context {
   }
 
   /** The running peer, or the store of this home. `doing` names the command for others that want the home meanwhile. */
-  async anyPeer(doing: string): Promise<Peer> {
+  async anyPeer(doing: string, { online = false } = {}): Promise<Peer> {
     const running = await this.#running()
     if (running) return running
+    await this.requireOwner()
     const { openPeer } = await import('../operations/open.ts')
     countBuffersAsHeap()
     try {
       const home = this.#scratch?.home ?? this.home
-      return await openPeer({ home, online: false, doing, hasDesktop: true, signal: this.signal })
+      return await openPeer({ home, online, doing, hasDesktop: true, signal: this.signal })
     } catch (error) {
       // It has begun to start since.
       const begun = codeOf(error) === 'ALREADY_RUNNING' ? await this.#running() : undefined

@@ -4,7 +4,7 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import type { Peer } from '../api/operations.ts'
-import { CodedError } from '../base/errors.ts'
+import { CodedError, codeOf } from '../base/errors.ts'
 import { NodeError } from '../home/errors.ts'
 import { expandPath } from '../home/local-path.ts'
 import { Context, type GlobalOptions } from './context.ts'
@@ -54,6 +54,9 @@ export function define(parent: Command, doc: CommandDoc): void {
       await doc.action(context, readArguments(self), readFlags(self, flags))
     } catch (error) {
       if (context.missingHomeNote && error instanceof CodedError) error.message += ` (${context.missingHomeNote})`
+      if (error instanceof CodedError && error.code === 'NO_PEER') error.message = await context.advised(error.message)
+      const restart = codeOf(error) === 'PEER_OUTDATED' && (await context.serviceCommand('restart'))
+      if (restart) (error as Error).message += ` ('${restart}')`
       throw error
     }
     if (context.missingHomeNote) context.output.say(`warning: ${context.missingHomeNote}`)

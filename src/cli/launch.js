@@ -9,6 +9,9 @@ const root = new URL('../../', import.meta.url)
 const bundle = 'dist/bundle/main.js'
 const major = Number(process.versions.node.split('.')[0])
 const isWindows = process.platform === 'win32'
+const startsPeer = process.argv.some(
+  (arg, at, all) => arg === 'start' && (all[at - 1] !== 'service' || all[at - 2] === '--home'),
+)
 
 // V8 reads this flag only at startup (see src/node/heap.ts), and BusyBox's `env` cannot pass it in the first line.
 const heapFlag = '--max-semi-space-size=4'
@@ -16,7 +19,7 @@ const hasHeapFlag = /--max[-_]semi[-_]space[-_]size/.test(`${process.execArgv} $
 const nodeArgs = [...(hasHeapFlag ? [] : [heapFlag]), ...process.execArgv]
 const restartArgs = [...nodeArgs, fileURLToPath(import.meta.url), ...process.argv.slice(2)]
 // Node.js reads this only at startup too. A disk that hangs keeps some of the threads (see src/base/disk-calls.ts).
-const restartEnv = process.argv.includes('start') ? { UV_THREADPOOL_SIZE: '16', ...process.env } : process.env
+const restartEnv = startsPeer ? { UV_THREADPOOL_SIZE: '16', ...process.env } : process.env
 
 if (major >= 24) {
   if (needsRestart()) process.execve(process.execPath, [process.execPath, ...restartArgs], restartEnv)
@@ -79,7 +82,7 @@ async function load(compiled) {
   if (path !== bundle) return import(new URL(path, root).href)
   const { runJoined } = await import('./joined.js')
   // A peer runs much that no other command needs, which would be read in vain.
-  const cache = compiled && `${compiled}/${process.argv.includes('start') ? 'peer' : 'command'}`
+  const cache = compiled && `${compiled}/${startsPeer ? 'peer' : 'command'}`
   return runJoined(fileURLToPath(new URL(bundle, root)), cache)
 }
 
@@ -88,7 +91,7 @@ function needsRestart() {
   if (hasHeapFlag || isWindows || !process.execve) return false
   // Only the standard streams stay open, so an IPC channel or `<(command)` would be lost.
   if (process.channel || process.argv.some((arg) => /\/fd\/\d+/.test(arg))) return false
-  return process.argv.some((arg) => ['start', 'bench'].includes(arg))
+  return startsPeer || process.argv.includes('bench')
 }
 
 /** The module to run, from the root. */

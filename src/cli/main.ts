@@ -26,6 +26,7 @@ import { registerOverview } from './commands/overview.ts'
 import { registerPins } from './commands/pins.ts'
 import { registerRead } from './commands/read.ts'
 import { registerRisk } from './commands/risk.ts'
+import { registerSetup } from './commands/setup.ts'
 import { registerShell } from './commands/shell.ts'
 import { registerSim } from './commands/sim.ts'
 import { registerStart } from './commands/start.ts'
@@ -55,6 +56,7 @@ export function program(): Command {
     .enablePositionalOptions(false)
     .exitOverride()
   const registers: Register[] = [
+    registerSetup,
     registerStart,
     registerStop,
     registerAdd,
@@ -90,10 +92,9 @@ export function program(): Command {
 
 const gettingStarted = `
 Getting started:
-  potluck start --open             run a peer and set it up in a browser
-Or leave 'potluck start' running, and in another terminal:
-  potluck folder share ~/photos    share a directory
-  potluck invite                   then 'potluck join LINE' on another machine`
+  potluck setup           answer a few questions; do the same on each machine
+  potluck invite          print the invite that the next machine asks for
+  potluck start --open    or run a peer, and set it up in a browser`
 
 /** Runs the command line of this process and sets its exit code. `keepCompiled` is called once all has been loaded. */
 export async function main(keepCompiled = () => {}): Promise<void> {

@@ -33,12 +33,15 @@ export interface RemotePeer extends Peer {
    * Throws TIMED_OUT if the peer's process lives and says nothing: it is busy, not missing.
    */
   answers(options?: Abortable): Promise<boolean>
+  /** The release that it runs. */
+  version(options: Abortable): Promise<string>
 }
 
 export function remotePeer(api: ApiFile): RemotePeer {
   const client = new Client(api)
   const methods: Args = {
     answers: (options?: Abortable) => client.answers(options),
+    version: async (options: Abortable) => (await client.description(options)).info.version,
     [Symbol.asyncDispose]: async () => {},
   }
   for (const { name, operation } of named(operations)) {
@@ -90,6 +93,12 @@ class Client {
       const what = `the running peer (process ${this.#api.pid}) did not answer within ${limit}; this machine may be busy: try again`
       throw new BaseError('TIMED_OUT', what, { retryable: true, cause: error })
     }
+  }
+
+  description({ signal }: Abortable): Promise<ApiDescription> {
+    const ask = async (signal: AbortSignal) =>
+      (await json(await this.#send('GET', '/api/v1/openapi.json', { signal }))) as ApiDescription
+    return withDeadline(systemClock, times.apiAnswerMs, 'the running peer', ask, { signal })
   }
 
   perform(operation: Operation, call: Call): Promise<unknown> | AsyncIterable<unknown> {
@@ -159,9 +168,7 @@ class Client {
   async #outdatedError(operation: Operation, call: Call, { code }: ShownError): Promise<NodeError | undefined> {
     const isNewSetting = code === 'CONFIG_INVALID' && operation.path === 'config' && (await this.#lacksSetting(call))
     if (code !== 'REQUEST_INVALID' && !isNewSetting) return undefined
-    const described = (await json(
-      await this.#send('GET', '/api/v1/openapi.json', { signal: call.signal }),
-    )) as ApiDescription
+    const described = await this.description(call)
     if (!isNewSetting && !needsNewerPeer(described, operation, call)) return undefined
     return new NodeError(
       'PEER_OUTDATED',

@@ -54,6 +54,7 @@ export type NodeErrorCode =
   | 'REQUEST_INVALID'
   | 'REQUESTS_FULL'
   | 'SERVICE_FAILED'
+  | 'SETUP_INCOMPLETE'
   | 'SIMULATION_FAILED'
   | 'STILL_NAMED'
   | 'STOPPING'
@@ -319,6 +320,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   REF_NOT_FOUND: [notFound, 404],
   REQUEST_INVALID: [usage, 400],
   SERVICE_FAILED: [failed, 500],
+  SETUP_INCOMPLETE: [failed, 500],
   SIMULATION_FAILED: [failed, 500],
   CONFIRMATION_NEEDED: [usage, 409],
   STILL_NAMED: [failed, 409],

@@ -35,6 +35,7 @@ export interface Ports extends ClusterPorts {
   envelopes: Envelopes
   /** Free bytes on the store's disk. */
   diskFreeBytes?: () => Promise<number>
+  storedBytes?: () => number
   /** What is served and read, if that is more than what the store keeps. */
   readable?: BlockStore
   /** What the store keeps. */

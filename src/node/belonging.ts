@@ -4,8 +4,10 @@
 import type { Joined, JoinPreview, Left, Rotated, Visible } from '../api/cluster.ts'
 import type { LongOptions } from '../api/operation.ts'
 import { type Abortable, linkedController, withDeadline } from '../base/abort.ts'
+import { backOffMs } from '../base/backoff.ts'
 import { sleep } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
+import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import { disclosureOf } from '../core/rendezvous.ts'
 import { times } from '../core/times.ts'
@@ -21,11 +23,12 @@ import {
 } from '../home/config.ts'
 import { withDiskDefaults } from '../home/config-disks.ts'
 import { NodeError } from '../home/errors.ts'
+import { inviteLine } from '../net/secrets/secrets.ts'
 import { requireMayLeave } from './access/role-checks.ts'
 import { visibleAfterJoin } from './arriving.ts'
 import { connectToAny } from './first-contact.ts'
 import { keepingRights } from './former-rights.ts'
-import { joining, leaving, readLine } from './join.ts'
+import { joining, leaving, originOf, readLine, rejoinRow, rejoinTable } from './join.ts'
 import { leaveCluster, requireMember, rotateSecret } from './membership.ts'
 import type { Online, OnlineDeps } from './online.ts'
 
@@ -73,8 +76,11 @@ export class Belonging implements AsyncDisposable {
 
   /** The same, and what third parties would learn if the line turns the rendezvous on. Throws INVITE_INVALID. */
   async preview(line: string | undefined): Promise<JoinPreview> {
-    const nodes = line && (await readLine(this.#deps.home, line, this.#chosenRendezvous)).rendezvous
-    return { ...this.visible, ...(nodes && { disclosure: disclosureOf(nodes) }) }
+    if (!line) return this.visible
+    const { invite, rendezvous: nodes } = await readLine(this.#deps.home, line, this.#chosenRendezvous)
+    const storage = 'role' in invite && invite.role === 'storage'
+    const origin = await originOf(this.#deps, invite)
+    return { ...this.visible, origin, ...(storage && { storage }), ...(nodes && { disclosure: disclosureOf(nodes) }) }
   }
 
   /** Undefined if the rendezvous is off, unless this peer was opened with that choice. */
@@ -104,11 +110,35 @@ export class Belonging implements AsyncDisposable {
   join(line: string, { signal }: Abortable): Promise<Joined> {
     return this.#inTurn({ signal }, async () => {
       const joined = await this.#joinOnce(line, { signal })
-      if (!joined.connected || (await this.#isWelcome(joined.bootstrap, { signal })))
+      if (!joined.connected || (await this.#isWelcome(joined.bootstrap, { signal })) !== false)
         return await this.#arrived(joined, { signal })
       // Only now has it heard that it was shut out or forgotten: its machine comes back as a new member.
       return await this.#arrived({ ...joined, ...(await this.#joinOnce(line, { signal })) }, { signal })
     })
+  }
+
+  /** Does for a join without a running peer what `join` does once it is connected. It goes on in the background if nobody answers. */
+  async finishJoin(attempt = 1): Promise<void> {
+    const { store, clock, log } = this.#deps
+    const [table, { signal }] = [store.table(rejoinTable), this.#stop]
+    if (!table.get(rejoinRow)) return
+    try {
+      const [online, { bootstrap }] = [this.need(), this.#config]
+      const { members } = online.components
+      const others = members.members().flatMap(({ peer }) => (peer === members.self ? [] : `/p2p/${peer}`))
+      const isWelcome = await this.#isWelcome([...bootstrap, ...others], { signal })
+      await this.#inTurn({}, async () => {
+        if (isWelcome === undefined || online !== this.#online) return
+        if (isWelcome) return await table.write([{ delete: rejoinRow }])
+        const invite = { hub: false, addresses: bootstrap.slice(-limits.inviteAddressesMax) }
+        await this.#joinOnce(inviteLine(online.host.secrets()!, invite), { signal })
+      })
+    } catch (error) {
+      if (!signal.aborted) log.warn(`the join is not finished: ${sentenceOf(error)}`)
+    }
+    sleep(clock, backOffMs(attempt, { firstMs: times.welcomeMs, mostMs: times.idleDiscoveryMs }), signal)
+      .then(() => this.finishJoin(attempt + 1))
+      .catch(() => {})
   }
 
   /** Adds who is there, and which folders got other names. If the members do not answer now, that happens later. */
@@ -153,8 +183,8 @@ export class Belonging implements AsyncDisposable {
     return { bootstrap, connected: true, ...placed, ...visible }
   }
 
-  /** False if the cluster says that this peer was forgotten. Who does not say anything in time is taken to agree. */
-  async #isWelcome(bootstrap: readonly string[], { signal }: Abortable): Promise<boolean> {
+  /** False if the cluster says that this peer was forgotten. Undefined if nobody says anything in time. */
+  async #isWelcome(bootstrap: readonly string[], { signal }: Abortable): Promise<boolean | undefined> {
     const { members } = this.need().components
     const inviting = bootstrap.flatMap((address) => /\/p2p\/([^/]+)$/.exec(address)?.[1] ?? []) as PeerId[]
     const { clock } = this.#deps
@@ -169,10 +199,10 @@ export class Belonging implements AsyncDisposable {
       )
     while (clock.monotonicMs() < untilMs && members.standing === 'member') {
       const inviter = inviting.find((peer) => members.proven(peer))
-      if (inviter && (await introduce(inviter))) break
+      if (inviter && (await introduce(inviter))) return !members.isForgotten(members.self)
       await sleep(clock, times.proofPollMs, signal)
     }
-    return members.standing !== 'forgotten'
+    return members.standing === 'forgotten' ? false : undefined
   }
 
   /** Others may have their turn while everything is handed off. Throws NO_MEMBER, NO_HEIR, ROLE_REFUSED. */

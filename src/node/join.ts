@@ -52,6 +52,10 @@ interface Joining {
   keptRole?: Role | undefined
 }
 
+/** Has this row from a join without a running peer until a member has said whether this machine was forgotten. */
+export const rejoinTable = 'rejoin'
+export const rejoinRow = 'due'
+
 /** `chosen`: a setting `rendezvous` that goes before config.json. */
 type JoinOptions = Abortable & { chosen?: string | undefined }
 
@@ -116,6 +120,12 @@ export async function readLine(
   }
 }
 
+/** `outdated`: it is from this machine's cluster, whose secret has been replaced since. */
+export async function originOf(deps: JoinDeps, invite: Invite | Ticket): Promise<'own' | 'outdated' | 'other'> {
+  if (!knowsAny(deps, [...invite.addresses, ...(invite.further ?? [])])) return 'other'
+  return 'key' in invite && invite.generation < ((await secretsIn(deps.home))?.generation ?? 0) ? 'outdated' : 'own'
+}
+
 async function withSecret(deps: JoinDeps, invite: Invite, online: Running, options: Abortable): Promise<Joining> {
   const { key, generation, addresses } = invite
   const components = online?.components
@@ -126,6 +136,7 @@ async function withSecret(deps: JoinDeps, invite: Invite, online: Running, optio
   if (!isSame) await requireNoPrivateFolders(own, options)
   const joined = await changeTo(deps.home, { secrets: secretsOf(key, generation), statements: [] }, invite, isSame)
   if (components?.members.standing === 'forgotten') joined.change.files['identity.key'] = null
+  if (!online && key.kind === 'member' && knowsOthers(deps)) joined.change.tables[rejoinTable] = [[rejoinRow, 'AQ==']]
   return { ...joined, change: await keepingRights(deps, joined.change) }
 }
 
@@ -187,7 +198,12 @@ async function changeTo(
     row,
     Buffer.from(bytes).toString('base64'),
   ])
-  return { bootstrap, isSame, zone, change: { files, tables: isSame ? {} : { members, ...arrivalDue } } }
+  return {
+    bootstrap,
+    isSame,
+    zone,
+    change: { files, tables: { [rejoinTable]: [], ...(!isSame && { members, ...arrivalDue }) } },
+  }
 }
 
 /** The home forgets the cluster and what it knew and kept as a member. The next start makes a cluster of one. */
@@ -195,7 +211,7 @@ export async function leaving(home: Home): Promise<Change> {
   const { bootstrap: _, ...settings } = await readSettings(home)
   return {
     files: { 'config.json': settingsText(settings), 'cluster.key': null },
-    tables: Object.fromEntries(Object.values(clusterTables).map((name) => [name, []])),
+    tables: Object.fromEntries([...Object.values(clusterTables), rejoinTable].map((name) => [name, []])),
   }
 }
 
@@ -238,6 +254,10 @@ async function ownLedger(deps: JoinDeps, online: Running): Promise<OwnLedger | u
 function knowsAny({ store }: JoinDeps, addresses: readonly string[]): boolean {
   const table = store.table(clusterTables.members)
   return addresses.some((address) => table.get(`entry/${address.split('/p2p/').at(-1)?.slice(0, 100)}`) !== undefined)
+}
+
+function knowsOthers({ store }: JoinDeps): boolean {
+  return [...store.table(clusterTables.members).range({ from: 'entry/', to: 'entry0', limit: 2 })].length > 1
 }
 
 function sharesStatement(ledger: Ledger, statements: readonly Uint8Array[]): boolean {

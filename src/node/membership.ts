@@ -91,19 +91,17 @@ async function spaceOf(
   { peer, state, liveness }: Member,
   clock: Clock,
   options: Abortable,
-): Promise<Pick<MemberInfo, 'used' | 'free'>> {
+): Promise<Pick<MemberInfo, 'used' | 'free' | 'stored'>> {
   if (state === 'left' || (liveness !== 'alive' && peer !== members.self)) return { used: null }
   const isInVault = [peer, members.self].some((one) => ledger.roleOf(one) === 'storage')
   const ask = (signal: AbortSignal) => ((isInVault && vault()?.pins) || pins).space(peer, { signal })
   try {
-    const { usedBytes: used, freeBytes: free } = await withDeadline(
-      clock,
-      times.usedBytesMs,
-      `asking ${peer}`,
-      ask,
-      options,
-    )
-    return { used, ...(free !== undefined && { free }) }
+    const {
+      usedBytes: used,
+      freeBytes: free,
+      storedBytes: stored,
+    } = await withDeadline(clock, times.usedBytesMs, `asking ${peer}`, ask, options)
+    return { used, ...(free !== undefined && { free }), ...(stored !== undefined && { stored }) }
   } catch {
     options.signal?.throwIfAborted()
     return { used: null }

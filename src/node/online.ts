@@ -1,6 +1,7 @@
 // The part of a peer that talks to others: components, folders and background work. It is opened again when the peer joins another
 // cluster, since the secret is part of every handshake. It opens no file and no socket, so the simulator runs it as production does.
 
+import type { CheckResult } from '../api/peer.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
@@ -74,6 +75,8 @@ export interface Environment {
   /** Starts a host, and calls `assembleOnline` with it. */
   openOnline(deps: OnlineDeps, config: Config): Promise<Online>
   alerts: AlertPorts
+  /** Undefined if the home has no service. */
+  checkService?(): Promise<CheckResult | undefined>
   /** Without them the store's disks are polled, also while nothing changes. */
   diskEvents?: DiskEvents | undefined
   /** Runs the work again with the home's reserved space if the disk is too full for it. */
@@ -150,6 +153,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
         hubs,
         measure: async (cid, { reader = store, signal } = {}) => (await measureDag(reader, cid, { signal })).dagBytes,
         ...space,
+        storedBytes: () => store.stats().bytes,
         tables: tablesOf(store),
         lockTable: store.table('locks'),
         formerTable: store.table(formerRightsTable),

@@ -72,6 +72,8 @@ import { Rpc } from './rpc/rpc.ts'
 import { ServedFolders } from './served/folders.ts'
 import { Lifecycle } from './served/lifecycle.ts'
 import { Uploads } from './served/uploads.ts'
+import { inviteFriend, previewFriend } from './setup/friend.ts'
+import { peerSetup, type SetupDeps } from './setup/setup.ts'
 import { checkup, connectionsOf, type OwnFacts, wholeStatus } from './status.ts'
 import { Thumbnails, type ThumbnailsDeps } from './thumbnails/thumbnails.ts'
 import { peerTrash } from './trash.ts'
@@ -102,6 +104,7 @@ export class LocalPeer implements Peer {
   readonly links: Links
   readonly overview: Overview
   readonly service: Peer['service']
+  readonly setup: Peer['setup']
   readonly disks: Peer['disks']
   readonly mounts: Mounts
   readonly wait: Peer['wait']
@@ -118,7 +121,11 @@ export class LocalPeer implements Peer {
   readonly #trash: ReturnType<typeof peerTrash>
 
   /** `opened` is what must be closed after this peer: the store and the lock. */
-  constructor(ports: OnlineDeps & Pick<ThumbnailsDeps, 'thumbnailCache'>, config: Config, opened: Scope) {
+  constructor(
+    ports: OnlineDeps & Pick<ThumbnailsDeps, 'thumbnailCache'> & Pick<SetupDeps, 'openOther'>,
+    config: Config,
+    opened: Scope,
+  ) {
     const activities = new Activities(ports.clock)
     const deps = { ...ports, activities, activity: activities.cluster }
     this.#deps = deps
@@ -163,6 +170,7 @@ export class LocalPeer implements Peer {
     const pins = (options: Abortable) => listPins(this.#pinning, options)
     this.overview = new Overview({ ...parts, ...settings, pins, safety })
     this.service = peerService(parts)
+    this.setup = peerSetup(this, parts)
     this.disks = peerDisks({ ...parts, followDisks: () => this.#belonging.followDisks() })
     const trash = { pinning: () => this.#pinning, online: () => this.#online }
     this.#trash = peerTrash({ ...trash, operations: this.#operations, reading: this.reading })
@@ -191,6 +199,7 @@ export class LocalPeer implements Peer {
 
   async goOnline(): Promise<void> {
     await this.#belonging.open()
+    await this.#belonging.finishJoin()
     const lifecycle = new Lifecycle({ ...this.#deps, uploads: this.uploads, objects: () => this.#online?.objects })
     const workers = [this.#deps.activities!, this.links, this.overview, this.uploads, this.thumbnails, lifecycle]
     runWorkers(this.#scope, this.#deps, [...workers, ...this.#monitor.workers])
@@ -354,7 +363,14 @@ export class LocalPeer implements Peer {
   }
 
   readonly invite: Peer['invite'] = (options = {}) =>
-    this.#operations.run(options, (signal) => invitation(this.#needOnline(), { ...options, signal }, this.#deps.clock))
+    this.#operations.run(options, (signal) =>
+      (options.friend ?? options.convert ?? options.rendezvous) === undefined
+        ? invitation(this.#needOnline(), { ...options, signal }, this.#deps.clock)
+        : inviteFriend(this, { ...options, signal }),
+    )
+
+  readonly friendPreview: Peer['friendPreview'] = (options = {}) =>
+    this.#operations.run(options, (signal) => previewFriend(this, { signal }))
 
   readonly role: Peer['role'] = (machine, role, options = {}) =>
     this.#naming([machine], options, (signal) =>
@@ -405,6 +421,8 @@ export class LocalPeer implements Peer {
   async *doctor(options: Abortable = {}): AsyncGenerator<CheckResult> {
     yield* this.#operations.stream(options, (signal) => checkup(this.#own, { signal }))
     yield await this.#operations.run(options, (signal) => this.thumbnails.check({ signal }))
+    const service = await this.#deps.environment.checkService?.()
+    if (service) yield service
   }
 
   readonly events: Peer['events'] = ({ since, ...options } = {}) =>

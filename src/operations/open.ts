@@ -20,6 +20,7 @@ import { makeReserve, withReserve } from '../home/reserve.ts'
 import { realEnvironment } from '../node/environment.ts'
 import { openStore } from '../store/open.ts'
 import { realAlertPorts } from './alerts/delivery.ts'
+import { Autostart } from './autostart/autostart.ts'
 import { followingRenames } from './folders/follow-rename.ts'
 import { plainLinks } from './links/plain-links.ts'
 import { LocalPeer } from './local-peer.ts'
@@ -71,10 +72,17 @@ export async function openPeer({
   const pieces = new WrittenPieces({ ...deps, table: store.table('pieces'), references: store.references })
   // On a full disk the home must still open, so that 'potluck gc' can run.
   await pieces.migrate().catch((error) => log.warn(`cannot upgrade the list of fetched files: ${sentenceOf(error)}`))
-  const environment = { ...realEnvironment(home, systemRandom), alerts: realAlertPorts({ hasDesktop }) }
+  const environment = {
+    ...realEnvironment(home, systemRandom),
+    alerts: realAlertPorts({ hasDesktop }),
+    checkService: () => new Autostart(deps).check(),
+  }
   const parts = { environment, store, pieces, readable: store.readable, beforeFolderRename: followingRenames(store) }
   const links = { plainLinks: () => plainLinks({ ...deps, store }) }
-  const peer = new LocalPeer({ ...deps, ...parts, ...links, flags }, config, scope.move())
+  // A program may have switched these off without saving that.
+  const local = { mdns: config.mdns, upnp: config.upnp }
+  const openOther = (home: Home): Promise<LocalPeer> => openPeer({ home, online: true, doing: 'setup', flags: local })
+  const peer = new LocalPeer({ ...deps, ...parts, ...links, flags, openOther }, config, scope.move())
   if (!online) return peer
   scope.use(peer)
   await peer.goOnline()

@@ -235,6 +235,8 @@ const answer = rows('answer', 'kind', {
     freeBytes: maybe(size),
     /** It has lost a block, and does not know yet which copies that breaks. */
     isDamaged: flag,
+    /** All blocks that it has, with those of its own folders. Only in the answer to `used`, from 0.4.0 on. */
+    storedBytes: maybe(size),
   },
 })
 export type Answer = TypeOf<typeof answer>

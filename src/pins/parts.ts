@@ -70,7 +70,10 @@ export async function openParts(
   const lockMaxMs = options.lockMaxMs ?? lockTimes.foreverMs
   const locks: Locks = await Locks.open({ table: lockTable, named, store, clock, passed: () => passed }, lockMaxMs)
   const holdings = await Holdings.open({ table, roots, named, self, custody, locks })
-  const room = new Room({ store, holdings, custody, locks, diskFreeBytes, onLetGo }, options)
+  const room = new Room(
+    { store, holdings, custody, locks, diskFreeBytes, storedBytes: deps.storedBytes, onLetGo },
+    options,
+  )
   scope.defer(store.countHeld(() => room.count()))
   let calls: Calls | undefined
   const peers: Peers = new Peers({

@@ -326,7 +326,10 @@ export class Pins implements AsyncDisposable {
    * What a member says that it holds and is about to hold, and what it has left: the smaller of its unused capacity and free disk
    * space. Earlier releases do not say that.
    */
-  space(peer: PeerId, options: Abortable = {}): Promise<{ usedBytes: number; freeBytes: number | undefined }> {
+  space(
+    peer: PeerId,
+    options: Abortable = {},
+  ): Promise<{ usedBytes: number; freeBytes: number | undefined; storedBytes: number | undefined }> {
     return this.#parts.peers.ask(peer, { kind: 'used' }, 'noted', options)
   }
 

@@ -84,6 +84,8 @@ export interface PinsDeps extends ActivityDeps {
   readable?: BlockStore
   /** Free bytes on the store's disk. Default: no limit. */
   diskFreeBytes?: (() => Promise<number>) | undefined
+  /** The size of all blocks here, also of those that do not count toward the capacity. */
+  storedBytes?: (() => number) | undefined
   /** Announces or withdraws a root of which this peer holds groups. */
   provide?: (root: CID, isProvided: boolean) => Promise<void>
   roots: Roots

@@ -11,7 +11,7 @@ import type { Holdings } from './holder/holdings.ts'
 import type { Locks } from './locks/locks.ts'
 import type { PinsDeps } from './ports.ts'
 
-type RoomDeps = Pick<PinsDeps, 'store' | 'diskFreeBytes' | 'onLetGo'> & {
+type RoomDeps = Pick<PinsDeps, 'store' | 'diskFreeBytes' | 'storedBytes' | 'onLetGo'> & {
   holdings: Holdings
   custody?: Custody
   locks?: Locks
@@ -130,6 +130,10 @@ export class Room {
   async freeBytes(): Promise<number> {
     const { comingBytes } = this
     return Math.max(0, Math.min(this.capacity - this.usedBytes, await this.diskFreeBytes()) - comingBytes)
+  }
+
+  get storedBytes(): number | undefined {
+    return this.#deps.storedBytes?.()
   }
 
   async diskFreeBytes(): Promise<number> {

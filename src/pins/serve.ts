@@ -38,7 +38,14 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
   const { clock, room, coordinator, holder, reconciler, store } = deps
   const head = () => ({ nowMs: clock.nowMs(), usedBytes: room.usedBytes + room.comingBytes })
   const noted = () =>
-    ({ ...head(), kind: 'noted', level: undefined, freeBytes: undefined, isDamaged: holder.losses.isRunning }) as const
+    ({
+      ...head(),
+      kind: 'noted',
+      level: undefined,
+      freeBytes: undefined,
+      storedBytes: undefined,
+      isDamaged: holder.losses.isRunning,
+    }) as const
   switch (request.kind) {
     case 'hold': {
       // Together, so that they are made durable together.
@@ -73,7 +80,7 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
       return { ...head(), kind: 'hashes', hashes }
     }
     case 'used':
-      return { ...noted(), level: poolLevel, freeBytes: await room.freeBytes() }
+      return { ...noted(), level: poolLevel, freeBytes: await room.freeBytes(), storedBytes: room.storedBytes }
     case 'has':
       return {
         ...head(),

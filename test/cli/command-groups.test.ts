@@ -26,7 +26,7 @@ for (const parent of [root, folder])
 
 test('everyday commands come first, and sim and bench last', () => {
   const names = (parent) => [...helpOf(parent).matchAll(/^ {2}([a-z]+) {2}/gm)].map(([, name]) => name)
-  assert.equal(names(root)[0], 'start')
+  assert.equal(names(root)[0], 'setup')
   assert.deepEqual(names(root).slice(-2), ['sim', 'bench'])
   assert.deepEqual(names(folder).slice(0, 2), ['share', 'open'])
 })

@@ -64,7 +64,7 @@ const allowed: Record<string, Row> = {
 
 const denied = `
   add get cat ls find export import pin/add pin/rm pin/restore pin/ls pin/orphans gc verify wait
-  peers connect members machines leave forget recover invite role join join/preview rotate doctor config stop ui
+  peers connect members machines leave forget recover invite role join join/preview invite/preview setup/apply rotate doctor config stop ui
   name/get name/set name/rm name/ls name/watch name/history name/policy name/policies name/publish name/resolve
   folder/put folder/places folder/grant folder/revoke folder/key folder/recover folder/select folder/pause folder/resume
   folder/create folder/share folder/open folder/set folder/scan folder/merge folder/accept folder/revert folder/purge folder/rm folder/close

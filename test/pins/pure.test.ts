@@ -277,7 +277,7 @@ test('messages come through as they are; garbage is refused, and never does anyt
       doubt: 'records',
       onOneSite: [{ cause: 'room', isFolder: true, count: 1, set: 'f', name: 'photos' }],
     },
-    { ...head, kind: 'noted' as const, level: 1, freeBytes: 9, isDamaged: true },
+    { ...head, kind: 'noted' as const, level: 1, freeBytes: 9, storedBytes: 11, isDamaged: true },
   ])
     assert.deepEqual(answers.decode(answers.encode(answer)), answer)
   fc.assert(

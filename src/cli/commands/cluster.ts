@@ -1,17 +1,17 @@
 // `potluck peers`, `connect`, `invite`, `join` and `rotate`: meeting other machines. All but `join` need a running peer, whose
 // connections they speak of.
 
-import type { Rotated } from '../../api/cluster.ts'
+import type { InviteOptions, Rotated } from '../../api/cluster.ts'
 import type { Role } from '../../core/rights.ts'
-import { times } from '../../core/times.ts'
 import { formatTime } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { parseRole } from '../../home/parse-role.ts'
 import { inviteFor } from '../../members/problems.ts'
 import { define, onPeer, type Register } from '../define.ts'
-import type { Output } from '../output.ts'
 import { expiresFlag } from '../typed-flags.ts'
+import { inviteFriend } from './invite-friend.ts'
 import { registerJoin } from './join.ts'
+import { missedHint, sayRotated } from './rotation-text.ts'
 
 export const registerCluster: Register = (parent) => {
   define(parent, {
@@ -46,6 +46,9 @@ const registerInvite: Register = (parent) =>
     name: 'invite',
     summary: 'print an invite for another machine; without --role, anyone who has it can read and change everything',
     flags: [
+      ['--friend <name>', "invite a friend's machine to keep encrypted copies, in the zone of this name"],
+      ['--convert', 'with --friend: make all plain folders private without asking; this cannot be undone'],
+      ['--rendezvous <nodes>', 'with --friend: set the rendezvous without asking: off, public or HOST:PORT,...'],
       ['--role <role>', 'admin (default for a new machine), member, or storage, which keeps only encrypted data'],
       ['--expires <time>', 'expire after a duration or on a date, such as 2d (default: never)'],
       ['--once', 'admit only one machine'],
@@ -54,6 +57,7 @@ const registerInvite: Register = (parent) =>
     ],
     examples: [
       'potluck invite',
+      'potluck invite --friend cabin',
       'ssh laptop potluck join "$(potluck invite)"',
       'potluck invite --role storage --zone cabin --expires 2d --once',
       'potluck invite --hub',
@@ -63,6 +67,9 @@ const registerInvite: Register = (parent) =>
       const role = flags.role === undefined ? undefined : parseRole(flags.role)
       const terms = { role, expiresMs: expiresFlag(output, flags.expires), once: flags.once ? true : undefined }
       const zone = flags.zone as string | undefined
+      const { friend, convert, rendezvous } = flags as InviteOptions
+      if ((friend ?? convert ?? rendezvous) !== undefined)
+        return await inviteFriend({ peer, output, signal }, { friend, convert, rendezvous, hub, zone, ...terms })
       const invited = await peer.invite({ signal, hub, zone, ...terms })
       // An earlier release that ignores these options would answer with the cluster secret.
       if (!invited.role && Object.values(terms).some((term) => term !== undefined))
@@ -84,7 +91,9 @@ const registerInvite: Register = (parent) =>
           "its copies count as off-site only in a zone of its own: add '--zone NAME' if it stands in another house",
         )
       const warning = hub ? 'it lets a machine connect and relay' : warningOf(invited.role, terms.once)
-      output.say(`run 'potluck join LINE' on the other machine; ${warning}`)
+      output.say(
+        `run ${hub ? '' : "'potluck setup --invite LINE' or "}'potluck join LINE' on the other machine; ${warning}`,
+      )
     }),
   })
 
@@ -92,12 +101,6 @@ function warningOf(role: Role | undefined, once: boolean | undefined): string {
   if (!role) return 'keep the line secret, it opens the whole cluster'
   const whom = once ? 'one machine' : 'any number of machines'
   return `keep the line secret, it admits ${whom} as ${role}, and works only while this machine is running`
-}
-
-/** Reports a rotation that was a part of another command. */
-export function sayRotated(output: Pick<Output, 'say'>, { missed }: Rotated): void {
-  output.say("the cluster has a new secret; earlier invites that start with 'potluck1-' no longer work")
-  if (missed.length > 0) output.say(missedHint(missed))
 }
 
 const registerRotate: Register = (parent) =>
@@ -138,11 +141,4 @@ function affectedLines({ folders = [], kits = [] }: Rotated): string[] {
       `the recovery kit ${id} gets no new keys: if you have it and nobody else does, run 'potluck kit confirm ${id}' on a remaining reader, and otherwise 'potluck kit revoke ${id}'`,
   )
   return [...ofFolders, ...ofKits]
-}
-
-/** `invite`: the command that readmits them, if they are shut out. */
-function missedHint(missed: string[], invite?: string): string {
-  const days = times.rotationOverlapMs / 86_400_000
-  const how = invite ? `each needs a new line of '${invite}'` : `they get it if they come back within ${days} days`
-  return `did not answer: ${missed.join(' ')}; ${how}`
 }

@@ -32,7 +32,10 @@ export const registerConfig: Register = (parent) =>
       output.say(
         isAtOnce
           ? `in force from now on${condition}`
-          : "in force from the next 'potluck start' on; a running peer keeps the old value",
+          : await context.advised(
+              "in force from the next 'potluck start' on; a running peer keeps the old value",
+              'restart',
+            ),
       )
     },
   })

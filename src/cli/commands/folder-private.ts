@@ -18,6 +18,14 @@ function affectedLine({ kind, name, peerId }: Affected): string {
   return `  the ${kind} ${JSON.stringify(name)}${peerId ? ` on ${peerId}` : ''} stops working for it`
 }
 
+export function consequenceLines({ affected, locked, unasked }: Converted): string[] {
+  return [
+    ...affected.map(affectedLine),
+    ...(locked ? [`  ${lockedText}`] : []),
+    ...(unasked.length > 0 ? [`  links on ${unasked.join(', ')} could not be checked`] : []),
+  ]
+}
+
 /** True if the user has agreed to what is affected, false if nothing is. Throws CONFIRMATION_NEEDED. */
 export async function confirmPrivate(
   { folders, output, signal }: { folders: PeerFolders; output: Output; signal: AbortSignal },
@@ -25,11 +33,7 @@ export async function confirmPrivate(
 ): Promise<boolean> {
   const { conversion } = await folders.set(name, { private: true, dryRun: true, signal })
   if (!conversion?.affected.length && !conversion?.locked) return false
-  const listed = [
-    `if ${name} is made private:`,
-    ...conversion.affected.map(affectedLine),
-    ...(conversion.locked ? [`  ${lockedText}`] : []),
-  ].join('\n')
+  const listed = [`if ${name} is made private:`, ...consequenceLines(conversion)].join('\n')
   if (!process.stdin.isTTY || !process.stderr.isTTY)
     throw new NodeError('CONFIRMATION_NEEDED', `${listed}\nthere is no terminal to ask on; add --yes to go on`)
   output.warn(listed)

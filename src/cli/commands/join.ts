@@ -7,7 +7,7 @@ import { counted, givenSize } from '../../core/units.ts'
 import { adviceOn, suggestPresence } from '../../operations/presence/advice.ts'
 import { hasBattery } from '../../operations/presence/battery.ts'
 import { agrees } from '../agree.ts'
-import { define, type Register } from '../define.ts'
+import { define, type OnPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { readInvite } from '../read-invite.ts'
 
@@ -28,31 +28,38 @@ export const registerJoin: Register = (parent) =>
         return await output.result(visible, visibleLines(visible).join('\n') || 'this machine has nothing to show yet')
       }
       await using peer = await context.anyPeer('join')
-      const { disclosure } = hasRendezvous ? await peer.joinPreview({ line, signal }) : {}
-      if (disclosure) {
-        output.say(`${turnsOn} ${disclosure}`)
-        if ((await agrees('use the rendezvous?', signal)) === false) await peer.config('rendezvous', 'off')
-      }
+      if (hasRendezvous) await agreeToRendezvous({ peer, output, signal }, line)
       const joined = await peer.join(line, { signal })
       const next = joined.connected ? 'this peer is now in the cluster' : "'potluck start' will connect to it"
-      await output.result(joined, `joined; ${next}`)
-      if (isHub) return
-      if (joined.rendezvous) output.say("the rendezvous is on; 'potluck config rendezvous off' turns it off")
-      if (joined.keptRole)
-        output.say(`this machine keeps its role, ${joined.keptRole}; 'potluck role' on an admin changes that`)
-      if (joined.zone)
-        output.say(`this machine is now in the zone ${joined.zone}; 'potluck config zone NAME' changes that`)
-      for (const text of joinedLines(joined)) output.say(text)
-      const { capacity = 0 } = await peer.config('capacity')
-      if (Number(capacity) > 0)
-        output.say(
-          `this machine may now fetch up to ${givenSize(Number(capacity))} to keep for the others; 'potluck config capacity 20GB' sets another limit`,
-        )
-      // A running peer of an earlier release does not have the setting.
-      if ((await peer.config()).presence === '')
-        output.say(adviceOn(suggestPresence({ hasBattery: await hasBattery() })))
+      await output.result(joined, await context.advised(`joined; ${next}`))
+      if (!isHub) await sayJoined({ peer, output, signal }, joined)
     },
   })
+
+/** If the invite would turn the rendezvous on, says what that discloses, and lets a user at a terminal decline. */
+export async function agreeToRendezvous({ peer, output, signal }: OnPeer, line: string): Promise<void> {
+  const { disclosure } = await peer.joinPreview({ line, signal })
+  if (!disclosure) return
+  output.say(`${turnsOn} ${disclosure}`)
+  if ((await agrees('use the rendezvous?', signal)) === false) await peer.config('rendezvous', 'off')
+}
+
+export async function sayJoined({ peer, output }: OnPeer, joined: Joined, command = 'potluck'): Promise<void> {
+  if (joined.rendezvous) output.say(`the rendezvous is on; '${command} config rendezvous off' turns it off`)
+  if (joined.keptRole)
+    output.say(`this machine keeps its role, ${joined.keptRole}; 'potluck role' on an admin changes that`)
+  if (joined.zone)
+    output.say(`this machine is now in the zone ${joined.zone}; '${command} config zone NAME' changes that`)
+  for (const text of joinedLines(joined)) output.say(text)
+  const { capacity = 0 } = await peer.config('capacity')
+  if (Number(capacity) > 0)
+    output.say(
+      `this machine may now fetch up to ${givenSize(Number(capacity))} to keep for the others; '${command} config capacity 20GB' sets another limit`,
+    )
+  // A running peer of an earlier release does not have the setting.
+  if ((await peer.config()).presence === '')
+    output.say(adviceOn(suggestPresence({ hasBattery: await hasBattery() }), command))
+}
 
 const turnsOn = 'this invite turns on the rendezvous, which connects homes without an open port:'
 

@@ -7,7 +7,7 @@ import { formatSize, formatTime, givenSize } from '../../core/units.ts'
 import { parseRole } from '../../home/parse-role.ts'
 import { spanText } from '../../operations/problems/problem.ts'
 import { define, onPeer, type Register } from '../define.ts'
-import { sayRotated } from './cluster.ts'
+import { sayRotated } from './rotation-text.ts'
 
 const accessKeysEnded =
   "access keys that it made no longer work; 'potluck key ls' on a member marks them, and 'potluck key create NAME' makes a new one"

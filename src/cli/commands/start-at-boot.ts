@@ -1,119 +1,161 @@
 // `potluck service`: starts the peer of this home with the machine, and again when it fails.
 
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { homedir } from 'node:os'
 import { sleep, systemClock } from '../../base/clock.ts'
-import { sentenceOf } from '../../base/errors.ts'
-import { systemRandom } from '../../base/random.ts'
 import { times } from '../../core/times.ts'
 import { NodeError } from '../../home/errors.ts'
+import type { Ports } from '../../home/free-ports.ts'
 import { isTaken } from '../../home/lock.ts'
-import { Autostart } from '../../operations/autostart/autostart.ts'
+import { lingerWarning } from '../../operations/autostart/autostart.ts'
 import type { Context } from '../context.ts'
-import { define, type Register } from '../define.ts'
+import { type CommandDoc, define, type Register } from '../define.ts'
+import type { Output } from '../output.ts'
 import { stopPeer } from './stop.ts'
 
 export const registerService: Register = (parent) => {
   const service = parent.command('service').description('run the peer as a service that starts automatically')
-  define(service, {
+  for (const doc of commands)
+    define(service, {
+      ...doc,
+      async action(context, ...given) {
+        await context.useHomeOfSudoUser()
+        await doc.action(context, ...given)
+      },
+    })
+}
+
+const commands: CommandDoc[] = [
+  {
     name: 'install',
-    summary: 'install and start the service: system-wide as root, otherwise for the current user',
+    summary: 'install and start the service; as root it is a system service that runs as the owner of the home',
     flags: [['--no-start', 'only register it for the next login or boot, as the web page does']],
     examples: ['potluck service install', 'sudo potluck --home /srv/potluck service install'],
-    action: (context, _args, { start }) => installService(context, { starts: start !== false }),
-  })
-  define(service, {
+    async action(context, _args, { start }) {
+      const { text, isSession, ...installed } = await installService(context, { starts: start !== false })
+      await context.output.result(installed, isSession ? `${text}; ${lingerWarning}` : text)
+    },
+  },
+  {
     name: 'remove',
     summary: 'stop and uninstall the service; the home directory is kept',
     flags: [['--no-stop', 'leave a running peer running, as the web page does']],
     examples: ['potluck service remove'],
     async action(context, _args, { stop }) {
-      const [autostart, stops] = [autostartOf(context), stop !== false]
+      const [{ autostart }, stops] = [context, stop !== false]
       const { launch } = await autostart.need()
       const { name, file } = await autostart.remove({ stops })
       if (stops && launch && (await isTaken(context.home))) await stopPeer(context)
       const text = `${name} is ${stops ? 'stopped and ' : ''}removed; ${context.home.path} stays`
       await context.output.result({ name, file }, text)
     },
-  })
-  define(service, {
+  },
+  {
     name: 'status',
     summary: 'show whether the service is installed and running',
     examples: ['potluck service status'],
     async action(context) {
-      const autostart = autostartOf(context)
+      const { autostart, output, home } = context
       const { name, log } = await autostart.need()
-      const { installed, enabled, running } = await autostart.status()
-      const idle = (await isTaken(context.home))
+      const { installed, enabled, running, starts } = await autostart.status()
+      const idle = (await isTaken(home))
         ? `${name} is installed; the peer that runs now was started by hand`
         : `${name} is installed and does not run; ${log} says why`
       const text = running ? `${name} runs` : installed ? idle : 'not installed'
       if (installed && !enabled)
-        context.output.say(`${name} is disabled and will not start by itself; 'potluck service install' enables it`)
-      await context.output.result({ name, installed, enabled, running }, text)
+        output.say(`${name} is disabled and will not start by itself; '${context.command} service install' enables it`)
+      await output.result({ name, installed, enabled, running, starts, home: home.path }, text)
+      if (starts === 'session') output.say(`warning: ${lingerWarning}`)
+      await context.warnOfOlderPeer()
     },
-  })
+  },
+  {
+    name: 'start',
+    summary: 'start the installed service, and wait until its peer answers',
+    examples: ['potluck service start'],
+    async action(context) {
+      const { name } = await context.autostart.needInstalled()
+      if (!(await isTaken(context.home))) await startService(context)
+      else if (!(await context.autostart.status()).running)
+        throw new NodeError(
+          'ALREADY_RUNNING',
+          `a peer that was started by hand is running; '${await context.serviceCommand('restart')}' replaces it`,
+        )
+      await context.output.result({ name, running: true }, `${name} runs`)
+    },
+  },
+  {
+    name: 'stop',
+    summary: 'stop the installed service until it is started again, or until the next boot or login',
+    examples: ['potluck service stop'],
+    async action(context) {
+      const { name, stop, launch } = await context.autostart.needInstalled()
+      await context.autostart.run(stop)
+      if (launch && (await isTaken(context.home))) await stopPeer(context)
+      await context.output.result({ name, running: false }, `${name} is stopped`)
+      if (await isTaken(context.home))
+        context.output.say(`a peer that was started by hand is still running; '${context.command} stop' stops it`)
+    },
+  },
+  {
+    name: 'restart',
+    summary: 'restart the installed service, as after an upgrade; it replaces a peer that was started by hand',
+    examples: ['potluck service restart'],
+    async action(context) {
+      const { name, stop } = await context.autostart.needInstalled()
+      await context.autostart.run(stop)
+      if (await isTaken(context.home)) await stopPeer(context)
+      await startService(context)
+      await context.output.result({ name, running: true }, `${name} runs`)
+    },
+  },
+]
+
+export function sayPorts(output: Output, ports: Ports): void {
+  const settings = Object.entries(ports).map(([key, value]) => `${key} is ${[value].flat().join(' ')}`)
+  if (settings.length > 0) output.say(`default ports are in use, so for this home ${settings.join(', ')}`)
 }
 
-const autostartOf = ({ home }: Context): Autostart => new Autostart({ home, random: systemRandom })
+interface Installed extends Record<'name' | 'file' | 'log' | 'home' | 'text', string> {
+  lingers: boolean
+  isSession: boolean
+}
 
-async function installService(context: Context, { starts: startsNow }: { starts: boolean }): Promise<void> {
-  const autostart = autostartOf(context)
-  const { start, launch, status } = await autostart.need()
-  const isBesideAnother = status && !(await autostart.status()).running && (await isTaken(context.home))
-  const isNew = await context.home.isMissing()
-  const { name, file, log, starts, versionedPath } = await autostart.install()
-  if (isNew) context.output.say(`created a new home in ${context.home.path}`)
-  const oldToken = (await context.home.readApi())?.token
-  if (startsNow) await autostart.run(start)
-  if (startsNow && launch) await launchDetached(context, launch, log)
+export async function installService(context: Context, { starts: startsNow }: { starts: boolean }): Promise<Installed> {
+  const { autostart, home, output } = context
+  const { launch, status } = await autostart.need()
+  const isBesideAnother = status && !(await autostart.status()).running && (await isTaken(home))
+  const isNew = await home.isMissing()
+  const { name, file, log, starts, versionedPath, user, ports } = await autostart.install()
+  if (isNew) output.say(`created a new home in ${home.path}; it starts a new, empty cluster unless it joins one`)
+  output.say(`the service uses the home ${home.path}${user ? `, and runs as ${user}` : ''}`)
+  sayPorts(output, ports ?? {})
+  if (startsNow && launch && (await isTaken(home))) await stopPeer(context)
+  const oldToken = (await home.readApi())?.token
+  if (startsNow) await (launch ? startService(context) : autostart.start())
   const isUp = startsNow && !isBesideAnother && (await servesAnew(context, oldToken, times.serviceStartMs))
   if (versionedPath)
-    context.output.say(
-      `the service uses ${versionedPath}; run 'potluck service install' again if an upgrade removes that`,
-    )
+    output.say(`the service uses ${versionedPath}; run 'potluck service install' again if an upgrade removes that`)
   const when = `, and starts ${starts === 'boot' ? 'with this machine' : 'when you log in'}`
   const running = isBesideAnother
     ? `${name} is installed, and takes over as soon as you stop the peer that runs now`
     : `${name} ${isUp ? 'runs' : 'is installed but does not answer yet'}${starts === 'session' ? '' : when}`
-  const sentences = [
-    startsNow ? running : `${name} is installed${when}`,
-    `its log: ${log}`,
-    // Where users may not decide that themselves, as on a Debian without polkit.
-    ...(starts === 'session' ? ["it ends when you log out, until you type 'sudo loginctl enable-linger $USER'"] : []),
-  ]
-  await context.output.result({ name, file, log, lingers: starts === 'boot' }, sentences.join('; '))
+  const text = `${startsNow ? running : `${name} is installed${when}`}; its log: ${log}`
+  return { name, file, log, home: home.path, lingers: starts === 'boot', isSession: starts === 'session', text }
 }
 
-/** Replaces a running peer by the service, and waits until that serves its API. */
-async function launchDetached(context: Context, [program = '', ...args]: string[], log: string): Promise<void> {
-  const { home } = context
-  if (await isTaken(home)) await stopPeer(context)
-  const oldToken = (await home.readApi())?.token
-  // The working directory of a process cannot be deleted on Windows.
-  const child = spawn(program, args, { cwd: homedir(), detached: true, stdio: 'ignore' })
-  await once(child, 'spawn').catch((error) => {
-    throw new NodeError('SERVICE_FAILED', `${program} cannot be started: ${sentenceOf(error)}`, { cause: error })
-  })
-  child.unref()
-  if (!(await servesAnew(context, oldToken, times.apiAnswerMs, () => child.exitCode !== null)))
-    throw new NodeError(
-      'SERVICE_FAILED',
-      `the service is installed, but the peer has not started; see ${log}, and check that ${program} is allowed to run scripts`,
-    )
+/** Throws SERVICE_FAILED unless its peer comes up. */
+export async function startService(context: Context): Promise<void> {
+  const oldToken = (await context.home.readApi())?.token
+  const { name, log, launch } = await context.autostart.start()
+  if (await servesAnew(context, oldToken, times.apiAnswerMs)) return
+  const scripts = launch ? `, and check that ${launch[0]} is allowed to run scripts` : ''
+  throw new NodeError('SERVICE_FAILED', `${name} is installed, but the peer has not started; see ${log}${scripts}`)
 }
 
 /** Waits for a peer to serve its API with a new token. A service manager reports success before the peer can fail. */
-async function servesAnew(
-  { home, signal }: Context,
-  oldToken: string | undefined,
-  waitMs: number,
-  hasFailed: () => boolean = () => false,
-): Promise<boolean> {
+async function servesAnew({ home, signal }: Context, oldToken: string | undefined, waitMs: number): Promise<boolean> {
   const untilMs = systemClock.monotonicMs() + waitMs
   while (((await home.readApi())?.token ?? oldToken) === oldToken) {
-    if (hasFailed() || systemClock.monotonicMs() > untilMs) return false
+    if (systemClock.monotonicMs() > untilMs) return false
     await sleep(systemClock, 100, signal)
   }
   return true

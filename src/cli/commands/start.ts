@@ -77,6 +77,7 @@ export const registerStart: Register = (parent) =>
       const [settings, form, opens] = [flagsToConfig(flags, context.output), logForm(flags.log), flags.open === true]
       if (flags.create === false && (await context.home.isMissing()))
         throw new NodeError('HOME_INVALID', `there is no potluck home at ${context.home.path}; is its disk mounted?`)
+      await context.requireOwner()
       if (opens && (await isTaken(context.home))) await openRunningPage(context)
       else await start(context, settings, { form, opens })
     },

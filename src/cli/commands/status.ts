@@ -6,6 +6,7 @@ import { counted, formatSize, formatTime, givenSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { waitingText } from '../../operations/findings/sentences.ts'
 import { mountLine } from '../../operations/mounts/text.ts'
+import type { Context } from '../context.ts'
 import { define, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { pinPage, previewText } from '../pin-text.ts'
@@ -44,12 +45,18 @@ export const registerStatus: Register = (parent) =>
         const status = await peer.status({ signal })
         // A missing home is read from a temporary one.
         if (!status.running) status.home = context.home.path
-        return await output.result(status, output.isVerbose ? longText(status) : shortText(status))
+        return await showStatus(context, status)
       }
       const pin = await peer.status(ref, { signal })
       await output.result(pin, pinPage(pin, systemClock.nowMs()))
     },
   })
+
+export async function showStatus(context: Context, status: Status): Promise<void> {
+  const text = context.output.isVerbose ? longText(status) : shortText(status)
+  await context.output.result(status, status.running ? text : await context.advised(text))
+  await context.warnOfOlderPeer(status.version)
+}
 
 /** Five lines: whether all is safe, who is there, what is kept, how this machine is reached, and where to read on. */
 export function shortText(status: Status): string {
@@ -73,6 +80,7 @@ export function shortText(status: Status): string {
     ...(status.problems && troubles.length > 0 ? [troubles.length === 1 ? 'PROBLEM:' : 'PROBLEMS:'] : []),
     ...troubles,
     ...offSiteLines(status, 5),
+    ...kitLines(status),
     ...(status.notices ?? []).map((notice) => `note: ${notice}`),
     ...(status.leaving ? ["this machine is leaving the cluster; 'potluck leave' finishes that"] : []),
     ...(members > 0 ? [machines] : []),
@@ -82,6 +90,13 @@ export function shortText(status: Status): string {
     ...(reachability ? [reachability.why] : []),
     "more: 'potluck doctor', 'potluck status --verbose'",
   ].join('\n')
+}
+
+/** A good verdict asks for the kit itself, unless it has other exceptions to name. */
+function kitLines({ safety, findings = [] }: Status): string[] {
+  const kit = findings.find(({ remedy }) => remedy?.action === 'printKit')
+  const isSaid = safety?.ok && findings.every(({ level, subject }) => level !== 'note' || subject === 'key')
+  return kit && !isSaid ? [oneLine(`${kit.message}; ${kit.mend}`)] : []
 }
 
 /** What the verdict has not said already. */

@@ -42,16 +42,19 @@ export const registerUpkeep: Register = (parent) => {
     name: 'doctor',
     summary: 'diagnose this peer and suggest fixes; exits with code 1 if it finds a problem',
     examples: ['potluck doctor', 'potluck --json doctor'],
-    action: onReadingPeer('doctor', async ({ peer, isHomeMissing, output, signal }) => {
+    async action(context) {
+      await using peer = await context.readingPeer('doctor')
+      const { isHomeMissing, output, signal } = context
       let found = 0
       for await (const result of isHomeMissing ? [noHome] : peer.doctor({ signal })) {
         const { check, ok, message, mend } = result
         if (!ok) found++
-        const advice = mend === undefined ? '' : `\n    ${mend}`
+        const advice = mend === undefined ? '' : `\n    ${await context.advised(mend)}`
         await output.result(result, `${ok ? 'ok  ' : 'MEND'} ${check}: ${message}${advice}`)
       }
+      await context.warnOfOlderPeer()
       if (found > 0)
         throw new NodeError('DOCTOR_FOUND', `${found} ${found === 1 ? 'problem needs' : 'problems need'} attention`)
-    }),
+    },
   })
 }

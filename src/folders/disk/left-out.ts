@@ -34,6 +34,9 @@ export interface LeftOutDeps {
   clock: Clock
 }
 
+/** `potluck setup` makes these beside the default home, for a friend's copies. */
+const secondHome = /(^|\/)\.potluck-friend\d*(\/|$)/
+
 export class LeftOut {
   readonly #deps: LeftOutDeps
   readonly #reads = new Turns()
@@ -79,7 +82,7 @@ export class LeftOut {
   ignores(path: string, isFolder: boolean): boolean {
     const { root, home } = this.#deps
     if (isOutOfTheWay(path) || `${root.at(path)}${sep}`.startsWith(`${home}${sep}`)) return true
-    return this.#ignores(path, isFolder)
+    return secondHome.test(path) || this.#ignores(path, isFolder)
   }
 
   /** True if other rules hold than those by which the disk was gone through last, in this process or an earlier one. */

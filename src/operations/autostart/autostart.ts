@@ -1,27 +1,36 @@
-// Registers the peer of a home with the system's service manager, and removes it again. It needs no running peer, and starts or
-// stops none: `potluck service` does that in addition.
+// Registers the peer of a home with the system's service manager, and removes it again. It needs no running peer.
 import { existsSync } from 'node:fs'
-import { readFile, realpath, rm, writeFile } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { readFile, realpath, rm, stat, writeFile } from 'node:fs/promises'
+import { dirname, isAbsolute, join } from 'node:path'
 import type { InstalledService, ServiceStatus } from '../../api/autostart.ts'
 import type { Peer } from '../../api/operations.ts'
+import type { CheckResult } from '../../api/peer.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { makeFolders } from '../../files/system/make-folders.ts'
 import { writeSettings } from '../../home/config.ts'
 import { NodeError } from '../../home/errors.ts'
-import { type Home, homePath } from '../../home/home.ts'
-import { isTaken } from '../../home/lock.ts'
+import { chooseFreePorts, type Ports } from '../../home/free-ports.ts'
+import type { Home } from '../../home/home.ts'
+import { isTaken, runningPeerProcess } from '../../home/lock.ts'
 import type { Operations } from '../operations.ts'
+import { ill, well } from '../safety.ts'
 import { type HostSystem, hostSystem } from './host-system.ts'
-import { type Service, serviceFor } from './system-services.ts'
+import { asOwner, hasFilesOfRoot, type Owner, ownerOf } from './owners.ts'
+import { type Machine, type Service, serviceFor } from './system-services.ts'
 
 interface AutostartDeps {
   home: Home
   random: Random
   system?: HostSystem
 }
+
+const lingerAdvice = "'sudo loginctl enable-linger $USER'"
+/** Users may not decide that themselves on a Debian without polkit. */
+export const lingerWarning = `it ends when you log out, until you type ${lingerAdvice}`
+
+type Placed = Service & { owner?: Owner | undefined }
 
 export class Autostart {
   readonly #home: Home
@@ -35,7 +44,7 @@ export class Autostart {
   }
 
   /** Throws SERVICE_FAILED where there is no service manager. */
-  async need(): Promise<Service> {
+  async need(): Promise<Placed> {
     const service = await this.#find()
     if (service) return service
     const why =
@@ -50,14 +59,59 @@ export class Autostart {
     const installed = existsSync(file) && (await this.#otherHome(service)) === undefined
     const running = installed && (await (status ? this.#succeeds(status) : isTaken(this.#home)))
     const enabled = installed && (await this.#isEnabled(service))
-    return { available: true, installed, enabled, running, name, file, log }
+    const starts = installed && { starts: await this.#starts(service) }
+    return { available: true, installed, enabled, running, name, file, log, ...starts }
+  }
+
+  /** The service whose file names this home, whoever has installed it. It starts no process. */
+  async installed(): Promise<Service | undefined> {
+    const machine = await this.#system.machine({ assumesSystemd: true })
+    return await this.#firstInstalled(() => [this.#serviceOn(machine), ...this.#systemServices(machine)])
+  }
+
+  /** Throws REQUEST_INVALID and SERVICE_FAILED. */
+  async needInstalled(): Promise<Service> {
+    const service = await this.#needOwn()
+    if (existsSync(service.file)) return service
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `there is no service ${service.name} (${service.file}); '${this.#command} install' installs it`,
+    )
+  }
+
+  /** For `doctor`. Undefined without a service. */
+  async check(): Promise<CheckResult | undefined> {
+    const status = (await this.installed()) && (await this.status())
+    if (!status?.installed) return undefined
+    const { name, enabled, starts } = status
+    if (!enabled) return ill('service', `${name} is disabled`, `'${this.#command} install' enables it`)
+    return starts === 'session'
+      ? ill('service', `${name} stops when you log out, and does not start at boot`, `run ${lingerAdvice}`)
+      : well('service', `${name} starts ${starts === 'boot' ? 'with this machine' : 'when you log in'}`)
+  }
+
+  /** The user for whom root acts here. A service that has run as root has left root's files, so it stays root's. */
+  async otherOwner(): Promise<Owner | undefined> {
+    if ((await this.#system.machine({ assumesSystemd: true })).uid !== 0) return undefined
+    const [service, { path }] = [await this.installed(), this.#home]
+    const wasRoot = service?.runsAsRoot?.(await readFile(service.file, 'utf8'))
+    const isRunByRoot = (await runningPeerProcess(this.#home))?.pid === process.pid
+    return wasRoot || isRunByRoot ? undefined : ownerOf(path)
+  }
+
+  /** Starts or restarts it, without waiting for its peer. */
+  async start(): Promise<Service> {
+    const service = await this.needInstalled()
+    await this.run(service.start)
+    if (service.launch) await this.#system.launch(service.launch)
+    return service
   }
 
   /** Throws SERVICE_FAILED. */
   async install(): Promise<InstalledService> {
-    const { name, file, text, enable, linger, needsLogin, log } = await this.#needOwn()
-    // The service waits for this file, since the disk of the home may come later.
-    if ((await this.#home.readFile('config.json')) === undefined) await writeSettings(this.#home, {})
+    const service = await this.#needOwn()
+    const { name, file, text, enable, linger, log, owner } = service
+    const ports = await this.#prepareHome(owner)
     const isNew = !existsSync(file)
     try {
       await makeFolders(dirname(file))
@@ -68,15 +122,61 @@ export class Autostart {
       if (isNew) await rm(file, { force: true }).catch(() => {})
       throw new NodeError('SERVICE_FAILED', `the service was not installed: ${sentenceOf(error)}`, { cause: error })
     }
-    const starts = needsLogin ? 'login' : !linger || (await this.#succeeds(linger)) ? 'boot' : 'session'
+    const starts = await this.#starts(service, { isRefused: linger && !(await this.#succeeds(linger)) })
     const { versionedPath } = this.#system.command()
-    return { name, file, log, starts, ...(versionedPath !== undefined && { versionedPath }) }
+    return {
+      name,
+      file,
+      log,
+      starts,
+      ...(versionedPath !== undefined && { versionedPath }),
+      ...(service.runsAsRoot && { user: owner?.name ?? 'root' }),
+      ...(Object.keys(ports).length > 0 && { ports }),
+    }
+  }
+
+  get #command(): string {
+    return `potluck --home ${shellWord(this.#home.path)} service`
+  }
+
+  async #prepareHome(owner: Owner | undefined): Promise<Ports> {
+    const home = this.#home
+    if (owner && hasFilesOfRoot(home.path)) {
+      const advice = `stop its peer, and run 'chown -R ${owner.name}: ${shellWord(home.path)}', also for its folders and disks`
+      throw new NodeError(
+        'SERVICE_FAILED',
+        `the service would run as ${owner.name}, but the home has files of root; ${advice}`,
+      )
+    }
+    const [isRunning, { command }] = [await isTaken(home), this.#system.command()]
+    return await asOwner(owner, async () => {
+      for (const path of owner ? command.filter(isAbsolute) : [])
+        await stat(path).catch(() => {
+          throw new NodeError(
+            'SERVICE_FAILED',
+            `the service would run as ${owner?.name}, who cannot reach ${path}; install potluck where that user can`,
+          )
+        })
+      // The service waits for this file, since the disk of the home may come later.
+      if ((await home.readFile('config.json')) === undefined) await writeSettings(home, {})
+      return isRunning ? {} : await chooseFreePorts(home)
+    })
+  }
+
+  /** `isRefused`: asking to linger has just failed, which it also does if an administrator has allowed it already. */
+  async #starts(
+    { needsLogin, lingers }: Service,
+    { isRefused }: { isRefused?: boolean | undefined } = {},
+  ): Promise<InstalledService['starts']> {
+    if (!lingers) return needsLogin ? 'login' : 'boot'
+    // It fails for a user who neither lingers nor is logged in.
+    const answer = /Linger=(yes|no)/.exec(await this.#system.run(lingers).catch(() => 'Linger=no'))?.[1]
+    return answer === 'no' || (answer === undefined && isRefused) ? 'session' : 'boot'
   }
 
   /** `stops`: the service manager also ends a peer that it has started. Throws REQUEST_INVALID and SERVICE_FAILED. */
   async remove({ stops = false } = {}): Promise<{ name: string; file: string }> {
-    const { name, file, remove, disable } = await this.#needOwn()
-    if (!existsSync(file)) throw new NodeError('REQUEST_INVALID', `there is no service ${name} (${file})`)
+    const { name, file, remove, disable } = await this.needInstalled()
     await this.run(stops ? remove : disable)
     await rm(file, { force: true })
     return { name, file }
@@ -86,8 +186,13 @@ export class Autostart {
     for (const command of commands) await this.#system.run(command)
   }
 
-  async #needOwn(): Promise<Service> {
-    const service = await this.need()
+  async #needOwn(): Promise<Placed> {
+    const [service, machine] = [await this.need(), await this.#system.machine({ assumesSystemd: true })]
+    if (service.runsAsRoot && machine.uid !== 0)
+      throw new NodeError(
+        'SERVICE_FAILED',
+        `${service.name} is a system service: control it with 'sudo ${this.#command} …'`,
+      )
     const other = await this.#otherHome(service)
     if (other === undefined) return service
     const advice = `give this home's directory another name, or run 'potluck --home ${shellWord(other)} service remove'`
@@ -98,8 +203,12 @@ export class Autostart {
   async #otherHome({ file, homeIn }: Service): Promise<string | undefined> {
     const other = homeIn(await readFile(file, 'utf8').catch(() => ''))
     if (other === undefined || !existsSync(join(other, 'config.json'))) return undefined
+    return (await this.#isOwnHome(other)) ? undefined : other
+  }
+
+  async #isOwnHome(other: string): Promise<boolean> {
     const [theirs, ours] = await Promise.all([other, this.#home.path].map((path) => realpath(path).catch(() => path)))
-    return theirs === ours ? undefined : other
+    return theirs === ours
   }
 
   async #isEnabled({ isEnabled, switchedOff }: Service): Promise<boolean> {
@@ -114,13 +223,46 @@ export class Autostart {
     )
   }
 
-  async #find(): Promise<Service | undefined> {
+  /** The service that starts this home, or else the one that would be installed. */
+  async #find(): Promise<Placed | undefined> {
+    const machine = await this.#system.machine()
+    if (!this.#serviceOn(machine)) return undefined
+    const owner = await this.otherOwner()
+    const usual = this.#serviceOn(machine, { owner })!
+    const installed = await this.#firstInstalled(() => [usual, ...this.#systemServices(machine, owner)])
+    if (!installed && owner && (await this.#firstInstalled(() => [this.#serviceOn({ ...machine, ...owner })])))
+      throw new NodeError(
+        'SERVICE_FAILED',
+        `${this.#home.path} has a service of the user ${owner.name}: run this as that user, without sudo`,
+      )
+    return { ...(installed ?? usual), owner }
+  }
+
+  async #firstInstalled(services: () => (Service | undefined)[]): Promise<Service | undefined> {
+    // A path that no service can have has none.
+    for (const service of await Promise.try(services).catch(() => [])) {
+      const home = service?.homeIn(await readFile(service.file, 'utf8').catch(() => ''))
+      if (home !== undefined && (await this.#isOwnHome(home))) return service
+    }
+    return undefined
+  }
+
+  /** Releases before 0.4.0 gave the short name only to the default home of root. */
+  #systemServices(machine: Machine, owner?: Owner): (Service | undefined)[] {
+    return [true, false].map((isDefaultHome) => this.#serviceOn({ ...machine, uid: 0 }, { owner, isDefaultHome }))
+  }
+
+  #serviceOn(
+    machine: Machine,
+    { owner, isDefaultHome }: { owner?: Owner | undefined; isDefaultHome?: boolean } = {},
+  ): Service | undefined {
     const { path } = this.#home
-    return serviceFor(await this.#system.machine(), {
+    return serviceFor(machine, {
       home: path,
-      isDefaultHome: path === homePath(undefined, {}),
+      isDefaultHome: isDefaultHome ?? path === join((owner ?? machine).userHome, '.potluck'),
       command: this.#system.command().command,
       installId: Buffer.from(this.#random.bytes(8)).toString('hex'),
+      owner,
     })
   }
 }

@@ -1,6 +1,7 @@
 // The service that starts a peer with the machine: which of the system's managers does that, what it is told, and the commands
 // for it. Nothing is run or written here.
 import { basename } from 'node:path'
+import type { Owner } from './owners.ts'
 import { windowsLoginItem } from './windows-login.ts'
 
 /** As much of a machine as matters. */
@@ -22,6 +23,8 @@ export interface ServiceOptions {
   command: readonly string[]
   /** Different for every installation. */
   installId: string
+  /** The user that a system service runs as, unless that is root. */
+  owner?: Owner | undefined
 }
 
 export interface Service {
@@ -30,6 +33,8 @@ export interface Service {
   text: string
   /** The home that an existing `file` starts, given its text. */
   homeIn(text: string): string | undefined
+  /** Only of a system service: whether an existing `file` runs it as root, given its text. */
+  runsAsRoot?(text: string): boolean
   /** Registers it for the next login or boot, without starting it. */
   enable: string[][]
   /** Succeeds while it is registered. Undefined where the file alone registers it. */
@@ -38,8 +43,11 @@ export interface Service {
   switchedOff?: { command: string[]; output: RegExp }
   /** Starts it now, once it is enabled. */
   start: string[][]
+  stop: string[][]
   /** Lets it go on without a session. Undefined where it does anyway. */
   linger?: string[]
+  /** Prints `Linger=no` while it does not. */
+  lingers?: string[]
   /** Unregisters it, and leaves its process running. */
   disable: string[][]
   /** Unregisters it, and stops it where a service manager has started it. */
@@ -60,13 +68,13 @@ export function serviceFor(machine: Machine, options: ServiceOptions): Service |
   if (machine.platform === 'win32') {
     const name = `potluck${suffix}`
     const { install, ...item } = windowsLoginItem({ ...machine, ...options, name })
-    return { name, needsLogin: true, ...item, enable: install, start: [], disable: item.remove }
+    return { name, needsLogin: true, ...item, enable: install, start: [], stop: [], disable: item.remove }
   }
   if (machine.platform === 'darwin') return launchd(machine, options, `org.potluck${suffix}`)
   return machine.platform === 'linux' && machine.hasSystemd ? systemd(machine, options, `potluck${suffix}`) : undefined
 }
 
-function systemd({ uid, userHome }: Machine, { home, command }: ServiceOptions, name: string): Service {
+function systemd({ uid, userHome }: Machine, { home, command, owner }: ServiceOptions, name: string): Service {
   const forSystem = uid === 0
   const scope = forSystem ? [] : ['--user']
   const control = (...words: string[]) => ['systemctl', ...scope, ...words]
@@ -83,6 +91,7 @@ After=network-online.target
 StartLimitIntervalSec=0
 
 [Service]
+${owner ? `User=${owner.name}\n` : ''}SyslogIdentifier=${name}
 # Until the disk of the home is mounted, this fails and is retried. A failed RequiresMountsFor= would not be.
 ExecStartPre=/usr/bin/test -f ${quoted(`${home}/config.json`)}
 ExecStart=${[...shell, ...command, '--home', home, 'start', '--no-create'].map(quoted).join(' ')}
@@ -105,39 +114,35 @@ WantedBy=${forSystem ? 'multi-user' : 'default'}.target
     enable: [control('daemon-reload'), control('enable', name)],
     isEnabled: control('is-enabled', name),
     start: [control('restart', name)],
+    stop: [control('stop', name)],
     disable: [control('disable', name)],
-    ...(!forSystem && { linger: ['loginctl', 'enable-linger'] }),
+    ...(forSystem
+      ? { runsAsRoot: (text) => !/^User=/m.test(text) }
+      : {
+          linger: ['loginctl', 'enable-linger'],
+          lingers: ['loginctl', 'show-user', String(uid), '--property=Linger'],
+        }),
     remove: [control('disable', '--now', name)],
     status: control('is-active', name),
     log: ['journalctl', ...scope, '-u', name].join(' '),
   }
 }
 
-function launchd({ uid, userHome }: Machine, { home, command }: ServiceOptions, name: string): Service {
+function launchd({ uid, userHome }: Machine, { home, command, owner }: ServiceOptions, name: string): Service {
   const forSystem = uid === 0
   const domain = forSystem ? 'system' : `gui/${uid}`
   const file = `${forSystem ? '' : userHome}/Library/${forSystem ? 'LaunchDaemons' : 'LaunchAgents'}/${name}.plist`
   const log = `${home}/service.log`
   // launchd starts no job whose log it cannot open, as on an external disk. So the shell opens the log in the home.
-  const launchLog = `${forSystem ? '' : userHome}/Library/Logs/${name}.log`
+  const launchLog = `${forSystem ? (owner?.userHome ?? '') : userHome}/Library/Logs/${name}.log`
   const start = 'test -f "$1/config.json" && exec 2>>"$1/service.log" && shift && exec "$@"'
   const isLoaded = `launchctl print ${domain}/${name} >/dev/null 2>&1`
   // `bootout` returns before the job is gone, and until then `bootstrap` fails. launchd kills a job after 20 seconds.
   const unload = `launchctl bootout ${domain}/${name}; for _ in $(seq 30); do ${isLoaded} || break; sleep 1; done`
-  const words = [
-    '/bin/sh',
-    '-c',
-    start,
-    'potluck',
-    home,
-    ...command,
-    '--home',
-    home,
-    'start',
-    '--no-create',
-    '--log',
-    'text',
-  ]
+  const peer = [...command, '--home', home, 'start', '--no-create', '--log', 'text']
+  const words = ['/bin/sh', '-c', start, 'potluck', home, ...peer]
+  // One that was only enabled is not loaded before the next login.
+  const stop = [['/bin/sh', '-c', `${unload}; ! ${isLoaded}`]]
   return {
     name,
     file,
@@ -145,7 +150,7 @@ function launchd({ uid, userHome }: Machine, { home, command }: ServiceOptions, 
 <!DOCTYPE plist PUBLIC "-//Apple//DTD PLIST 1.0//EN" "http://www.apple.com/DTDs/PropertyList-1.0.dtd">
 <plist version="1.0">
 <dict>
-  <key>Label</key><string>${name}</string>
+  <key>Label</key><string>${name}</string>${owner ? `\n  <key>UserName</key><string>${markup(owner.name)}</string>` : ''}
   <key>ProgramArguments</key>
   <array>
 ${words.map((word) => `    <string>${markup(word)}</string>`).join('\n')}
@@ -168,8 +173,9 @@ ${words.map((word) => `    <string>${markup(word)}</string>`).join('\n')}
     disable: [],
     // An older one may still be there.
     start: [['/bin/sh', '-c', `${unload}; exec launchctl bootstrap ${domain} "$1"`, name, file]],
-    // One that was only enabled is not loaded before the next login.
-    remove: [['/bin/sh', '-c', `${unload}; ! ${isLoaded}`]],
+    stop,
+    remove: stop,
+    ...(forSystem && { runsAsRoot: (text) => !text.includes('<key>UserName<') }),
     // A job stays loaded after its process has stopped.
     status: ['/bin/sh', '-c', `launchctl print ${domain}/${name} | grep -q 'state = running'`],
     needsLogin: !forSystem,

@@ -22,10 +22,9 @@ export function suggestPresence({ hasBattery, uptime }: PresenceFacts): Suggesti
   return hasBattery ? { presence: 'sometimes', why: 'this machine has a battery' } : undefined
 }
 
-const ifSleeps = "'potluck config presence sometimes' lets the others write without it, and keeps its copies counted"
-const ifStays = "'potluck config presence always' tells the others that its absence is a problem"
-
-export function adviceOn(suggestion: Suggestion | undefined): string {
+export function adviceOn(suggestion: Suggestion | undefined, command = 'potluck'): string {
+  const ifSleeps = `'${command} config presence sometimes' lets the others write without it, and keeps its copies counted`
+  const ifStays = `'${command} config presence always' tells the others that its absence is a problem`
   if (!suggestion) return `if this machine sleeps, ${ifSleeps}; if it stays on, ${ifStays}`
   const { presence, why } = suggestion
   return `${why}; ${presence === 'always' ? `if it stays on, ${ifStays}` : `if it sleeps, ${ifSleeps}`}`

@@ -69,7 +69,7 @@ export function coordinatorPorts(
 export function heldAnswer(request: Request, clock: Clock, doneBytes: number, root?: string): Answer {
   const head = { nowMs: Math.round(clock.nowMs()), usedBytes: 0 }
   if (request.kind !== 'hold')
-    return { ...head, kind: 'noted', level: undefined, freeBytes: undefined, isDamaged: false }
+    return { ...head, kind: 'noted', level: undefined, freeBytes: undefined, storedBytes: undefined, isDamaged: false }
   const held = { state: 'held', doneBytes, why: undefined, root } as const
   return { ...head, kind: 'progress', progress: request.pins.map(() => held) }
 }

@@ -168,6 +168,8 @@ const rows: Record<string, Row> = {
   rotate: ['admins'],
   recover: ['members'],
   'recover and accept loss': ['admins', () => [{ acceptLoss: true }]],
+  friendPreview: ['members'],
+  setup: ['all', () => [{ service: false }]],
   joinPreview: ['all'],
   join: ['all', () => ['no invite'], 'INVITE_INVALID'],
   leave: ['all'],

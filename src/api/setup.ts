@@ -1,0 +1,42 @@
+// Setting a machine up in one call. It composes `config`, `disk/add`, `join`, `folder/share` and `service/install`.
+import { installedService } from './autostart.ts'
+import { joined } from './cluster.ts'
+import { type OptionsOf, operation } from './operation.ts'
+import { either, flag, list, object, optional, path, type TypeOf, text, word } from './schema.ts'
+
+const change = object({
+  what: word(['name', 'presence', 'disk', 'share', 'open', 'alerts']),
+  value: text('the new setting, or the directory; for alerts only the host, or `off`'),
+  why: optional(text('why the test alert was not delivered')),
+})
+export type SetupChange = TypeOf<typeof change>
+
+const result = object({
+  home: text('the home that was set up'),
+  second: flag("it is a second home, for another household's copies; the first is unchanged"),
+  changed: list(change),
+  joined: optional(joined),
+  service: optional(installedService),
+})
+export type SetupResult = TypeOf<typeof result>
+
+export const setup = operation({
+  path: 'setup/apply',
+  summary: 'Set this machine up; it changes only what differs, deletes nothing and never leaves a cluster',
+  allows: 'manage',
+  options: {
+    invite: optional(text('a machine that is in use gets a second home for a storage ticket')),
+    name: optional(text('name of this machine')),
+    presence: optional(word(['always', 'sometimes'])),
+    share: optional(
+      list(path(), "directories to share; an empty or missing one receives the cluster's folder of its name"),
+    ),
+    disk: optional(either([path()], 'an existing directory on the disk that stores the copies')),
+    alerts: optional(text('URL that gets alerts, or `off`')),
+    service: optional(
+      flag("install the service where there is a service manager (default); a second home's is also started"),
+    ),
+  },
+  result,
+})
+export type SetupOptions = OptionsOf<typeof setup>

@@ -1,0 +1,64 @@
+// `potluck invite --friend NAME`: says what a copy at a friend's house needs, asks for each change, and prints the ticket.
+import type { InviteOptions } from '../../api/cluster.ts'
+import { shellWord } from '../../base/shell-word.ts'
+import { disclosureOf, parseNodes } from '../../core/rendezvous.ts'
+import { NodeError } from '../../home/errors.ts'
+import { checkFriend } from '../../operations/setup/friend.ts'
+import { agrees, hasTerminal } from '../agree.ts'
+import type { OnPeer } from '../define.ts'
+import { oneLine } from '../output.ts'
+import { consequenceLines } from './folder-private.ts'
+import { sayRotated } from './rotation-text.ts'
+
+export async function inviteFriend(on: OnPeer, given: InviteOptions): Promise<void> {
+  const { peer, output, signal } = on
+  await checkFriend(peer, given)
+  const invited = await peer.invite({ ...given, ...(await askFor(on, given)), signal, onProgress: output.progress })
+  const { folders = [], withoutRendezvous = [], rotated, note } = invited
+  await output.result(invited, invited.line)
+  if (rotated) sayRotated(output, rotated)
+  for (const { name, private: isPrivate } of folders.filter(({ why }) => why === undefined)) {
+    const plain = `stays plain, and gets no copy there until you run 'potluck folder set ${shellWord(name)} --private'`
+    output.say(oneLine(`${name} ${isPrivate ? 'is now private' : plain}`))
+  }
+  if (note) output.say(note)
+  if (withoutRendezvous.length > 0) {
+    const { rendezvous } = await peer.config('rendezvous')
+    output.say(
+      `run 'potluck config rendezvous ${rendezvous}' on ${withoutRendezvous.join(', ')} too, to reach your friend while this machine is off`,
+    )
+  }
+  output.say(
+    "your friend runs 'potluck setup --invite LINE' while this machine is on; send the line privately, it admits one machine",
+  )
+  output.say("after that, print the way back with 'potluck kit create'")
+  const failures = folders.flatMap(({ name, why }) => (why === undefined ? [] : `${name} was not made private: ${why}`))
+  if (failures.length > 0) throw new NodeError('SETUP_INCOMPLETE', `the ticket is valid, but ${failures.join('; ')}`)
+}
+
+async function askFor(
+  { peer, output, signal }: OnPeer,
+  given: InviteOptions,
+): Promise<Pick<InviteOptions, 'convert' | 'rendezvous'>> {
+  const { folders, disclosure } = await peer.friendPreview({ signal })
+  const tell = (text: string): void => (hasTerminal() ? output.warn(text) : output.say(text))
+  const convert: string[] = []
+  if (folders.length > 0)
+    tell(
+      "only private folders go to a friend. Making one private cannot be undone, and machines that join later need 'potluck folder grant' to read it",
+    )
+  for (const { name, conversion, why } of folders) {
+    const ends = conversion ? consequenceLines(conversion) : [`  that is not possible now: ${why}`]
+    tell(
+      [oneLine(`${name} must become private${ends.length > 0 ? ':' : ', which ends no key or link'}`), ...ends].join(
+        '\n',
+      ),
+    )
+    if (given.convert || (conversion && (await agrees('make it private?', signal)))) convert.push(name)
+  }
+  const nodes = given.rendezvous && parseNodes(given.rendezvous)
+  if (nodes) output.say(`with this rendezvous, ${disclosureOf(nodes)}`)
+  if (given.rendezvous !== undefined || !disclosure) return { convert }
+  tell(`two homes without an open port or a hub need the rendezvous (--rendezvous public): ${disclosure}`)
+  return { convert, ...((await agrees('turn on the public rendezvous?', signal)) && { rendezvous: 'public' }) }
+}

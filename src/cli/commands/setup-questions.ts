@@ -1,0 +1,73 @@
+// The questions of `potluck setup`. One that a flag has answered is not asked, Enter keeps what is set, and a wrong answer is asked for again.
+import { resolve } from 'node:path'
+import { createInterface } from 'node:readline'
+import type { SetupOptions } from '../../api/setup.ts'
+import { abortable } from '../../base/abort.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { mergeConfig, readSettings } from '../../home/config.ts'
+import { NodeError } from '../../home/errors.ts'
+import { expandPath } from '../../home/local-path.ts'
+import { hasBattery } from '../../operations/presence/battery.ts'
+import { checkAnswers, isStorageTicket } from '../../operations/setup/answers.ts'
+import { type Context, Interrupted } from '../context.ts'
+
+export async function askForAnswers(
+  context: Context,
+  flags: SetupOptions,
+  { isNew }: { isNew: boolean },
+): Promise<SetupOptions> {
+  const config = mergeConfig({}, await readSettings(context.home))
+  using input = createInterface({ input: process.stdin, terminal: false })
+  const lines = input[Symbol.asyncIterator]()
+  let answers = flags
+  /** False if the answer was empty. */
+  const ask = async (question: string, read: (text: string) => SetupOptions): Promise<boolean> => {
+    for (;;) {
+      process.stderr.write(`${question} `)
+      const { done, value } = await abortable(lines.next(), context.signal)
+      if (done) throw new Interrupted('the end of input')
+      if (value.trim() === '') return false
+      try {
+        const next = { ...answers, ...read(value.trim()) }
+        await checkAnswers(next, { mayReceive: !isNew || next.invite !== undefined })
+        answers = next
+        return true
+      } catch (error) {
+        context.output.warn(sentenceOf(error))
+      }
+    }
+  }
+  if (flags.invite === undefined)
+    await ask(
+      `Paste an invite, or press Enter ${isNew ? 'if this is your first machine' : 'to stay in this cluster'}:`,
+      (invite) => ({ invite }),
+    )
+  if (flags.name === undefined) await ask(`Name of this machine [${config.name}]:`, (name) => ({ name }))
+  if (flags.presence === undefined) {
+    const usual = config.presence || ((await hasBattery()) ? 'sometimes' : undefined)
+    const choices = usual ? { always: 'Y/n', sometimes: 'y/N' }[usual] : 'y/n'
+    if (!(await ask(`Does it stay on, as a NAS does? [${choices}]`, readPresence)))
+      answers = { ...answers, presence: usual }
+  }
+  const isStorage = isStorageTicket(answers.invite)
+  const addFolder = (text: string): SetupOptions => ({ share: [...(answers.share ?? []), pathOf(text)] })
+  for (let more = flags.share === undefined && !isStorage; more; )
+    more = await ask(`${answers.share ? 'Another' : 'A'} folder to share, such as ~/photos (Enter: none):`, addFolder)
+  if (flags.disk === undefined && (isStorage || answers.presence !== 'sometimes'))
+    await ask('A data disk for the copies, such as /mnt/data (Enter: add none):', (text) => ({ disk: pathOf(text) }))
+  if (flags.alerts === undefined)
+    await ask(
+      `A URL for alerts, such as https://ntfy.sh/TOPIC (Enter: ${config['alerts.url'] ? 'keep it' : 'none'}):`,
+      (alerts) => ({ alerts }),
+    )
+  return answers
+}
+
+/** A file manager quotes a directory that is dragged into the terminal. */
+const pathOf = (text: string): string => resolve(expandPath(text.replace(/^(['"])(.+)\1$/, '$2')))
+
+function readPresence(text: string): SetupOptions {
+  if (/^(y|yes|always)$/i.test(text)) return { presence: 'always' }
+  if (/^(n|no|sometimes)$/i.test(text)) return { presence: 'sometimes' }
+  throw new NodeError('REQUEST_INVALID', 'answer yes or no')
+}

@@ -1,0 +1,118 @@
+// What `potluck setup` does and says. Unless a peer is running, it runs one in its own process until the answers are applied, so
+// that a wrong invite or directory fails before a service is installed.
+import { spawnSync } from 'node:child_process'
+import { resolve } from 'node:path'
+import type { Status } from '../../api/peer.ts'
+import type { SetupChange, SetupOptions, SetupResult } from '../../api/setup.ts'
+import { sleep, systemClock } from '../../base/clock.ts'
+import { CodedError } from '../../base/errors.ts'
+import { shellWord } from '../../base/shell-word.ts'
+import { times } from '../../core/times.ts'
+import { NodeError, RelayedError } from '../../home/errors.ts'
+import { chooseFreePorts } from '../../home/free-ports.ts'
+import { expandPath } from '../../home/local-path.ts'
+import { isTaken } from '../../home/lock.ts'
+import { lingerWarning } from '../../operations/autostart/autostart.ts'
+import { applyAnswers, checkAnswers } from '../../operations/setup/answers.ts'
+import { secondHome } from '../../operations/setup/second-home.ts'
+import { agrees, hasTerminal } from '../agree.ts'
+import type { Context } from '../context.ts'
+import { oneLine } from '../output.ts'
+import { readInvite } from '../read-invite.ts'
+import { agreeToRendezvous, sayJoined } from './join.ts'
+import { askForAnswers } from './setup-questions.ts'
+import { installService, sayPorts, startService } from './start-at-boot.ts'
+import { showStatus } from './status.ts'
+
+type Applied = Omit<SetupResult, 'service'>
+
+export async function setUp(context: Context, flags: SetupOptions): Promise<void> {
+  await context.useHomeOfSudoUser()
+  const owner = await context.autostart.otherOwner()
+  if (owner)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `${context.home.path} is for ${owner.name}: run 'potluck setup' as that user, without sudo`,
+    )
+  const isNew = (await context.home.readSecret('cluster.key')) === undefined
+  // An empty argument, as an unset variable gives, must not name the working directory.
+  const absolute = (path: string): string => path && resolve(expandPath(path))
+  const invite = flags.invite === undefined ? undefined : (await readInvite([flags.invite], context)).line
+  const given = { ...flags, invite, share: flags.share?.map(absolute), disk: flags.disk && absolute(flags.disk) }
+  await checkAnswers(given, { mayReceive: !isNew || invite !== undefined })
+  const answers = hasTerminal() ? await askForAnswers(context, given, { isNew }) : given
+  const applied = await apply(context, { ...answers, signal: context.signal }).catch((error: unknown) => {
+    if (error instanceof CodedError || error instanceof RelayedError)
+      context.output.say('the setup is not finished; running it again continues with what is missing')
+    throw error
+  })
+  if (flags.service !== false) await ensureService(context)
+  await showStatus(context, { ...(await settledStatus(context)), ...applied })
+}
+
+async function apply(context: Context, answers: SetupOptions, second = false): Promise<Applied> {
+  const { home, output, signal } = context
+  if (!(await isTaken(home)) && !(await context.autostart.installed())) sayPorts(output, await chooseFreePorts(home))
+  await using peer = await context.anyPeer('setup', { online: true })
+  const other = second ? undefined : await secondHome(peer, home, answers)
+  if (other) {
+    output.say(
+      `your own cluster stays as it is. Your friend's copies get a second home: 'potluck --home ${shellWord(other.path)} status' shows it`,
+    )
+    context.home = other
+    return await apply(context, answers, true)
+  }
+  if (answers.invite !== undefined) await agreeToRendezvous({ peer, output, signal }, answers.invite)
+  const { changed, joined } = await applyAnswers(peer, answers, systemClock)
+  output.names = new Map(Object.entries(await peer.machines()))
+  if (answers.invite !== undefined)
+    output.say(joined ? 'joined the cluster' : 'this machine is in that cluster already')
+  if (joined) await sayJoined({ peer, output, signal }, joined, context.command)
+  for (const change of changed) output.say(oneLine(changeText(change)))
+  return { home: home.path, second, changed, ...(joined && { joined }) }
+}
+
+function changeText({ what, value, why }: SetupChange): string {
+  const tested = why === undefined ? 'and a test was sent' : `but the test FAILED: ${why}`
+  return {
+    name: `this machine is called ${value}`,
+    presence:
+      value === 'always' ? 'it stays on: the others report it when it is gone' : 'it sleeps: nothing waits for it',
+    disk: `copies are stored in ${value}`,
+    share: `${value} is shared`,
+    open: `${value} receives the cluster's folder of that name`,
+    alerts: value === 'off' ? 'alerts go to no URL' : `alerts go to ${value}, ${tested}`,
+  }[what]
+}
+
+async function ensureService(context: Context): Promise<void> {
+  const { autostart, home, output, signal } = context
+  const { available, enabled } = await autostart.status()
+  if (!available)
+    return output.say(
+      `warning: no service manager runs here; have '${context.command} start' run by what starts programs on this machine`,
+    )
+  if (!enabled) output.say((await installService(context, { starts: false })).text)
+  if (!(await isTaken(home))) await startService(context)
+  else if (!enabled)
+    await autostart.start().then(() => output.say('it takes over as soon as you stop the peer that runs now'))
+  if ((await autostart.status()).starts !== 'session') return
+  if (await agrees('potluck would stop when you log out. Use sudo now to let it keep running?', signal))
+    spawnSync('sudo', ['loginctl', 'enable-linger', String(process.getuid?.())], { stdio: ['inherit', 2, 2] })
+  output.say(
+    (await autostart.status()).starts === 'session'
+      ? `warning: ${lingerWarning}`
+      : 'it now starts with this machine, and keeps running',
+  )
+}
+
+/** A peer that has just started needs a moment to reach the others and to read its folders. */
+async function settledStatus(context: Context): Promise<Status> {
+  const { signal } = context
+  await using peer = await context.anyPeer('setup')
+  for (const untilMs = systemClock.monotonicMs() + times.welcomeMs; ; await sleep(systemClock, 500, signal)) {
+    const status = await peer.status({ signal })
+    const isSettled = !status.safety?.copying && !status.safety?.unknown && status.membersAlive === status.members
+    if (isSettled || systemClock.monotonicMs() > untilMs) return status
+  }
+}

@@ -1,0 +1,91 @@
+// `setup` and a friend's invite with real peers and without a service manager, and machines that their cluster no longer knows.
+import assert from 'node:assert/strict'
+import { existsSync, readFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { Cluster, clusterOf, eventually, memberAt, offline } from '../twins/cluster.ts'
+import { reservedPort } from '../twins/ports.ts'
+import { Shell } from '../twins/shell.ts'
+
+const setUp = ({ peer }, answers) => peer.setup({ service: false, ...answers })
+
+test('setup receives into an empty directory, merges nothing and never leaves a cluster', async () => {
+  await using cluster = new Cluster()
+  const [desk, laptop, other] = [
+    await cluster.start('desk'),
+    await cluster.start('laptop'),
+    await cluster.start('other'),
+  ]
+  for (const path of ['photos/a', 'docs/a']) desk.write(path, 'from desk')
+  laptop.write('docs/b', 'from laptop')
+  await setUp(desk, { share: [desk.at('photos'), desk.at('docs')] })
+  const answers = { invite: (await desk.peer.invite()).line, presence: 'sometimes', share: [laptop.at('photos')] }
+  assert.deepEqual(
+    (await setUp(laptop, answers)).changed.map(({ what }) => what),
+    ['presence', 'open'],
+  )
+  await eventually('the file arrives', () => laptop.read('photos/a') !== undefined)
+  await assert.rejects(setUp(laptop, { share: [laptop.at('docs')] }), /has a folder docs already/)
+  await assert.rejects(setUp(laptop, { name: 'new', invite: (await other.peer.invite()).line }), { code: 'IN_CLUSTER' })
+  await desk.peer.rotate()
+  const secret = laptop.read('home/cluster.key')
+  assert.deepEqual(await setUp(laptop, answers), { home: laptop.at('home'), second: false, changed: [] })
+  assert.deepEqual([laptop.read('home/cluster.key'), laptop.peer.settings.name], [secret, 'laptop'])
+})
+
+test('without a terminal nothing is asked, and only flags make folders private', async () => {
+  await using shell = await Shell.open()
+  for (const name of ['desk', 'friend']) await shell.machine(name, { 'photos/a': name, 'films/a': name })
+  const said = async (machine, line, wanted = 0) => {
+    const { code, stdout, stderr } = await shell.type(machine, `potluck ${line}`)
+    assert.equal(code, wanted, stderr)
+    return stdout + stderr
+  }
+  for (const flags of [
+    '--share typo',
+    "--share ''",
+    '--disk photos/a',
+    '--presence often',
+    '--alerts nowhere',
+    '--invite hello',
+  ])
+    await said('desk', `--home unmade setup --no-service ${flags}`, 2)
+  assert.ok(!existsSync(`${shell.home('desk')}/unmade`))
+  for (const name of ['desk', 'friend']) await said(name, 'setup --no-service --share photos')
+  await shell.leaveRunning('desk', 'potluck start', /is ready/)
+  await said('desk', 'key create restic')
+  for (const flags of ['--convert', '--friend cabin --role admin', '--friend cabin --convert --rendezvous nowhere'])
+    await said('desk', `invite ${flags}`, 2)
+  assert.match(
+    await said('desk', 'invite --friend cabin'),
+    /^potluck2-.*"restic" stops working.*IP address.*photos stays plain/s,
+  )
+  assert.match(await said('desk', '--json config rendezvous'), /"off"/)
+  const [ticket] = (await said('desk', 'invite --friend cabin --convert')).split('\n')
+  const own = () =>
+    ['cluster.key', 'config.json'].map((name) => readFileSync(`${shell.home('friend')}/.potluck/${name}`))
+  const before = own()
+  assert.match(await said('friend', `setup --no-service --name cabin --invite ${ticket}`), /second home/)
+  assert.deepEqual(own(), before)
+  await shell.leaveRunning('friend', 'potluck --home .potluck-friend start', /is ready/)
+  await said('desk', 'setup --no-service --share films')
+  await eventually('a kit is asked for', async () => /NOT SAFE.*films.*kit create/s.test(await said('desk', 'status')))
+})
+
+for (const isInviterLate of [false, true])
+  test(`a forgotten machine needs one join${isInviterLate ? ', also if the inviter starts after it' : ''}`, async () => {
+    await using cluster = await clusterOf([{ listen: [`/ip4/127.0.0.1/tcp/${await reservedPort()}`] }, {}])
+    const [desk, laptop] = cluster
+    const former = laptop.id
+    await laptop.stop()
+    await eventually('it is missed', async () => (await memberAt(desk, former)).liveness !== 'alive')
+    await desk.peer.forget(former)
+    {
+      await using home = await offline(laptop)
+      await home.join((await desk.peer.invite()).line)
+    }
+    if (isInviterLate) await desk.stop()
+    await laptop.start()
+    if (isInviterLate) await desk.start()
+    await eventually('it is a member again', async () => (await desk.peer.status()).membersAlive === 2)
+    assert.notEqual((await laptop.peer.status()).peerId, former)
+  })
