@@ -101,6 +101,7 @@ for (const [size, options] of Object.entries({ phone, desktop: { colorScheme: 'd
     await until('it is resumed', async () => !(await folder()).paused)
 
     await visit('#/settings')
+    await page.getByText('All other settings').click()
     await page.getByLabel('Upload limit').fill('2MB')
     await press('Save')
     await until('the limit is in force', () => peer.settings['limit.upload'] === 2_000_000)

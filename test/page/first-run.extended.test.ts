@@ -21,7 +21,7 @@ async function newMachine({ hasSystemd }: { hasSystemd: boolean }) {
     command: () => ({ command: ['/usr/bin/potluck'], versionedPath: undefined }),
     async run(command: string[]) {
       if (command.includes('is-active')) throw new Error('inactive')
-      if (!command.includes('is-enabled')) commands.push(command.join(' '))
+      if (!command.includes('is-enabled') && !command.includes('show-user')) commands.push(command.join(' '))
     },
   }
   let service: ReturnType<typeof peerService> | undefined

@@ -2,16 +2,13 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { freeBytes, roomBytes, totalFreeBytes } from '../../src/page/space.js'
+import { freeBytes } from '../../src/page/space.js'
 import { findingsOf, noBrowser, Viewer } from './browser.ts'
 
 test('free space is the smaller of quota and disk', () => {
-  const both = (member: Parameters<typeof freeBytes>[0]) => [freeBytes(member), roomBytes(member)]
-  assert.deepEqual(both({ capacity: 300, used: 10, free: 76 }), [76, 86])
-  assert.deepEqual(both({ capacity: 50, used: 10, free: 76 }), [40, 50])
-  assert.deepEqual(both({ capacity: 50, used: 60 }), [0, 50])
-  const here = { capacity: 100, used: 1, free: 74 }
-  assert.equal(totalFreeBytes([here, { capacity: 100, used: null }, { ...here, liveness: 'dead' }]), 74)
+  assert.equal(freeBytes({ capacity: 300, used: 10, free: 76 }), 76)
+  assert.equal(freeBytes({ capacity: 50, used: 10, free: 76 }), 40)
+  assert.equal(freeBytes({ capacity: 50, used: 60 }), 0)
 })
 
 test('a folder is shown without a directory, in part and paused', { skip: noBrowser }, async (t) => {

@@ -8,6 +8,9 @@ import { useAnswer } from './answer.js'
 
 /** @typedef {import('../../api/autostart.ts').InstalledService} InstalledService */
 
+export const EndsAtLogout = () =>
+  html`<p class="banner care">It stops when you log out, until you run <code>sudo loginctl enable-linger $USER</code>.</p>`
+
 export function Autostart() {
   /** @type {ReturnType<typeof useAnswer<import('../../api/autostart.ts').ServiceStatus>>} */
   const { value: status, error, reload } = useAnswer('service/status')
@@ -29,16 +32,16 @@ export function Autostart() {
       <p role="status">
         ${
           status.enabled
-            ? `potluck starts automatically${added ? (added.starts === 'boot' ? ' with this machine' : ' when you log in') : ''}.`
+            ? `potluck starts automatically ${status.starts === 'boot' ? 'with this machine' : 'when you log in'}.`
             : 'potluck does not start automatically. While it is not running, changes here get no copies.'
         }
       </p>
       ${
         status.enabled &&
         !status.running &&
-        html`<p class="quiet">It was started by hand this time: keep its window open. The service takes over after the next restart of this machine.</p>`
+        html`<p class="quiet">It was started by hand this time: keep its window open. The service takes over after the next restart of this machine, or after <code>potluck service restart</code>.</p>`
       }
-      ${added?.starts === 'session' && html`<p class="banner care">It stops when you log out, until you run <code>sudo loginctl enable-linger $USER</code>.</p>`}
+      ${status.starts === 'session' && html`<${EndsAtLogout} />`}
       ${added?.versionedPath && html`<p class="quiet wraps">It depends on ${added.versionedPath}. If an upgrade removes that, turn this off and on again.</p>`}
       <div class="buttons">
         <${Act} class=${status.enabled ? '' : 'main'} run=${change}>${status.enabled ? 'Do not start automatically' : 'Start automatically'}<//>

@@ -12,9 +12,10 @@ export const lastName = (path) => path.split(/[/\\]/).findLast(Boolean) ?? path
 
 /**
  * `onChange` gets the directory that is shown, and undefined while a typed path has not been opened.
- * @param {{ onChange: (path: string | undefined) => void }} props
+ * `needsChoice`: the user's home directory, which is shown first, counts only once the user has gone to it.
+ * @param {{ needsChoice?: boolean, onChange: (path: string | undefined) => void }} props
  */
-export function DirectoryPicker({ onChange }) {
+export function DirectoryPicker({ needsChoice, onChange }) {
   const [place, setPlace] = useState(/** @type {Place | undefined} */ (undefined))
   const [typed, setTyped] = useState('')
   const [failure, setFailure] = useState('')
@@ -24,7 +25,7 @@ export function DirectoryPicker({ onChange }) {
         setPlace(found)
         setTyped(found.path)
         setFailure('')
-        onChange(found.path)
+        if (path !== undefined || !needsChoice) onChange(found.path)
       },
       (error) => setFailure(error.message),
     )

@@ -1,8 +1,8 @@
 // How a folder is doing, in two words and a colour. What it lacks, and why, is told elsewhere: this is for lists.
 import { html } from 'htm/preact'
 import { useLive } from '../live.js'
+import { isAway } from './members.js'
 import { isAlone } from './presence.js'
-import { isAway } from './ring.js'
 
 const states = {
   'in step': ['well', 'Up to date'],

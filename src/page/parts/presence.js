@@ -1,7 +1,7 @@
 // Whether a machine stays on, and when it was last seen, in the words of the page.
 // The setting is `presence`, which only the user of that machine sets.
 import { agoText } from '../words.js'
-import { isAway } from './ring.js'
+import { isAway } from './members.js'
 
 /** @typedef {import('../../api/cluster.ts').MemberInfo} MemberInfo */
 

@@ -8,13 +8,16 @@ import { useAnswer } from '../parts/answer.js'
 import { Autostart } from '../parts/autostart.js'
 import { Choice, Field, Form } from '../parts/fields.js'
 import { Icon } from '../parts/icon.js'
+import { nameOf } from '../parts/members.js'
 import { presenceChoices } from '../parts/presence.js'
-import { nameOf } from '../parts/ring.js'
 import { useRole } from '../parts/roles.js'
 import { ask } from '../peer.js'
 import { counted } from '../words.js'
+import { Disks } from './disks.js'
 import { OpenHere, RecoverDialog, ShareDialog } from './folder-chooser.js'
 import { JoinForm } from './join.js'
+import { RestoreKitDialog } from './kit-dialogs.js'
+import { AlertAddress } from './settings.js'
 
 /** @typedef {import('../../api/overview.ts').SetupStep} SetupStep */
 /** @typedef {{ status: import('../../api/peer.ts').Status, members: import('../../api/cluster.ts').MemberInfo[] }} Live */
@@ -24,7 +27,7 @@ const steps = [
   { step: 'name', label: 'Name', title: 'Welcome to potluck', View: NameStep },
   { step: 'cluster', label: 'Cluster', title: 'Is this your first machine?', View: ClusterStep },
   { step: 'folder', label: 'Folder', title: 'Choose a folder', View: FolderStep },
-  { step: 'login', label: 'Start', title: 'Start at login', View: LoginStep },
+  { step: 'login', label: 'Start', title: 'Keep it running', View: LoginStep },
 ]
 
 /** @param {Live & { step: SetupStep, onChange: () => void }} props */
@@ -69,6 +72,7 @@ function NameStep({ status, members, next }) {
       <${Choice} legend="Does this machine stay on?" options=${presenceChoices} value=${presence} onChange=${setPresence} />
       <${Act} class="main" run=${save}>Continue<//>
     <//>
+    <details class="extras"><summary>Store the copies on a data disk</summary><${Disks} /></details>
   `
 }
 
@@ -106,8 +110,10 @@ function ClusterStep({ members, next }) {
     <div class="form">
       <${Way} ...${first} run=${next} />
       <${Way} icon="machine" title="Join a cluster" hint="I have an invite from another machine." run=${() => setWay('join')} />
+      <${Way} icon="download" title="Restore from a kit" hint="My machines are lost, and I have the printed page." run=${() => setWay('kit')} />
       <${Way} icon="download" title="Recover a private folder" hint="My machine is lost, and I have a recovery key." run=${() => setWay('recover')} />
     </div>
+    ${way === 'kit' && html`<${RestoreKitDialog} onDone=${next} onClose=${() => setWay('')} />`}
     ${way === 'recover' && html`<${RecoverDialog} onDone=${next} onClose=${() => setWay('')} />`}
   `
 }
@@ -158,5 +164,6 @@ function FolderStep({ next }) {
 
 /** @param {StepProps} props */
 function LoginStep({ next }) {
-  return html`<${Autostart} /><${Act} run=${next}>Finish<//>`
+  const [isUnsaved, setUnsaved] = useState(false)
+  return html`<${Autostart} /><div><${AlertAddress} onEdit=${setUnsaved} /></div><${Act} disabled=${isUnsaved} run=${next}>Finish<//>`
 }

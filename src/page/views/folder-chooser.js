@@ -40,7 +40,7 @@ export function ShareDialog({ onDone, onClose }) {
   }
   return html`
     <${Dialog} title="Which folder?" onClose=${onClose}>
-      <${DirectoryPicker} onChange=${setPath} />
+      <${DirectoryPicker} needsChoice onChange=${setPath} />
       <${Option}
         label="Private"
         hint="Only private folders go to storage machines, such as one at a friend's house. Other machines keep it encrypted, unless you grant them access. A folder can be made private later, but not plain again."
@@ -52,7 +52,7 @@ export function ShareDialog({ onDone, onClose }) {
         <${Field} label="Name in the cluster" placeholder=${path && lastName(path)} value=${name} onChange=${setName} />
         <${LeanOption} checked=${lean} onChange=${setLean} />
       </details>
-      <${Act} class="main" disabled=${!path} run=${share}>Add ${path ? lastName(path) : 'the folder'}<//>
+      <${Act} class="main" disabled=${!path} run=${share}>${path ? `Add ${lastName(path)}` : 'Choose a directory above'}<//>
     <//>
   `
 }
@@ -126,7 +126,7 @@ function multiaddrOf(address) {
 }
 
 /** @param {Recovered} result */
-function RecoveryResult({ path, files, size, lostFiles, lostVersions, unwritten }) {
+export function RecoveryResult({ path, files, size, lostFiles, lostVersions, unwritten }) {
   const isIncomplete = lostFiles + lostVersions > 0
   return html`
     <p class=${`banner ${isIncomplete || unwritten ? 'care' : ''}`}>

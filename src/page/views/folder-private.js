@@ -6,7 +6,7 @@ import { useLive } from '../live.js'
 import { Act } from '../parts/act.js'
 import { useAnswer } from '../parts/answer.js'
 import { Dialog } from '../parts/dialog.js'
-import { nameOf } from '../parts/ring.js'
+import { nameOf } from '../parts/members.js'
 import { ask } from '../peer.js'
 import { sentence } from '../words.js'
 import { RecoveryKeyDialog } from './folder-readers.js'
@@ -17,7 +17,7 @@ import { RecoveryKeyDialog } from './folder-readers.js'
 /** @returns {MemberInfo[]} */
 const useMembers = () => useLive((/** @type {{ members?: MemberInfo[] }} */ live) => live.members) ?? []
 
-function useNames() {
+export function useNames() {
   const members = useMembers()
   return (/** @type {readonly string[]} */ peers) =>
     peers
@@ -55,7 +55,7 @@ export function MakePrivateDialog({ name, onClose }) {
   const [isDone, setDone] = useState(false)
   const names = useNames()
   if (isDone) return html`<${RecoveryKeyDialog} name=${name} onClose=${onClose} />`
-  const { readers = [], affected = [], unasked = [] } = value?.conversion ?? {}
+  const { readers = [], affected = [] } = value?.conversion ?? {}
   const convert = async () => {
     await ask('folder/set', { name, private: true, yes: affected.length > 0 })
     setDone(true)
@@ -68,25 +68,33 @@ export function MakePrivateDialog({ name, onClose }) {
       </p>
       ${error && html`<p class="wrong" role="alert">${sentence(error.message)}</p>`}
       ${value && html`<p>It will be read by ${names(readers)}. They have already seen it unencrypted, which cannot be taken back.</p>`}
-      ${value?.conversion.locked && html`<p class="banner care">Its unencrypted copies stay on their holders until its locks end.</p>`}
-      ${affected.map(
-        ({ kind, name, peerId = '' }) => html`
-          <p class="banner care">
-            <span class="wraps">
-              ${
-                kind === 'link'
-                  ? html`The link to <bdi>${name}</bdi> on ${names([peerId])} goes on showing it to anybody who has the address.`
-                  : html`The ${kind} <bdi>${name}</bdi> stops working for it.`
-              }
-            </span>
-          </p>`,
-      )}
-      ${unasked.length > 0 && html`<p class="quiet">Links on ${names(unasked)} could not be checked.</p>`}
+      ${value && html`<${Consequences} ...${value.conversion} />`}
       <div class="buttons">
         <${Act} class="main" disabled=${!value} run=${convert}>Make it private<//>
         <button onClick=${onClose}>Cancel</button>
       </div>
       <p class="quiet">This machine needs room for a second copy for a while. Keep the page open until it is done.</p>
     <//>
+  `
+}
+
+/** @param {Converted} props */
+export function Consequences({ locked, affected, unasked }) {
+  const names = useNames()
+  return html`
+    ${locked && html`<p class="banner care">Its unencrypted copies stay on their holders until its locks end.</p>`}
+    ${affected.map(
+      ({ kind, name, peerId = '' }) => html`
+        <p class="banner care">
+          <span class="wraps">
+            ${
+              kind === 'link'
+                ? html`The link to <bdi>${name}</bdi> on ${names([peerId])} goes on showing it to anybody who has the address.`
+                : html`The ${kind} <bdi>${name}</bdi> stops working for it.`
+            }
+          </span>
+        </p>`,
+    )}
+    ${unasked.length > 0 && html`<p class="quiet">Links on ${names(unasked)} could not be checked.</p>`}
   `
 }

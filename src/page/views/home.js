@@ -7,21 +7,23 @@ import { useAnswer } from '../parts/answer.js'
 import { Chart } from '../parts/chart.js'
 import { FolderState } from '../parts/folder-state.js'
 import { Icon } from '../parts/icon.js'
+import { isAway, nameOf, SpaceBar, spaceText, zonesOf } from '../parts/members.js'
 import { useOtherFolders } from '../parts/other-folders.js'
 import { seenText } from '../parts/presence.js'
-import { isAway, nameOf, Ring, zonesOf } from '../parts/ring.js'
 import { useRole } from '../parts/roles.js'
 import { ask } from '../peer.js'
-import { to } from '../place.js'
-import { freeBytes, totalFreeBytes } from '../space.js'
+import { go, to } from '../place.js'
 import { compareNames, counted, rateText, sentence, sizeText, spanText } from '../words.js'
 import { FirstRun } from './first-run.js'
-import { useKindText } from './folder-private.js'
+import { MakePrivateDialog, useKindText } from './folder-private.js'
+import { Kits } from './kits.js'
 import { OffSite } from './off-site.js'
 import { Risk } from './risk.js'
 import { Safety } from './safety.js'
 
 export function Home({ names: [part, machine] }) {
+  if (part === 'kits') return html`<${Kits} />`
+  if (part === 'private') return html`<${Summary} /><${MakePrivateDialog} name=${machine} onClose=${() => go(to())} />`
   if (part === 'zone') return html`<${Risk} key=${machine} zone=${machine} />`
   return part === 'risk' ? html`<${Risk} key=${machine} machine=${machine} />` : html`<${Summary} />`
 }
@@ -85,12 +87,8 @@ function Begin({ isAlone }) {
 const listed = 7
 
 function Machines({ members, chosen }) {
-  const [pointed, point] = useState()
   const now = useNow()
   const zones = zonesOf(members)
-  const marked = pointed ? new Set([pointed]) : chosen
-  const one = members.find(({ peerId }) => peerId === pointed)
-  const left = totalFreeBytes(members)
   // Who is away comes first: there may be more machines than are listed.
   const shown = members.toSorted(
     (a, b) => isAway(b) - isAway(a) || b.self - a.self || compareNames(nameOf(a), nameOf(b)),
@@ -98,30 +96,17 @@ function Machines({ members, chosen }) {
   return html`
     <section class="card" aria-labelledby="machines">
       <h2 id="machines">Machines</h2>
-      <div class="ring-and-list">
-        <${Ring} members=${members} chosen=${marked} onChoose=${point}>
-          ${
-            one
-              ? html`<strong>${nameOf(one)}</strong><span>${isAway(one) ? 'away' : spaceText(one)}</span>`
-              : html`<strong class="figure">${sizeText(left)}</strong><span>free</span>`
-          }
-        <//>
-        <ul class="machines">
-          ${shown.slice(0, listed).map(
-            (member) => html`
-              <li
-                key=${member.peerId}
-                class=${`${marked?.has(member.peerId) ? 'chosen' : ''} ${isAway(member) ? 'away' : ''}`}
-                onPointerEnter=${() => point(member.peerId)}
-                onPointerLeave=${() => point(undefined)}
-              >
-                <i class=${`dot zone-${zones.indexOf(member.zone) % 6}`}></i>
-                <span class="name">${nameOf(member)}${member.self && html` <small>(this one)</small>`}</span>
-                <span class="quiet">${isAway(member) ? ['away', seenText(member, now)].filter(Boolean).join(', ') : spaceText(member)}</span>
-              </li>`,
-          )}
-        </ul>
-      </div>
+      <ul class="machines">
+        ${shown.slice(0, listed).map(
+          (member) => html`
+            <li key=${member.peerId} class=${`${chosen?.has(member.peerId) ? 'chosen' : ''} ${isAway(member) ? 'away' : ''}`}>
+              <i class=${`dot zone-${zones.indexOf(member.zone) % 6}`}></i>
+              <span class="name">${nameOf(member)}${member.self && html` <small>(this one)</small>`}</span>
+              <span class="quiet">${isAway(member) ? ['Away', seenText(member, now)].filter(Boolean).join(', ') : spaceText(member)}</span>
+              <${SpaceBar} member=${member} />
+            </li>`,
+        )}
+      </ul>
       ${members.length > listed && html`<a class="all" href=${to('machines')}>All ${members.length} machines</a>`}
     </section>
   `
@@ -148,12 +133,7 @@ function Space() {
   `
 }
 
-function spaceText(member) {
-  if (member.capacity === 0) return 'offers no space'
-  return member.used === null ? 'usage unknown' : `${sizeText(freeBytes(member))} free`
-}
-
-/** Pointing at a folder shows in the ring which machines have proven all of it. */
+/** Pointing at a folder marks which machines have proven all of it. */
 function FolderList({ folders, choose }) {
   const kindText = useKindText()
   // What wants a look comes first: there may be more than are listed.

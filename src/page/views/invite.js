@@ -6,9 +6,9 @@ import { Act } from '../parts/act.js'
 import { Copy } from '../parts/copy.js'
 import { Dialog } from '../parts/dialog.js'
 import { Choice, Field, Option } from '../parts/fields.js'
+import { nameOf } from '../parts/members.js'
 import { Message } from '../parts/message.js'
 import { QrCode } from '../parts/qr.js'
-import { nameOf } from '../parts/ring.js'
 import { roleOptions, rolesNotice, useRole } from '../parts/roles.js'
 import { ask } from '../peer.js'
 
@@ -64,7 +64,7 @@ export function InviteDialog({ onClose }) {
 }
 
 /** The names of the machines that have joined since the first render. */
-function useNewMembers() {
+export function useNewMembers() {
   /** @type {MemberInfo[]} */
   const members = useLive((/** @type {{ members?: MemberInfo[] }} */ live) => live.members) ?? []
   const present = members.filter(({ state }) => state !== 'left')

@@ -3,20 +3,19 @@ import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'
 import { Dialog } from '../parts/dialog.js'
+import { isAway, nameOf, spaceText } from '../parts/members.js'
 import { Message } from '../parts/message.js'
 import { say, sayWrong } from '../parts/notice.js'
 import { presenceText } from '../parts/presence.js'
-import { isAway, nameOf } from '../parts/ring.js'
 import { AdminOnly, useRole } from '../parts/roles.js'
 import { ask, follow } from '../peer.js'
 import { to } from '../place.js'
-import { freeBytes, roomBytes } from '../space.js'
 import { capital, counted, momentText, sentence, sizeText } from '../words.js'
 import { RoleDialog } from './machine-role.js'
 
-export function Machine({ member, problems, onClose }) {
+export function Machine({ member, problems, isLost, onClose }) {
   const [connections, set] = useState()
-  const [way, choose] = useState()
+  const [way, choose] = useState(isLost ? 'forget' : undefined)
   useEffect(() => {
     ask('peers').then(set, sayWrong)
   }, [])
@@ -24,7 +23,7 @@ export function Machine({ member, problems, onClose }) {
   const { isAdmin } = useRole()
   if (way === 'role') return html`<${RoleDialog} member=${member} onClose=${() => choose(undefined)} />`
   if (way) return html`<${Going} ...${ways[way](member)} onClose=${onClose} />`
-  const { self, zone, trouble, capacity, role = 'admin', addresses, lastSeen } = member
+  const { self, zone, trouble, role = 'admin', addresses, lastSeen } = member
   const own = problems.filter(({ peerId }) => peerId === member.peerId)
   return html`
     <${Dialog} title=${name} onClose=${onClose}>
@@ -35,7 +34,7 @@ export function Machine({ member, problems, onClose }) {
         <div><dt>Presence</dt><dd>${member.presence ? capital(presenceText(member)) : 'Not set; choose it in the settings of that machine'}</dd></div>
         <div><dt>Last seen</dt><dd>${!isAway(member) ? 'Now' : lastSeen ? momentText(lastSeen) : 'Not known'}</dd></div>
         <div><dt>Zone</dt><dd>${zone}</dd></div>
-        <div><dt>Space</dt><dd>${capacity === 0 ? 'Keeps nothing for others' : spaceText(member)}</dd></div>
+        <div><dt>Space</dt><dd>${spaceText(member)}</dd></div>
         <div><dt>Reached</dt><dd>${self ? 'This is the machine that shows this page' : reachedText(member, connections)}</dd></div>
         ${addresses.length > 0 && html`<div><dt>Address</dt><dd class="key">${addresses.slice(0, 4).map((one) => html`<div>${one}</div>`)}</dd></div>`}
         <div><dt>Key</dt><dd class="key">${member.peerId}</dd></div>
@@ -57,11 +56,6 @@ export function Machine({ member, problems, onClose }) {
     <//>
   `
 }
-
-const spaceText = (member) =>
-  member.used === null
-    ? `Offers ${sizeText(member.capacity)}; its usage is not known`
-    : `${sizeText(freeBytes(member))} free of ${sizeText(roomBytes(member))}`
 
 function reachedText(member, connections) {
   if (isAway(member)) return 'It does not answer; it may be asleep or switched off'

@@ -1,24 +1,25 @@
 // The machines of the cluster: who is here, what each gives and how it is reached; how one is added, and how one goes.
 import { html } from 'htm/preact'
-import { useState } from 'preact/hooks'
 import { useLive, useNow } from '../live.js'
 import { Dialog } from '../parts/dialog.js'
 import { Icon } from '../parts/icon.js'
+import { isAway, nameOf, SpaceBar, spaceText, zonesOf } from '../parts/members.js'
 import { isMissed, presenceText, seenText } from '../parts/presence.js'
-import { isAway, nameOf, zonesOf } from '../parts/ring.js'
 import { AdminOnly, useRole } from '../parts/roles.js'
 import { go, to } from '../place.js'
-import { roomBytes } from '../space.js'
-import { compareNames, sizeText } from '../words.js'
+import { compareNames } from '../words.js'
+import { FriendDialog } from './friend.js'
 import { InviteDialog } from './invite.js'
 import { JoinForm } from './join.js'
 import { Machine } from './machine.js'
 
-export function Machines({ names: [chosen] }) {
+export function Machines({ names: [chosen, way] }) {
   const members = useLive((live) => live.members)
-  const [isAdding, add] = useState(false)
-  const [isJoining, join] = useState(false)
-  const { isAdmin } = useRole()
+  const show =
+    (...names) =>
+    () =>
+      go(to('machines', ...names))
+  const { isAdmin, role } = useRole()
   const problems = useLive((live) => live.status?.problems) ?? []
   const now = useNow()
   if (!members) return html`<p class="quiet" role="status">Looking for your machines …</p>`
@@ -31,8 +32,10 @@ export function Machines({ names: [chosen] }) {
     <header class="title">
       <h1>Machines</h1>
       <div class="buttons">
-        <button class="main" disabled=${!isAdmin} onClick=${() => add(true)}><${Icon} name="plus" />Add a machine</button>
-        ${sorted.length < 2 && html`<button onClick=${() => join(true)}>Join a cluster</button>`}
+        <button class="main" disabled=${!isAdmin} onClick=${show('add')}><${Icon} name="plus" />Add a machine</button>
+        <button disabled=${!isAdmin} onClick=${show('friend')}>Invite a friend</button>
+        <button onClick=${show('join')}>Join a cluster</button>
+        ${role !== 'storage' && html`<a class="button" href=${to('home', 'kits')}>Recovery kits</a>`}
         <a class="button" href=${to('devices')}>Phones and access keys</a>
       </div>
     </header>
@@ -46,7 +49,7 @@ export function Machines({ names: [chosen] }) {
                 ${nameOf(member)}
                 <small>${aboutText(member, now)}</small>
               </span>
-              <${Filled} ...${member} />
+              <span class="quiet filled">${spaceText(member)}<${SpaceBar} member=${member} /></span>
               <${Presence} member=${member} members=${members} problems=${problems} />
             </a>
           </li>`,
@@ -54,9 +57,10 @@ export function Machines({ names: [chosen] }) {
     </ul>
     <div class="hint"><${AdminOnly} action="add or remove machines and change roles" /></div>
     ${members.length < 2 && html`<p class="hint">With a second machine your files survive the loss of one of them.</p>`}
-    ${isAdding && html`<${InviteDialog} onClose=${() => add(false)} />`}
-    ${isJoining && html`<${Dialog} title="Join a cluster" onClose=${() => join(false)}><${JoinForm} onJoined=${() => join(false)} /><//>`}
-    ${one && html`<${Machine} key=${one.peerId} member=${one} problems=${problems} onClose=${() => go(to('machines'))} />`}
+    ${chosen === 'friend' && html`<${FriendDialog} onClose=${show()} />`}
+    ${chosen === 'add' && html`<${InviteDialog} onClose=${show()} />`}
+    ${chosen === 'join' && html`<${Dialog} title="Join a cluster" onClose=${show()}><${JoinForm} isInUse onJoined=${show()} /><//>`}
+    ${one && html`<${Machine} key=${one.peerId} member=${one} isLost=${way === 'forget'} problems=${problems} onClose=${show()} />`}
   `
 }
 
@@ -65,17 +69,6 @@ function aboutText(member, now) {
   return [parts, member.role ?? 'admin', presenceText(member), isAway(member) && seenText(member, now)]
     .filter(Boolean)
     .join(', ')
-}
-
-function Filled({ capacity: quota, used, free }) {
-  const capacity = roomBytes({ capacity: quota, used, free })
-  if (quota === 0) return html`<span class="quiet filled">Keeps nothing for others</span>`
-  const text = used === null ? `Gives ${sizeText(capacity)}` : `${sizeText(used)} of ${sizeText(capacity)}`
-  return html`
-    <span class="quiet filled">
-      ${text}${used !== null && html`<progress aria-hidden="true" max=${capacity} value=${used}></progress>`}
-    </span>
-  `
 }
 
 function stateOf(member, members, problems) {

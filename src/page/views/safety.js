@@ -2,17 +2,22 @@
 // The peer words both; this adds who is away.
 import { html } from 'htm/preact'
 import { useNow } from '../live.js'
+import { Act } from '../parts/act.js'
 import { Icon } from '../parts/icon.js'
+import { isAway, nameOf } from '../parts/members.js'
 import { Message, withCommands } from '../parts/message.js'
 import { isAlone, isMissed, seenText } from '../parts/presence.js'
-import { isAway, nameOf } from '../parts/ring.js'
+import { useRole } from '../parts/roles.js'
+import { ask } from '../peer.js'
 import { to } from '../place.js'
+import { waysOf } from '../remedies.js'
 import { agoText, capital, sizeText } from '../words.js'
 
 /** @typedef {import('../../api/cluster.ts').MemberInfo} MemberInfo */
 /** @typedef {import('../../api/folders.ts').FolderInfo} FolderInfo */
 /** @typedef {{ status: import('../../api/peer.ts').Status, members: MemberInfo[], folders: FolderInfo[], isNew: boolean }} Props */
 
+const waysMost = 4
 const seals = { new: 'plus', ill: 'alert', care: 'clock', calm: 'moon', busy: 'arrows', well: 'check' }
 
 /** @param {Props} props */
@@ -41,7 +46,9 @@ export function Safety(props) {
   const counting = isSafe && members.some(isAway) ? ' if those that are away come back' : ''
   const headline = first ? named(first.message) : verdict
   const isVerdictNew = verdict !== headline && !more.some(({ message }) => message === status.safety?.message)
-  const isAboutMachines = first ? ['absent', 'membership', 'copies', 'lost'].includes(first.kind) : mood === 'ill'
+  const { isAdmin } = useRole()
+  const ways = waysOf(status, { self: status.peerId, isAdmin, nameOf: named }).slice(0, waysMost)
+  const ended = status.problems?.find(({ id }) => isAdmin && id.startsWith('off-site/'))
   // A machine keeps the spelling of its name.
   const isName = members.some(({ name }) => headline.startsWith(`${name} `))
   return html`
@@ -57,12 +64,8 @@ export function Safety(props) {
         ${
           !isNew &&
           html`<div class="buttons">
-            ${
-              isAboutMachines &&
-              html`<a class="button main" href=${to('machines')}>
-                <${Icon} name="machine" />${members.length < 2 ? 'Add a machine' : 'See the machines'}
-              </a>`
-            }
+            ${ways.map(([label, address], at) => html`<a key=${address} class=${at === 0 && first?.kind !== 'absent' ? 'button main' : 'button'} href=${address}>${label}</a>`)}
+            ${ended && html`<${Act} run=${() => ask('alerts/dismiss', { id: ended.id })}>Do without an off-site copy<//>`}
             <a class="button" href=${to('home', 'risk')}>What would I lose if this machine died?</a>
             ${zone !== undefined && members.length > 1 && html`<a class="button" href=${to('home', 'zone', zone)}>What if this house burned?</a>`}
           </div>`

@@ -11,32 +11,36 @@ import { to } from '../place.js'
 import { sentence } from '../words.js'
 import { Disks } from './disks.js'
 
+/** What a household changes, and why, in its own words. */
+const everyday = {
+  name: ['Name', 'your other machines show this name'],
+  presence: [
+    'Stays on',
+    'always for a NAS, which is reported when it is gone; sometimes for a laptop, which nothing waits for',
+  ],
+  capacity: ['Space for others', 'how much this machine keeps for the others, such as 500GB'],
+  'alerts.url': [
+    'Alert address',
+    'an ntfy topic, or a webhook of Slack, Mattermost, Discord or Gotify, that is told of problems',
+  ],
+}
+
 const groups = [
-  {
-    title: 'This machine',
-    labels: {
-      name: 'Name',
-      presence: 'Stays on',
-      zone: 'Zone',
-      capacity: 'Space for others',
-    },
-  },
   {
     title: 'Alerts',
     labels: {
-      'alerts.url': 'Alert address',
       'alerts.format': 'Form of alerts',
       'alerts.heartbeat': 'Heartbeat address',
       'alerts.after': 'Report a machine after',
       'alerts.desktop': 'Notifications on this desktop',
     },
-    Footer: AlertTest,
   },
   { title: 'Speed limits', labels: { 'limit.upload': 'Upload limit', 'limit.download': 'Download limit' } },
   {
     title: 'Copies',
     labels: {
       copies: 'Number of copies',
+      zone: 'Zone',
       'offsite.except': 'Folders that need no off-site copy',
       'lock.max': 'Longest lock',
       'lock.rescue': 'Give locked folders to revoked kits',
@@ -62,43 +66,67 @@ const groups = [
   },
 ]
 
-export function Settings() {
+/** `row` draws one setting. Undefined until they are loaded. */
+function useSettings(onEdit) {
   const [settings, set] = useState()
   const look = () => ask('settings').then(set, sayWrong)
   useEffect(() => void look(), [])
-  if (!settings) return html`<p class="quiet" role="status">Loading the settings …</p>`
-  const byKey = new Map(settings.map((setting) => [setting.key, setting]))
-  const named = new Set(groups.flatMap(({ labels }) => Object.keys(labels)))
-  const others = settings.filter(({ key }) => !named.has(key))
-  const rest = { title: 'Advanced', labels: Object.fromEntries(others.map(({ key }) => [key, key])) }
+  const row = (key, label, explain) => {
+    const setting = settings.find((one) => one.key === key)
+    return (
+      setting &&
+      html`<${Setting} ...${setting} name=${key} label=${label} explain=${explain ?? setting.explain} onSet=${look} onEdit=${onEdit} />`
+    )
+  }
+  return settings && { keys: settings.map(({ key }) => key), row }
+}
+
+/** For the first-run guide. `onEdit` hears whether something is typed and not saved. */
+export function AlertAddress({ onEdit }) {
+  return html`${useSettings(onEdit)?.row('alerts.url', ...everyday['alerts.url'])}<${AlertTest} />`
+}
+
+export function Settings() {
+  const { keys, row } = useSettings() ?? {}
+  if (!keys) return html`<p class="quiet" role="status">Loading the settings …</p>`
+  const others = keys.filter((key) => !everyday[key] && !groups.some(({ labels }) => labels[key]))
+  const rest = { title: 'Advanced', labels: Object.fromEntries(others.map((key) => [key, key])) }
   return html`
     <header class="title"><h1>Settings</h1><a class="button" href=${to('devices')}>Phones and access keys</a></header>
     <div class="stack settings">
+      <section class="card" aria-label="This machine">
+        <h2>This machine</h2>
+        ${Object.entries(everyday).map(([key, words]) => row(key, ...words))}
+        <${AlertTest} />
+      </section>
       <section class="card" aria-label="Start at login"><h2>Start at login</h2><${Autostart} /></section>
       <section class="card" aria-label="Disks"><h2>Disks</h2><${Disks} /></section>
-      ${[...groups, rest].map(
-        ({ title, labels, Footer }) => html`
-          <section key=${title} class="card" aria-label=${title}>
-            <h2>${title}</h2>
-            ${Object.entries(labels).map(
-              ([key, label]) =>
-                byKey.has(key) &&
-                html`<${Setting} key=${key} ...${byKey.get(key)} name=${key} label=${label} onSet=${look} />`,
-            )}
-            ${Footer && html`<${Footer} />`}
-          </section>`,
-      )}
+      <details class="extras">
+        <summary>All other settings</summary>
+        <div class="stack">
+          ${[...groups, rest].map(
+            ({ title, labels }) => html`
+              <section key=${title} class="card" aria-label=${title}>
+                <h2>${title}</h2>
+                ${Object.entries(labels).map(([key, label]) => row(key, label))}
+              </section>`,
+          )}
+        </div>
+      </details>
     </div>
   `
 }
 
-function Setting({ name, label, explain, value, next, kind, choices, atOnce, onSet }) {
+function Setting({ name, label, explain, value, next, kind, choices, atOnce, onSet, onEdit }) {
   const now = next ?? value
   const [typed, type] = useState(now)
   useEffect(() => type(now), [now])
+  useEffect(() => onEdit?.(typed !== now), [typed !== now])
   const save = async (given) => {
     await ask('config', { key: name, value: given })
     say(atOnce ? `${label}: saved` : `${label}: saved; it takes effect when potluck restarts`)
+    // The peer may read it as the value that it has, such as `off` for none.
+    type(now)
     await onSet()
   }
   const id = `set-${name}`
