@@ -87,7 +87,10 @@ export async function openMembership(
   let calls: Calls | undefined
   let members: Members | undefined
   const onOutdated = (): void => circles.vault.refresh()
-  const membership = { proven: (peer: PeerId) => members?.proven(peer) === true }
+  const membership = {
+    proven: (peer: PeerId) => members?.proven(peer) === true,
+    member: (peer: PeerId) => members?.member(peer),
+  }
   const sync = new LedgerSync({ ...ports, ledger, membership, calls: () => calls!, onOutdated })
   // Before the members: a peer that is proven and does not speak it counts as outdated.
   if (admission.proof())

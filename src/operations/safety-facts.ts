@@ -53,6 +53,7 @@ export async function safetyFacts(
     return {
       ...copies,
       hasOnlyStorage,
+      awaitsKeys: folders?.conversions.obstacleOf(id)?.waitingFor === 'access',
       isPrivate: isPrivateId(id),
       isUnknown: verdict.state === 'unknown',
       lostVersions: verdict.lost?.versions,

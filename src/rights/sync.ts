@@ -40,7 +40,7 @@ const answers = message(row('answer', { ids: maybe(ids), statements }), bounds)
 export interface SyncDeps {
   ledger: Ledger
   network: Network
-  membership: Pick<Membership, 'proven'>
+  membership: Pick<Membership, 'proven' | 'member'>
   admission: Admission
   calls: () => Calls
   clock: Clock
@@ -149,7 +149,10 @@ export class LedgerSync extends WakeableWorker {
     // A storage machine that has lost its catalog has no key with which to check a member.
     const own = admission.proof()
     const isStorage = (state: State): boolean => roleIn(state, network.self) === 'storage'
-    if (own && !admission.proves(network.self, own)) await ledger.learn(given, from, isStorage)
+    if (own && !admission.proves(network.self, own)) return await ledger.learn(given, from, isStorage)
+    // Nor has a machine that slept while roles began, and was forgotten. Without roles, any member that it knows may tell it so.
+    const isForgotten = (state: State): boolean => state.machines?.get(network.self)?.standing === 'forgotten'
+    if (membership.member(from)?.state === 'joined') await ledger.learn(given, from, isForgotten)
   }
 
   #behind(): PeerId[] {

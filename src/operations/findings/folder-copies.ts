@@ -15,6 +15,8 @@ export interface FolderCopies {
   why?: string | undefined
   cause?: Replication['cause']
   isPrivate?: boolean
+  /** Another machine has made it private, and this one cannot share its changes before it has the keys. */
+  awaitsKeys?: boolean
   /** It is `blocked` only because no machine that is here tracks its copies. */
   isUnknown?: boolean
   lost?: LostFiles | undefined

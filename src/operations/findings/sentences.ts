@@ -86,6 +86,8 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   },
   unconnected: () => 'what is new is on this machine alone until another one is back',
   copying: (finding, context) => {
+    if (finding.copies.awaitsKeys)
+      return `${finding.folder} was made private, and changes stay here until its keys arrive; if they do not, run 'potluck folder grant' on a reader`
     const isCopied = alike(finding, context).some(({ copies }) => !copies.why)
     return `${withAlike(finding, context)} being ${isCopied ? 'copied to other machines' : 'checked for changes'}`
   },
