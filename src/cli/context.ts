@@ -125,7 +125,7 @@ export class Context {
   /** Undefined unless a service is installed for this home. */
   async serviceCommand(verb: 'start' | 'restart'): Promise<string | undefined> {
     const service = await this.autostart.installed()
-    if (service?.runsAsRoot && process.getuid?.() !== 0)
+    if (service?.runsAsRoot && (process.getuid?.() !== 0 || sudoUser()))
       return `sudo potluck --home ${shellWord(this.home.path)} service ${verb}`
     return service && `${this.command} service ${verb}`
   }
@@ -133,7 +133,11 @@ export class Context {
   /** Where a service is installed, advises that in place of a peer that would end with its terminal. */
   async advised(text: string, verb: 'start' | 'restart' = 'start'): Promise<string> {
     const command = text.includes(byHand) && (await this.serviceCommand(verb))
-    return command ? text.replaceAll(byHand, () => `'${command}'`) : text
+    const advice = command ? text.replaceAll(byHand, () => `'${command}'`) : text
+    // For a friend's second home, these would go to the first.
+    return /-friend\d*$/.test(this.home.path)
+      ? advice.replace(/'potluck(?= (start|doctor|status)[^']*'(?! there))/g, () => `'${this.command}`)
+      : advice
   }
 
   /** An upgrade does not restart the peer. `running` saves asking it for its version. */

@@ -176,7 +176,8 @@ export class Home {
     } catch (error) {
       if (codeOf(error) === 'ENOENT') return undefined
       const code = error instanceof SyntaxError ? 'CONFIG_INVALID' : 'HOME_INVALID'
-      throw new NodeError(code, `${this.at(name)} cannot be read: ${sentenceOf(error)}`, { cause: error })
+      const hint = codeOf(error) === 'EACCES' ? '; if its peer runs as root or another user, use sudo with --home' : ''
+      throw new NodeError(code, `${this.at(name)} cannot be read: ${sentenceOf(error)}${hint}`, { cause: error })
     }
   }
 

@@ -42,7 +42,9 @@ export function guardOperations(peer: { reading: Reading }, deps: GuardDeps): vo
 
 function guard(owner: object, path: readonly string[], gives: Gives, { home, online }: GuardDeps): void {
   const [name, key] = [path.join('.'), path.at(-1)!]
-  const restricted = actions.filter((action) => permissions[action].operation === name)
+  const restricted = actions.filter(
+    (action) => permissions[action].operation === (name === 'friendPreview' ? 'invite' : name),
+  )
   if (storageOperations.has(name) && restricted.length === 0) return
   const method = (Reflect.get(owner, key) as Method).bind(owner)
   const call = (isStorage: boolean, given: never[]): unknown => {

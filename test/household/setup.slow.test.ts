@@ -1,6 +1,6 @@
 // `setup` and a friend's invite with real peers and without a service manager, and machines that their cluster no longer knows.
 import assert from 'node:assert/strict'
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { test } from 'node:test'
 import { Cluster, clusterOf, eventually, memberAt, offline } from '../twins/cluster.ts'
 import { reservedPort } from '../twins/ports.ts'
@@ -89,3 +89,46 @@ for (const isInviterLate of [false, true])
     await eventually('it is a member again', async () => (await desk.peer.status()).membersAlive === 2)
     assert.notEqual((await laptop.peer.status()).peerId, former)
   })
+
+test('a machine that is not admitted asks no member for its status', async () => {
+  await using cluster = new Cluster()
+  const laptop = await cluster.invite(await cluster.start('desk'), 'laptop', { role: 'member' })
+  await laptop.stop()
+  rmSync(laptop.at('home/identity.key'))
+  await laptop.start()
+  const { safety, waiting } = await laptop.peer.status()
+  assert.match(safety.message, /not admitted/)
+  assert.deepEqual(waiting.unreached, [])
+})
+
+test('a second home is neither made in a shared folder nor shared later', async () => {
+  await using cluster = new Cluster()
+  const [desk, friend] = [await cluster.start('desk'), await cluster.start('friend')]
+  for (const path of ['letter', '.potluck-friend/cluster.key']) friend.write(path, 'text')
+  await friend.peer.folders.share(friend.at())
+  await friend.peer.folders.scan('friend')
+  assert.deepEqual(await Array.fromAsync(friend.peer.folders.files('friend'), ({ name }) => name), ['letter'])
+  const { line } = await desk.peer.invite({ friend: 'cabin' })
+  await assert.rejects(setUp(friend, { invite: line }), /is in the shared folder/)
+})
+
+test('setup brings back a machine that slept while roles began and it was forgotten', async () => {
+  await using cluster = await clusterOf([{}, {}])
+  const [desk, laptop] = cluster
+  laptop.write('photos/a', 'text')
+  await setUp(laptop, { presence: 'sometimes', share: [laptop.at('photos')] })
+  await laptop.peer.wait()
+  await laptop.stop()
+  await eventually('it is missed', async () => (await memberAt(desk, laptop.id)).liveness === 'dead')
+  assert.deepEqual((await desk.peer.invite({ friend: 'cabin', convert: true })).folders, [
+    { name: 'photos', private: true },
+  ])
+  await desk.peer.forget(laptop.id)
+  await laptop.start()
+  await eventually('it is told', async () => /forgotten/.test((await laptop.peer.status()).safety.message))
+  const invite = (await desk.peer.invite()).line
+  assert.ok((await setUp(laptop, { invite })).joined)
+  await eventually('it asks for access', async () => /folder grant/.test((await laptop.peer.status()).safety.message))
+  await desk.stop()
+  assert.deepEqual(await setUp(laptop, { invite }), { home: laptop.at('home'), second: false, changed: [] })
+})

@@ -32,7 +32,7 @@ export const registerJoin: Register = (parent) =>
       const joined = await peer.join(line, { signal })
       const next = joined.connected ? 'this peer is now in the cluster' : "'potluck start' will connect to it"
       await output.result(joined, await context.advised(`joined; ${next}`))
-      if (!isHub) await sayJoined({ peer, output, signal }, joined)
+      if (!isHub) await sayJoined({ peer, output, signal }, joined, joined.zone && context.command)
     },
   })
 

@@ -43,16 +43,18 @@ export async function setUp(context: Context, flags: SetupOptions): Promise<void
   const answers = hasTerminal() ? await askForAnswers(context, given, { isNew }) : given
   const applied = await apply(context, { ...answers, signal: context.signal }).catch((error: unknown) => {
     if (error instanceof CodedError || error instanceof RelayedError)
-      context.output.say('the setup is not finished; running it again continues with what is missing')
+      context.output.say('the setup is not finished; run it again once the error below is fixed')
     throw error
   })
   if (flags.service !== false) await ensureService(context)
-  await showStatus(context, { ...(await settledStatus(context)), ...applied })
+  const service = flags.service !== false && { service: await context.autostart.status() }
+  await showStatus(context, { ...(await settledStatus(context)), ...applied, ...service })
 }
 
 async function apply(context: Context, answers: SetupOptions, second = false): Promise<Applied> {
   const { home, output, signal } = context
   if (!(await isTaken(home)) && !(await context.autostart.installed())) sayPorts(output, await chooseFreePorts(home))
+  const isNew = (await home.readSecret('cluster.key')) === undefined
   await using peer = await context.anyPeer('setup', { online: true })
   const other = second ? undefined : await secondHome(peer, home, answers)
   if (other) {
@@ -65,6 +67,7 @@ async function apply(context: Context, answers: SetupOptions, second = false): P
   if (answers.invite !== undefined) await agreeToRendezvous({ peer, output, signal }, answers.invite)
   const { changed, joined } = await applyAnswers(peer, answers, systemClock)
   output.names = new Map(Object.entries(await peer.machines()))
+  if (isNew && answers.invite === undefined) output.say('this is the first machine of a new cluster')
   if (answers.invite !== undefined)
     output.say(joined ? 'joined the cluster' : 'this machine is in that cluster already')
   if (joined) await sayJoined({ peer, output, signal }, joined, context.command)
@@ -73,7 +76,8 @@ async function apply(context: Context, answers: SetupOptions, second = false): P
 }
 
 function changeText({ what, value, why }: SetupChange): string {
-  const tested = why === undefined ? 'and a test was sent' : `but the test FAILED: ${why}`
+  const tested =
+    why === undefined ? 'and a test was sent' : `but the test FAILED: ${why}; 'potluck alerts test' repeats it`
   return {
     name: `this machine is called ${value}`,
     presence:
@@ -87,12 +91,13 @@ function changeText({ what, value, why }: SetupChange): string {
 
 async function ensureService(context: Context): Promise<void> {
   const { autostart, home, output, signal } = context
-  const { available, enabled } = await autostart.status()
+  const { available, enabled, starts } = await autostart.status()
   if (!available)
     return output.say(
       `warning: no service manager runs here; have '${context.command} start' run by what starts programs on this machine`,
     )
   if (!enabled) output.say((await installService(context, { starts: false })).text)
+  else if (starts === 'session') await autostart.run([(await autostart.need()).linger!]).catch(() => {})
   if (!(await isTaken(home))) await startService(context)
   else if (!enabled)
     await autostart.start().then(() => output.say('it takes over as soon as you stop the peer that runs now'))

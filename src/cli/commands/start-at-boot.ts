@@ -111,7 +111,10 @@ const commands: CommandDoc[] = [
 
 export function sayPorts(output: Output, ports: Ports): void {
   const settings = Object.entries(ports).map(([key, value]) => `${key} is ${[value].flat().join(' ')}`)
-  if (settings.length > 0) output.say(`default ports are in use, so for this home ${settings.join(', ')}`)
+  if (settings.length > 0)
+    output.say(
+      `default ports are in use, perhaps by a potluck of root or of another home, so for this one ${settings.join(', ')}`,
+    )
 }
 
 interface Installed extends Record<'name' | 'file' | 'log' | 'home' | 'text', string> {

@@ -54,7 +54,7 @@ export const registerStatus: Register = (parent) =>
 
 export async function showStatus(context: Context, status: Status): Promise<void> {
   const text = context.output.isVerbose ? longText(status) : shortText(status)
-  await context.output.result(status, status.running ? text : await context.advised(text))
+  await context.output.result(status, await context.advised(text))
   await context.warnOfOlderPeer(status.version)
 }
 

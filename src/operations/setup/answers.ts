@@ -10,7 +10,7 @@ import { codeOf } from '../../base/errors.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { times } from '../../core/times.ts'
 import { parseSetting } from '../../home/config.ts'
-import { NodeError } from '../../home/errors.ts'
+import { describeError, NodeError } from '../../home/errors.ts'
 import { decodeInvite } from '../../net/secrets/invite.ts'
 
 /** Finds what is wrong without a peer. `mayReceive`: a missing directory may be meant for a folder of the cluster. */
@@ -76,7 +76,13 @@ export async function applyAnswers(
   if (await set('name', name)) changed.push({ what: 'name', value: name! })
   if (await set('presence', presence)) changed.push({ what: 'presence', value: presence! })
   if (disk !== undefined) changed.push(...(await addDisk(peer, await realpath(disk), signal)))
-  const joined: Joined | false = joins && (await peer.join(invite, { signal }))
+  const joined: Joined | false =
+    joins &&
+    (await peer.join(invite!, { signal }).catch((error: unknown) => {
+      if (joins === 'try' && ['JOIN_UNREACHED', 'INVITE_INVALID'].includes(describeError(error).code))
+        return false as const
+      throw error
+    }))
   if (await set('alerts.url', alerts)) {
     const value = URL.parse(alerts!)?.host
     const why = value && (await peer.alerts.test({ signal })).channels.find(({ channel }) => channel === 'url')?.why
@@ -88,12 +94,12 @@ export async function applyAnswers(
   return { changed, ...(joined && { joined }) }
 }
 
-/** A member joins again only if it is shut out or has met nobody, and never with an old secret. Throws IN_CLUSTER. */
+/** A member joins again only if no member accepts it, and never with an old secret. `try`: they may merely be asleep. Throws IN_CLUSTER. */
 async function mustJoin(
   peer: Peer,
   line: string,
   { clock, signal }: { clock: Clock; signal: AbortSignal | undefined },
-): Promise<boolean> {
+): Promise<boolean | 'try'> {
   if ((await peer.joinPreview({ line, signal })).origin === 'outdated') return false
   const isOwn = await isOwnCluster(peer, line)
   // A peer that has just started may not have heard yet that it is shut out.
@@ -107,7 +113,8 @@ async function mustJoin(
       )
     if (!isOwn || isOutside) return true
     const others = (await Array.fromAsync(peer.members({ signal })).catch(() => [])).filter(({ self }) => !self)
-    if (others.some(({ used }) => used !== null) || clock.monotonicMs() > untilMs) return false
+    if (others.some(({ used }) => used !== null)) return false
+    if (clock.monotonicMs() > untilMs) return others.length > 0 && 'try'
   }
 }
 

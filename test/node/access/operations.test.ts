@@ -168,7 +168,7 @@ const rows: Record<string, Row> = {
   rotate: ['admins'],
   recover: ['members'],
   'recover and accept loss': ['admins', () => [{ acceptLoss: true }]],
-  friendPreview: ['members'],
+  friendPreview: ['admins'],
   setup: ['all', () => [{ service: false }]],
   joinPreview: ['all'],
   join: ['all', () => ['no invite'], 'INVITE_INVALID'],
