@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { systemClock } from '../../src/base/clock.ts'
@@ -66,13 +66,15 @@ async function assertSame(copy: string): Promise<void> {
 test('an add that was killed several times is finished by the next one', async () => {
   const home = program.path('alone')
   let killed = 0
-  for (let kill = 0; kill < 3; kill++) {
+  for (let kill = 0; kill < (killed > 0 ? 3 : 20); kill++) {
     const child = program.spawn(['--home', home, 'add', '--no-pin', folder])
     const exited = once(child, 'exit')
     await Promise.race([somewhere(() => blockFiles(home)), exited])
     child.kill('SIGKILL')
     if ((await exited)[1] === 'SIGKILL') killed++
     if (kill === 1) await assertSound(home)
+    // On a busy machine the add can end between two looks, and would leave the next one nothing to be killed in.
+    if (killed === 0) await rm(home, { recursive: true })
   }
   assert.ok(killed > 0, 'at least one was killed before it had ended')
   const added = await program.run(home, ['add', '--no-pin', folder])
