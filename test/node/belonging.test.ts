@@ -85,7 +85,7 @@ test('whoever leaves keeps nothing of what it knew and kept as a member', async 
   const { files, tables } = await leaving(homeOf('leaver'))
   assert.equal(files['cluster.key'], null)
   // The names in existing homes.
-  assert.deepEqual(tables, { members: [], records: [], replicas: [] })
+  assert.deepEqual(tables, { members: [], records: [], replicas: [], rejoin: [] })
 })
 
 test('several that join, rotate and set something at once take turns', async () => {
