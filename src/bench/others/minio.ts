@@ -1,6 +1,6 @@
 // Three MinIO nodes on this machine with one drive each. They store two data shards and one parity shard: 1.5 times the data.
 import { randomBytes } from 'node:crypto'
-import { mkdir } from 'node:fs/promises'
+import { access, mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { BenchClient } from '../s3-client.ts'
 import { benchBucket, type S3Cluster } from '../s3-clusters.ts'
@@ -38,5 +38,14 @@ export async function startMinio(
     )
   using client = new BenchClient(endpoint, signal)
   await until('MinIO has a bucket', () => client.send('PUT', `/${benchBucket}`).then(() => true))
+  // It is "healthy" with two drives, and then refuses writes while the third one joins.
+  for (const [at, address] of addresses.entries()) {
+    using node = new BenchClient({ ...endpoint, address: `http://${address}` }, signal)
+    await until('MinIO writes to every drive', async () => {
+      await node.send('PUT', `/${benchBucket}/ready-${at}`, randomBytes(16))
+      for (const name of names) await access(join(directory, name, benchBucket, `ready-${at}`))
+      return true
+    })
+  }
   return { endpoint, programs }
 }
