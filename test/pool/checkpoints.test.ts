@@ -147,6 +147,19 @@ plainAndPrivate(
   },
 )
 
+for (const isPrivate of [false, true])
+  test(`the others prove a ${isPrivate ? 'private' : 'plain'} edit whose author dies during its checkpoint`, async () => {
+    for (const afterMs of [8, 20, 28]) {
+      using world = await restedWorld(undefined, { isPrivate })
+      await save(world, world[0], 'last')
+      void world[0].program.folder.replication.pushes.checkpoint()
+      await world.cluster.time.run(afterMs)
+      world.cluster.crash(world[0].peer, { power: false })
+      await world.cluster.time.run(180_000)
+      assert.equal((await statusAt(world, world[1])).replication.copies, 2, `after ${afterMs} ms`)
+    }
+  })
+
 plainAndPrivate('an author takes its checkpoint when it stops', async (world) => {
   await save(world, world[0], 'last')
   assert.ok(!world.some(isGrouped))

@@ -25,6 +25,8 @@ export const groupLimits = {
   blocksProbed: 4_096,
   /** Ungrouped blocks that are looked for and fetched together. */
   blocksAdopted: 256,
+  /** Of an append whose plaintext may have been pushed. It exceeds the size of a checkpoint. */
+  resealedBytesMax: 16 * 2 ** 20,
   /** Groups of one pin: a petabyte. */
   groupsMax: 1_048_576,
   /** Sealed names of one block. Honest writers make at most one for each key. */

@@ -16,7 +16,7 @@ import { byHolders } from '../safety/deletion.ts'
 import type { GroupState } from '../safety/verdict.ts'
 import type { Entry, Sealing } from '../sealing.ts'
 import { groupLimits } from './limits.ts'
-import { LiveIndex, openBasis } from './live-index.ts'
+import { LiveIndex, openBasis, plainEntries } from './live-index.ts'
 import {
   appendToManifest,
   type Built,
@@ -26,6 +26,7 @@ import {
   type Contents,
   compareManifests,
   type Difference,
+  noContents,
   readManifest,
 } from './manifest.ts'
 import { compareRevisions, type Placement } from './record.ts'
@@ -46,6 +47,11 @@ export interface Append extends Abortable {
   /** For a new group. `holding`: members that have some of the folder already. */
   placement: (holding: ReadonlySet<PeerId>) => Promise<Placement>
   label: string
+}
+
+interface Appended {
+  key: string
+  count: number
 }
 
 export const coveredRow = (id: string): string => `covered/${id}`
@@ -214,14 +220,12 @@ export class LiveSet implements StoredSet {
   }
 
   /** Appends as many of the entries as fit into one group, and returns how many. Live blocks must be here, and sealed. */
-  async append(
-    section: 'live' | 'missing',
-    entries: readonly Entry[],
-    how: Append,
-  ): Promise<{ key: string; count: number }> {
+  async append(section: 'live' | 'missing', entries: readonly Entry[], how: Append): Promise<Appended> {
     const { groups, store, time, self, random, sealing } = this.deps
     const { kind, subject, label, signal } = how
     const basis = (await sealing?.sealBytes(how.basis)) ?? how.basis
+    const repeated = section === 'live' && !this.isCurrent && (await this.#repeatAppend(entries, { ...how, basis }))
+    if (repeated) return repeated
     const sizeOf = ({ sizeBytes }: Entry): number => (section === 'live' ? sizeBytes : 0)
     const tail = await this.#tails.find(kind, sizeOf(entries[0]!), { signal })
     const before = tail ? this.records.get(tail)! : await newGroup(this.records, this.deps, how)
@@ -253,6 +257,24 @@ export class LiveSet implements StoredSet {
     this.#index.add(key, { live: [], retired: [], missing: [], [section]: taken })
     await this.#publish(key, pin, signal)
     return { key, count }
+  }
+
+  /** A writer may go away before anybody has the manifest that its record names. The same append rebuilds that manifest. */
+  async #repeatAppend(entries: readonly Entry[], { kind, basis, signal }: Append): Promise<Appended | undefined> {
+    const { local, store } = this.deps
+    for (const key of [...this.#stale]) {
+      const [pin, known] = [this.records.get(key), local.get(key)?.pin]
+      const count = pin?.group.kind === kind ? pin.group.blocks - (known?.group.blocks ?? 0) : 0
+      if (!pin || count <= 0 || count > entries.length) continue
+      const added = { ...noContents, live: entries.slice(0, count), basis, isSealed: this.isSealed }
+      const built = await appendToManifest(store, known && CID.parse(known.cid), added, { signal }).catch(() => {})
+      if (!built?.root.equals(CID.parse(pin.cid))) continue
+      await this.#store(key, pin, built, { isAppend: false, signal })
+      this.#index.add(key, added)
+      if (this.records.get(key)?.cid === pin.cid) this.#stale.delete(key)
+      return { key, count }
+    }
+    return undefined
   }
 
   /** Replaces a group's manifest. `isChecked`: the caller knows that the covered state needs none of the removed blocks. */
@@ -289,10 +311,20 @@ export class LiveSet implements StoredSet {
       groups.withManifest(pin, (reader, root) => compareManifests(reader, from, root, { signal }), { lease, signal })
     const difference = await this.#since(key, read, signal)
     if (!difference) return false
+    await this.#sealKnown(difference.added.live, { signal })
     // A later append than this machine's own comes from a copy of its home.
     const isMine = known?.isMine === true && pin.group.revision === known.pin.group.revision
     await this.#apply(key, difference, false, () => local.set(key, pin, { isMine }))
     return true
+  }
+
+  /** A pushed edit is here as plaintext, and its directories were computed here. Holders must not depend on its author for their ciphertext. */
+  async #sealKnown(added: readonly Entry[], options: Abortable): Promise<void> {
+    const { sealing, readable, store } = this.deps
+    if (!sealing || bytesOf(added) > groupLimits.resealedBytesMax) return
+    const lacking = added.filter(({ cid }) => !readable.has(cid))
+    const known = plainEntries(this.deps, lacking)?.filter(({ cid }) => store.has(cid))
+    if (known?.length) await sealing.seal(known, options)
   }
 
   /** Compares with the manifest that is kept here, or with none if that one is damaged. */
