@@ -15,13 +15,13 @@ const withoutReaders = {
 const addMachine = {
   advice:
     'Add a machine with enough space, and keep the number of copies at 2 or more. A storage machine helps only private folders.',
-  link: ['Add a machine', to('machines')],
+  link: ['Add a machine', to('machines', 'add')],
 }
 
 /** @type {Pick<Description, 'advice' | 'link'>} */
 const addZone = {
   advice: 'Add a machine in another house, and name its zone. A storage machine helps only private folders.',
-  link: ['Add a machine', to('machines')],
+  link: ['Add a machine', to('machines', 'add')],
 }
 
 /**

@@ -5,9 +5,10 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { hostSystem } from '../../src/operations/autostart/host-system.ts'
 import { noBrowser, phone, Viewer } from '../page/browser.ts'
 import { driverOf } from '../page/driver.ts'
-import { bytesOf } from '../twins/cluster.ts'
+import { bytesOf, clusterOf } from '../twins/cluster.ts'
 
 const photo = bytesOf(3_000_000, 1)
 
@@ -78,6 +79,37 @@ test('a household is set up through the page alone', { skip: noBrowser }, async 
   await fresh.press('Restore here')
   await fresh.sees('Restored 1 folder')
   assert.ok(photo.equals(readFileSync(join(fresh.viewer.directory, 'photos/a.jpg'))))
+})
+
+test('a machine in use takes a ticket into a second home, and a kit is revoked', { skip: noBrowser }, async (t) => {
+  t.mock.method(hostSystem, 'machine', async () => ({
+    platform: 'linux',
+    uid: 1000,
+    userHome: process.env.HOME,
+    hasSystemd: false,
+  }))
+  await using scope = new AsyncDisposableStack()
+  const [desk] = scope.use(await clusterOf([{}]))
+  const { viewer, press, follow, fill, sees, check } = await machine(scope, 'used', 'It stays on')
+  mkdirSync(join(viewer.directory, 'photos'))
+  for (const name of ['Continue', 'Create a cluster', 'Add a folder', 'photos', 'Add photos', /^Continue$/, 'Finish'])
+    await press(name)
+  await follow('Machines')
+  await press('Join a cluster')
+  await fill('Invite', (await desk.peer.invite({ friend: 'cabin' })).line)
+  await sees('They get a second home')
+  await check('ticket')
+  await press(/^Join$/)
+  await sees("Your friend's copies go to")
+  await check('second')
+  assert.deepEqual([(await viewer.peer.status()).members, (await desk.peer.status()).members], [1, 2])
+  await press('Close')
+  await viewer.peer.kits.create()
+  await follow('Recovery kits')
+  await press('Revoke')
+  await check('revoke')
+  await press('Revoke it')
+  await sees('Revoked')
 })
 
 async function addNas(scope, laptop) {

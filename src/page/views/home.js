@@ -76,7 +76,7 @@ function Begin({ isAlone }) {
         html`<li>
           <h2>Add a second machine</h2>
           <p>It gets a copy automatically. Your files then survive the loss of either machine.</p>
-          <a class="button" href=${to('machines')}><${Icon} name="machine" />Add a machine</a>
+          <a class="button" href=${to('machines', 'add')}><${Icon} name="machine" />Add a machine</a>
         </li>`
       }
     </ol>

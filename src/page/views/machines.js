@@ -58,7 +58,7 @@ export function Machines({ names: [chosen, way] }) {
     <div class="hint"><${AdminOnly} action="add or remove machines and change roles" /></div>
     ${members.length < 2 && html`<p class="hint">With a second machine your files survive the loss of one of them.</p>`}
     ${chosen === 'friend' && html`<${FriendDialog} onClose=${show()} />`}
-    ${chosen === 'add' && html`<${InviteDialog} onClose=${show()} />`}
+    ${chosen === 'add' && isAdmin && html`<${InviteDialog} onClose=${show()} />`}
     ${chosen === 'join' && html`<${Dialog} title="Join a cluster" onClose=${show()}><${JoinForm} isInUse onJoined=${show()} /><//>`}
     ${one && html`<${Machine} key=${one.peerId} member=${one} isLost=${way === 'forget'} problems=${problems} onClose=${show()} />`}
   `
