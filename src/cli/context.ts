@@ -1,10 +1,9 @@
 // What every command gets: the home, the output, the signal that ends it (SIGINT, SIGTERM or `--timeout`), and a peer: the
 // running one if there is one, else, for commands that only need the store, the store itself.
 
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Peer } from '../api/operations.ts'
-import { sleep, systemClock } from '../base/clock.ts'
+import { systemClock } from '../base/clock.ts'
 import { BaseError, codeOf } from '../base/errors.ts'
 import { leave } from '../base/leave.ts'
 import { systemRandom } from '../base/random.ts'
@@ -18,9 +17,10 @@ import { version } from '../home/version.ts'
 import { countBuffersAsHeap } from '../node/heap.ts'
 import { Autostart } from '../operations/autostart/autostart.ts'
 import { sudoUser } from '../operations/autostart/owners.ts'
+import { noPeer, remotePeer } from '../operations/remote/remote-peer.ts'
+import { runningPeerOf } from '../operations/remote/running-peer.ts'
 import { loaded } from './loaded.ts'
 import { Output } from './output.ts'
-import { noPeer, remotePeer } from './remote-peer.ts'
 import { scratchHome } from './scratch-home.ts'
 
 /** Flags that every command takes. */
@@ -40,7 +40,6 @@ export class Interrupted extends Error {
 }
 
 const byHand = "'potluck start'"
-const startingPollMs = 100
 
 export class Context {
   /** A command may go on with another one: that of the user who ran sudo, or a friend's second home. */
@@ -198,23 +197,9 @@ export class Context {
     }
   }
 
-  /** One that is starting is waited for. */
   async #running(): Promise<Peer | undefined> {
-    const untilMs = systemClock.monotonicMs() + times.apiAnswerMs
-    for (;;) {
-      const peer = await this.#answering()
-      if (peer || systemClock.monotonicMs() >= untilMs || !(await isTaken(this.home))) return peer
-      await sleep(systemClock, startingPollMs, this.signal)
-    }
-  }
-
-  async #answering(): Promise<Peer | undefined> {
-    // Without a home there is nothing to ask, and asking must not make one.
-    if (!existsSync(this.home.path)) return undefined
-    const api = await this.home.readApi()
-    if (!api) return undefined
-    const remote = remotePeer(api)
-    if (!(await remote.answers({ signal: this.signal }))) return undefined
+    const remote = await runningPeerOf(this.home, { signal: this.signal })
+    if (!remote) return undefined
     // A peer of an older release knows none.
     const names = await remote.machines({ signal: this.signal }).catch(() => ({}))
     this.output.names = new Map(Object.entries(names))

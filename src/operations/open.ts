@@ -2,6 +2,7 @@
 // peer, the network. This is where the real ports come from.
 
 import { existsSync } from 'node:fs'
+import type { Peer } from '../api/operations.ts'
 import type { Abortable } from '../base/abort.ts'
 import { systemClock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
@@ -26,6 +27,8 @@ import { plainLinks } from './links/plain-links.ts'
 import { LocalPeer } from './local-peer.ts'
 import { adviceOn, suggestPresence } from './presence/advice.ts'
 import { presenceFacts } from './presence/facts.ts'
+import { runningPeerOf } from './remote/running-peer.ts'
+import type { OpenHome } from './setup/second-home.ts'
 
 export interface OpenOptions extends Abortable {
   home: Home
@@ -81,7 +84,7 @@ export async function openPeer({
   const links = { plainLinks: () => plainLinks({ ...deps, store }) }
   // A program may have switched these off without saving that.
   const local = { mdns: config.mdns, upnp: config.upnp }
-  const openOther = (home: Home): Promise<LocalPeer> => openPeer({ home, online: true, doing: 'setup', flags: local })
+  const openOther: OpenHome = (home, options) => reachHome(home, { ...options, flags: local })
   const peer = new LocalPeer({ ...deps, ...parts, ...links, flags, openOther }, config, scope.move())
   if (!online) return peer
   scope.use(peer)
@@ -91,4 +94,9 @@ export async function openPeer({
   if (suggestion) log.info(adviceOn(suggestion))
   scope.move()
   return peer
+}
+
+/** For `setup`: the running peer of a home, or else one in this process. */
+export async function reachHome(home: Home, options: Pick<OpenOptions, 'online' | 'flags' | 'signal'>): Promise<Peer> {
+  return (await runningPeerOf(home, options)) ?? (await openPeer({ home, doing: 'setup', ...options }))
 }

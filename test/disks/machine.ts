@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cp, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type RemotePeer, remotePeer } from '../../src/cli/remote-peer.ts'
+import { type RemotePeer, remotePeer } from '../../src/operations/remote/remote-peer.ts'
 import { openRelease } from '../twins/last-release.ts'
 import { asUser, env, rootShell, run, scratch } from './sandbox.ts'
 

@@ -112,6 +112,29 @@ test('a second home is neither made in a shared folder nor shared later', async 
   await assert.rejects(setUp(friend, { invite: line }), /is in the shared folder/)
 })
 
+test('a ticket from any machine of the household finds its second home, running or not', async () => {
+  await using cluster = await clusterOf([{}])
+  await using shell = await Shell.open()
+  await shell.machine('friend', {})
+  const [desk, friend] = [cluster[0], await cluster.start('friend')]
+  const accept = async ({ peer }, answers) =>
+    await setUp(friend, { invite: (await peer.invite({ friend: 'cabin' })).line, ...answers })
+  await setUp(friend, {})
+  const { home } = await accept(desk)
+  await shell.leaveRunning('friend', `potluck --home ${home} start`, /is ready/)
+  const laptop = await cluster.invite(desk, 'laptop', { role: 'admin' })
+  const run = async (line) => (await shell.type('friend', `potluck --home ${home} ${line}`)).stdout
+  await eventually('it knows the laptop', async () => (await run('--json members')).includes(laptop.id))
+  assert.deepEqual(await accept(laptop, { name: 'shed' }), {
+    home,
+    second: true,
+    changed: [{ what: 'name', value: 'shed' }],
+  })
+  await run('stop')
+  assert.deepEqual(await accept(laptop), { home, second: true, changed: [] })
+  assert.equal((await accept(await cluster.start('other'))).home, `${home}2`)
+})
+
 test('setup brings back a machine that slept while roles began and it was forgotten', async () => {
   await using cluster = await clusterOf([{}, {}])
   const [desk, laptop] = cluster

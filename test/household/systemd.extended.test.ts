@@ -131,6 +131,8 @@ async function restoreAfterAFire({ town, laptop, nas, program, kit, sums: before
   await fresh.status()
   await fresh.user(`potluck setup && potluck kit restore ${kit} .`)
   assert.equal(await fresh.user(sums), before)
+  const declined = await fresh.user('! potluck --home apart setup && test ! -e apart', [['a separate peer', '']])
+  assert.match(declined, /runs potluck already, as a system service with the home \/home\/owner/)
   assert.match(await fresh.user('! potluck service restart'), /sudo/)
   assert.match(await fresh.user('sudo potluck service restart && ! sudo potluck config name other'), /without sudo/)
   assert.equal(await fresh.root('find /home/owner -user root -o -name "*.service"; find /root -name .potluck'), '')

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { Ajv2020 } from 'ajv/dist/2020.js'
 import fc from 'fast-check'
 import * as schema from '../../src/api/schema.ts'
-import { faultOf } from '../../src/http/check.ts'
+import { faultOf } from '../../src/operations/remote/check.ts'
 
 const ajv = new Ajv2020({
   strict: false,

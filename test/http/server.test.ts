@@ -7,9 +7,9 @@ import { connect, createServer } from 'node:net'
 import { after, test } from 'node:test'
 import type { Peer } from '../../src/api/operations.ts'
 import { codeOf } from '../../src/base/errors.ts'
-import { remotePeer } from '../../src/cli/remote-peer.ts'
 import { NodeError } from '../../src/home/errors.ts'
 import { openApiServer } from '../../src/http/server.ts'
+import { remotePeer } from '../../src/operations/remote/remote-peer.ts'
 
 const seen: { signal?: AbortSignal | undefined; options?: unknown } = {}
 const stuck = Promise.withResolvers<void>()

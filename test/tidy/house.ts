@@ -115,6 +115,7 @@ const house: Record<string, Room> = {
       'node:os',
       'node:readline',
       'node:sea',
+      'node:stream/consumers',
       'node:stream/promises',
       'node:stream',
       'node:url',

@@ -13,6 +13,7 @@ import { chooseFreePorts } from '../../home/free-ports.ts'
 import { expandPath } from '../../home/local-path.ts'
 import { isTaken } from '../../home/lock.ts'
 import { lingerWarning } from '../../operations/autostart/autostart.ts'
+import { reachHome } from '../../operations/open.ts'
 import { applyAnswers, checkAnswers } from '../../operations/setup/answers.ts'
 import { secondHome } from '../../operations/setup/second-home.ts'
 import { agrees, hasTerminal } from '../agree.ts'
@@ -40,6 +41,7 @@ export async function setUp(context: Context, flags: SetupOptions): Promise<void
   const invite = flags.invite === undefined ? undefined : (await readInvite([flags.invite], context)).line
   const given = { ...flags, invite, share: flags.share?.map(absolute), disk: flags.disk && absolute(flags.disk) }
   await checkAnswers(given, { mayReceive: !isNew || invite !== undefined })
+  if (isNew) await warnOfSystemService(context)
   const answers = hasTerminal() ? await askForAnswers(context, given, { isNew }) : given
   const applied = await apply(context, { ...answers, signal: context.signal }).catch((error: unknown) => {
     if (error instanceof CodedError || error instanceof RelayedError)
@@ -51,12 +53,23 @@ export async function setUp(context: Context, flags: SetupOptions): Promise<void
   await showStatus(context, { ...(await settledStatus(context)), ...applied, ...service })
 }
 
+/** Before 0.4.0, 'sudo potluck service install' used root's home, which may have all of this user's data. */
+async function warnOfSystemService({ autostart, home, output, signal }: Context): Promise<void> {
+  const other = await autostart.otherSystemHome()
+  if (other === undefined) return
+  output.say(
+    `warning: this machine runs potluck already, as a system service with the home ${other}; to set that one up, run 'potluck --home ${shellWord(other)} setup' as its owner`,
+  )
+  if ((await agrees(`Set up a separate peer in ${home.path}?`, signal)) === false)
+    throw new NodeError('REQUEST_INVALID', 'nothing was changed')
+}
+
 async function apply(context: Context, answers: SetupOptions, second = false): Promise<Applied> {
   const { home, output, signal } = context
   if (!(await isTaken(home)) && !(await context.autostart.installed())) sayPorts(output, await chooseFreePorts(home))
   const isNew = (await home.readSecret('cluster.key')) === undefined
   await using peer = await context.anyPeer('setup', { online: true })
-  const other = second ? undefined : await secondHome(peer, home, answers)
+  const other = second ? undefined : await secondHome(peer, home, answers, reachHome)
   if (other) {
     output.say(
       `your own cluster stays as it is. Your friend's copies get a second home: 'potluck --home ${shellWord(other.path)} status' shows it`,

@@ -1,7 +1,7 @@
 // What clients of the Pinning Service API send: pin objects and the filters of a listing. Pure. Throws REQUEST_INVALID.
 import { parseRef } from '../../core/ref.ts'
+import { isObject } from '../../operations/remote/check.ts'
 import { contentKey, type PinRequest, type RequestedPin, requestStates } from '../../operations/rpc/request-record.ts'
-import { isObject } from '../check.ts'
 import { invalid } from '../foreign-call.ts'
 
 /** The limits of the specification. */

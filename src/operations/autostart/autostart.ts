@@ -69,6 +69,14 @@ export class Autostart {
     return await this.#firstInstalled(() => [this.#serviceOn(machine), ...this.#systemServices(machine)])
   }
 
+  /** The home of the default system service, unless it is this one. This user may be unable to read it. */
+  async otherSystemHome(): Promise<string | undefined> {
+    const machine = await this.#system.machine({ assumesSystemd: true })
+    const [service] = await Promise.try(() => this.#systemServices(machine)).catch(() => [])
+    const home = service?.runsAsRoot && service.homeIn(await readFile(service.file, 'utf8').catch(() => ''))
+    return home === undefined || (await this.#isOwnHome(home)) ? undefined : home
+  }
+
   /** Throws REQUEST_INVALID and SERVICE_FAILED. */
   async needInstalled(): Promise<Service> {
     const service = await this.#needOwn()

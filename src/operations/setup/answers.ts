@@ -45,7 +45,7 @@ export function isStorageTicket(line: string | undefined): boolean {
 }
 
 /** The peer IDs in an invite, without those of relays. */
-export function machinesIn(line: string): string[] {
+function machinesIn(line: string): string[] {
   const { addresses, further = [] } = decodeInvite(line.trim())
   return [...addresses, ...further].map((address) => address.split('/p2p/').at(-1)!)
 }

@@ -3,18 +3,22 @@ import { lstat, realpath } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { Peer } from '../../api/operations.ts'
 import type { SetupOptions } from '../../api/setup.ts'
+import type { Abortable } from '../../base/abort.ts'
 import { type Config, mergeConfig, readSettings, writeSettings } from '../../home/config.ts'
 import { NodeError } from '../../home/errors.ts'
 import { chooseFreePorts } from '../../home/free-ports.ts'
 import { Home } from '../../home/home.ts'
 import { isInside } from '../../store/disks/adding.ts'
-import { isOwnCluster, isStorageTicket, machinesIn } from './answers.ts'
+import { isOwnCluster, isStorageTicket } from './answers.ts'
+
+export type OpenHome = (home: Home, options: Abortable & { online: boolean }) => Promise<Peer>
 
 /** Finds or makes it, beside `first`, which is the home of `peer`. Undefined if the invite is for that one. */
 export async function secondHome(
   peer: Peer,
   first: Home,
-  { invite: line, disk }: SetupOptions,
+  { invite: line, disk, signal }: SetupOptions,
+  open: OpenHome,
 ): Promise<Home | undefined> {
   if (line === undefined || !isStorageTicket(line) || (await isOwnCluster(peer, line))) return undefined
   if (!(await isInUse(peer))) return undefined
@@ -31,9 +35,10 @@ export async function secondHome(
       return home
     }
     const config = mergeConfig({}, await readSettings(home))
-    const isSame = machinesIn(line).some((id) => config.bootstrap.some((address) => address.endsWith(id)))
     // One without a cluster is left from a failed attempt. The join refuses it if it has content.
-    if (isSame || config.bootstrap.length === 0) return home
+    if (config.bootstrap.length === 0) return home
+    await using other = await open(home, { online: false, signal })
+    if (await isOwnCluster(other, line)) return home
     beside.push(config)
   }
 }

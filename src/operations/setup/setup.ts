@@ -2,19 +2,18 @@
 import type { Peer } from '../../api/operations.ts'
 import type { SetupOptions, SetupResult } from '../../api/setup.ts'
 import { Turns } from '../../base/turns.ts'
-import type { Home } from '../../home/home.ts'
 import { isTaken } from '../../home/lock.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import { Autostart } from '../autostart/autostart.ts'
 import { requireFlag } from '../folders/arguments.ts'
 import type { Operations } from '../operations.ts'
 import { applyAnswers, checkAnswers } from './answers.ts'
-import { secondHome } from './second-home.ts'
+import { type OpenHome, secondHome } from './second-home.ts'
 
 export interface SetupDeps extends Pick<OnlineDeps, 'home' | 'clock' | 'random'> {
   operations: Operations
-  /** Starts the peer of another home in this process. A simulated machine has none. */
-  openOther?: (home: Home) => Promise<Peer>
+  /** A simulated machine has no other home. */
+  openOther?: OpenHome
 }
 
 export function peerSetup(peer: Peer, deps: SetupDeps): Peer['setup'] {
@@ -30,13 +29,10 @@ async function setUp(
 ): Promise<SetupResult> {
   requireFlag('service', answers.service)
   await checkAnswers(answers, { mayReceive: true })
-  const second = openOther && (await secondHome(peer, first, answers))
+  const second = openOther && (await secondHome(peer, first, answers, openOther))
   const isRunning = second && (await isTaken(second))
   const apply = async (): ReturnType<typeof applyAnswers> => {
-    // Other answers for a running second home go to its own API; opening it says so.
-    if (isRunning && (answers.name ?? answers.presence ?? answers.disk ?? answers.alerts) === undefined)
-      return { changed: [] }
-    await using other = second && (await openOther(second))
+    await using other = second && (await openOther(second, { online: true, signal: answers.signal }))
     return await applyAnswers(other ?? peer, answers, clock)
   }
   const home = second ?? first

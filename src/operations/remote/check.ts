@@ -1,7 +1,7 @@
 // Checks what arrives over HTTP against the schemas of the API, and knows their keywords alone. A library for all of JSON
 // Schema takes a tenth of a second to load and to compile, which every start of a peer would pay.
 import { isAbsolute } from 'node:path'
-import type { Schema } from '../api/schema.ts'
+import type { Schema } from '../../api/schema.ts'
 
 const types: Record<string, (value: unknown) => boolean> = {
   string: (value) => typeof value === 'string',
