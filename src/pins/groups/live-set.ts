@@ -269,7 +269,10 @@ export class LiveSet implements StoredSet {
       const added = { ...noContents, live: entries.slice(0, count), basis, isSealed: this.isSealed }
       const built = await appendToManifest(store, known && CID.parse(known.cid), added, { signal }).catch(() => {})
       if (!built?.root.equals(CID.parse(pin.cid))) continue
-      await this.#store(key, pin, built, { isAppend: false, signal })
+      using lease = store.lease('manifest')
+      await using writer = store.writer(lease)
+      for (const block of built.blocks) await writer.put(block, { signal })
+      await local.set(key, pin, { isMine: false, isPending: true }, writer)
       this.#index.add(key, added)
       if (this.records.get(key)?.cid === pin.cid) this.#stale.delete(key)
       return { key, count }
@@ -324,7 +327,8 @@ export class LiveSet implements StoredSet {
     if (!sealing || bytesOf(added) > groupLimits.resealedBytesMax) return
     const lacking = added.filter(({ cid }) => !readable.has(cid))
     const known = plainEntries(this.deps, lacking)?.filter(({ cid }) => store.has(cid))
-    if (known?.length) await sealing.seal(known, options)
+    // Without the current key, holders fetch the ciphertext as usual.
+    if (known?.length) await sealing.seal(known, options).catch(() => options.signal?.throwIfAborted())
   }
 
   /** Compares with the manifest that is kept here, or with none if that one is damaged. */
