@@ -16,6 +16,9 @@ const result = object({
   second: flag("it is a second home, for another household's copies; the first is unchanged"),
   changed: list(change),
   joined: optional(joined),
+  unconfirmed: optional(
+    flag('the invite is from its cluster and was not used, and no member has confirmed that it still belongs'),
+  ),
   service: optional(installedService),
 })
 export type SetupResult = TypeOf<typeof result>

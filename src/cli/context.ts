@@ -135,7 +135,10 @@ export class Context {
     const advice = command ? text.replaceAll(byHand, () => `'${command}'`) : text
     // For a friend's second home, these would go to the first.
     return /-friend\d*$/.test(this.home.path)
-      ? advice.replace(/'potluck(?= (start|doctor|status)[^']*'(?! there))/g, () => `'${this.command}`)
+      ? advice.replace(
+          /'potluck(?= (start|doctor|status|join|leave|config|disk|verify|gc)\b[^']*'(?! there| on (that|an?) ))/g,
+          () => `'${this.command}`,
+        )
       : advice
   }
 

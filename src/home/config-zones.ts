@@ -18,7 +18,7 @@ export const zoneKeys = {
     parse: (value: unknown): string => {
       if (typeof value === 'string' && isLabel(value) && Buffer.byteLength(value) <= limits.zoneBytesMax) return value
       throw invalid(
-        `a name of letters, digits, spaces and punctuation such as . _ - ' ( ), at most ${limits.zoneBytesMax} bytes`,
+        `a name of letters, digits, spaces and punctuation such as . _ - ' ( ) after the first character, at most ${limits.zoneBytesMax} bytes`,
       )
     },
   },

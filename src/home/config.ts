@@ -112,7 +112,7 @@ export const configKeys: KeyDocs = {
     parse: (value) => {
       if (typeof value === 'string' && isMachineName(value)) return value
       throw invalid(
-        `letters, digits, spaces and punctuation such as . _ - ' ( ), at most ${limits.machineNameBytesMax} bytes`,
+        `letters, digits, spaces and punctuation such as . _ - ' ( ) after the first character, at most ${limits.machineNameBytesMax} bytes`,
       )
     },
   },

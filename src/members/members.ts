@@ -367,6 +367,8 @@ export class Members implements Membership, AsyncDisposable {
   }
 
   #otherSecret(peer: PeerId, isMet: boolean): Trouble {
-    return otherSecret(peer, { isMet, role: this.#deps.admissions?.roleOf(isMet ? peer : this.self) })
+    const { admissions } = this.#deps
+    // A forgotten machine has no role any more, and may have been a friend's.
+    return otherSecret(peer, { isMet, role: admissions && (admissions.roleOf(isMet ? peer : this.self) ?? 'ROLE') })
   }
 }

@@ -4,7 +4,7 @@ import type { PeerId } from '../core/peer.ts'
 
 /** The command that readmits a machine. Its line must not admit anybody with more rights than that machine has. */
 export function inviteFor(role: string | undefined): string {
-  return role === 'member' || role === 'storage' ? `potluck invite --role ${role} --once` : 'potluck invite'
+  return role !== undefined && role !== 'admin' ? `potluck invite --role ${role} --once` : 'potluck invite'
 }
 
 /** `isMet`: this peer is connected to other members, so it is the silent one that was away. */
@@ -15,7 +15,7 @@ export function otherSecret(peer: PeerId, { isMet, role }: { isMet: boolean; rol
       mend: `run '${inviteFor(role)}' here, and 'potluck join LINE' on that machine`,
     }
   return {
-    what: 'this machine is out of its cluster: the secret was replaced while it was away, or it has been shut out',
+    what: 'this machine is out of its cluster: the secret was replaced while it was away, or it has been shut out, or a machine of another cluster has the address of a member',
     mend: `run '${inviteFor(role)}' on a machine that is in it, and 'potluck join LINE' here`,
   }
 }

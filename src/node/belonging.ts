@@ -79,7 +79,7 @@ export class Belonging implements AsyncDisposable {
     if (!line) return this.visible
     const { invite, rendezvous: nodes } = await readLine(this.#deps.home, line, this.#chosenRendezvous)
     const storage = 'role' in invite && invite.role === 'storage'
-    const origin = await originOf(this.#deps, invite)
+    const origin = await originOf(this.#deps, invite, this.#online)
     return { ...this.visible, origin, ...(storage && { storage }), ...(nodes && { disclosure: disclosureOf(nodes) }) }
   }
 

@@ -17,7 +17,7 @@ import { clusterTables } from '../home/tables.ts'
 import { isAddress } from '../net/addresses.ts'
 import { NetError } from '../net/errors.ts'
 import { identityFromSeed, newIdentity, peerIdOf } from '../net/identity.ts'
-import { decodeInvite, type Invite, type Ticket } from '../net/secrets/invite.ts'
+import { clusterCharacters, decodeInvite, type Invite, type Ticket } from '../net/secrets/invite.ts'
 import { decodeSecrets, encodeSecrets, type Secrets, secretsOf } from '../net/secrets/secrets.ts'
 import { Ed25519Signer } from '../net/signer.ts'
 import { Ledger, ledgerRows } from '../rights/ledger.ts'
@@ -121,7 +121,14 @@ export async function readLine(
 }
 
 /** `outdated`: it is from this machine's cluster, whose secret has been replaced since. */
-export async function originOf(deps: JoinDeps, invite: Invite | Ticket): Promise<'own' | 'outdated' | 'other'> {
+export async function originOf(
+  deps: JoinDeps,
+  invite: Invite | Ticket,
+  online: Running,
+): Promise<'own' | 'outdated' | 'other'> {
+  const cluster = 'token' in invite && invite.cluster
+  const own = cluster ? await ownLedger(deps, online) : undefined
+  if (own?.ledger.all().some(({ id }) => id.slice(0, clusterCharacters) === cluster)) return 'own'
   if (!knowsAny(deps, [...invite.addresses, ...(invite.further ?? [])])) return 'other'
   return 'key' in invite && invite.generation < ((await secretsIn(deps.home))?.generation ?? 0) ? 'outdated' : 'own'
 }

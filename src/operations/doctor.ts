@@ -124,7 +124,7 @@ export function outdatedSecret([address]: readonly string[]): Trouble | undefine
   if (address === undefined) return undefined
   return {
     what: `${address} answers and has another secret: the cluster secret was replaced, and one of the two machines missed the change`,
-    mend: "run 'potluck invite' on a machine of the cluster ('potluck invite --hub' for a hub), and 'potluck join LINE' on the one that has the old secret",
+    mend: "run 'potluck invite' on a machine of the cluster ('potluck invite --hub' for a hub, and with --role for a machine that is no admin), and 'potluck join LINE' on the one that has the old secret",
   }
 }
 
@@ -142,7 +142,7 @@ export function bootstrapCheck({
   const mend =
     connections > 0
       ? "other peers are connected, so this is not urgent; if that machine is gone for good, remove its address from 'potluck config bootstrap'"
-      : "check that the machine is on and reachable; if its address has changed, run 'potluck invite' there and 'potluck join LINE' here"
+      : "check that the machine is on and reachable; if its address has changed, run 'potluck invite' there, with --role if this machine is no admin, and 'potluck join LINE' here"
   return { ...ill('bootstrap', `${first}${rest} ${rest ? 'do' : 'does'} not answer`, mend), ok: connections > 0 }
 }
 

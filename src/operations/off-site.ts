@@ -103,7 +103,10 @@ const explanations = (
     'its copies go to zones that are unnamed or differ only in case',
     "give each house one name with 'potluck config zone NAME'",
   ],
-  away: ['the machines in the other zones are away', "start one of them: 'potluck members' shows them"],
+  away: [
+    'the machines in the other zones are away, or the one that has its last change is',
+    "start one of them: 'potluck members' shows them",
+  ],
   copying: ['it is being copied'],
 })
 

@@ -1,6 +1,6 @@
 // `setup` and a friend's invite with real peers and without a service manager, and machines that their cluster no longer knows.
 import assert from 'node:assert/strict'
-import { existsSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { Cluster, clusterOf, eventually, memberAt, offline } from '../twins/cluster.ts'
 import { reservedPort } from '../twins/ports.ts'
@@ -131,8 +131,34 @@ test('a ticket from any machine of the household finds its second home, running 
     changed: [{ what: 'name', value: 'shed' }],
   })
   await run('stop')
-  assert.deepEqual(await accept(laptop), { home, second: true, changed: [] })
+  const unknown = await cluster.invite(desk, 'unknown', { role: 'admin' })
+  assert.partialDeepStrictEqual(await accept(unknown), { home })
+  rmSync(`${home}/config.json`)
+  writeFileSync(`${home}/catalog/data.mdb`, 'damaged')
   assert.equal((await accept(await cluster.start('other'))).home, `${home}2`)
+})
+
+test("advice to a forgotten friend names neither an admin's invite nor the friend's own home", async () => {
+  const listen = [`/ip4/127.0.0.1/tcp/${await reservedPort()}`]
+  await using cluster = await clusterOf([{ listen }])
+  await using shell = await Shell.open()
+  await shell.machine('friend', {})
+  const [desk] = cluster
+  const run = async (line) => (await shell.type('friend', `potluck ${line}`)).stdout
+  const status = () => run('--home .potluck-friend status')
+  await run('setup --no-service')
+  await run(`setup --no-service --invite ${(await desk.peer.invite({ friend: 'cabin' })).line}`)
+  const { peerId } = (await Array.fromAsync(desk.peer.members())).find(({ self }) => !self)
+  await eventually('it is missed', async () => (await memberAt(desk, peerId)).liveness !== 'alive')
+  await desk.peer.forget(peerId)
+  await shell.leaveRunning('friend', 'potluck --home .potluck-friend start', /is ready/)
+  await eventually('it is told', async () => /forgotten.*-friend join LINE/s.test(await status()))
+  await run('--home .potluck-friend stop')
+  await desk.stop()
+  await cluster.start('stranger', { listen })
+  await shell.leaveRunning('friend', 'potluck --home .potluck-friend start', /is ready/)
+  await eventually('it is refused', async () => /out of its cluster/.test(await status()))
+  assert.doesNotMatch(await status(), /'potluck (invite'|join)/)
 })
 
 test('setup brings back a machine that slept while roles began and it was forgotten', async () => {
@@ -153,5 +179,10 @@ test('setup brings back a machine that slept while roles began and it was forgot
   assert.ok((await setUp(laptop, { invite })).joined)
   await eventually('it asks for access', async () => /folder grant/.test((await laptop.peer.status()).safety.message))
   await desk.stop()
-  assert.deepEqual(await setUp(laptop, { invite }), { home: laptop.at('home'), second: false, changed: [] })
+  assert.deepEqual(await setUp(laptop, { invite }), {
+    home: laptop.at('home'),
+    second: false,
+    changed: [],
+    unconfirmed: true,
+  })
 })

@@ -54,7 +54,9 @@ export const registerMembers: Register = (parent) => {
     action: onPeer(async ({ peer, output, signal }, [given = ''], { acceptLoss }) => {
       const forgotten = await peer.forget(given, { signal, ...(acceptLoss === true && { acceptLoss }) })
       await output.result(forgotten, `${forgotten.peerId} is forgotten`)
-      output.say("it still has the cluster's secret: 'potluck rotate --exclude PEER' shuts it out")
+      output.say(
+        "it still has the cluster's secret, or as a storage machine its network key: 'potluck rotate --exclude PEER' shuts it out",
+      )
       output.say('if it read private folders, the recovery keys that it printed do not open later changes')
       output.say("kits that it made get no new keys until a reader confirms them; 'potluck kit ls' shows them")
       if (acceptLoss)

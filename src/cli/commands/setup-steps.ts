@@ -78,14 +78,19 @@ async function apply(context: Context, answers: SetupOptions, second = false): P
     return await apply(context, answers, true)
   }
   if (answers.invite !== undefined) await agreeToRendezvous({ peer, output, signal }, answers.invite)
-  const { changed, joined } = await applyAnswers(peer, answers, systemClock)
+  const applied = await applyAnswers(peer, answers, systemClock)
+  const { changed, joined, unconfirmed } = applied
   output.names = new Map(Object.entries(await peer.machines()))
   if (isNew && answers.invite === undefined) output.say('this is the first machine of a new cluster')
-  if (answers.invite !== undefined)
+  if (unconfirmed)
+    output.say(
+      'warning: this machine joined that cluster earlier, but no member answers, and the invite was not used; if it was forgotten since, repeat this while the inviter is on',
+    )
+  else if (answers.invite !== undefined)
     output.say(joined ? 'joined the cluster' : 'this machine is in that cluster already')
   if (joined) await sayJoined({ peer, output, signal }, joined, context.command)
   for (const change of changed) output.say(oneLine(changeText(change)))
-  return { home: home.path, second, changed, ...(joined && { joined }) }
+  return { home: home.path, second, ...applied }
 }
 
 function changeText({ what, value, why }: SetupChange): string {

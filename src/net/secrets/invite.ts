@@ -35,8 +35,11 @@ export interface Ticket {
   /** The issuer's rendezvous, and members that forward to the issuer. */
   further?: readonly string[] | undefined
   zone?: string | undefined
+  /** The start of the ID of the ledger's first statement. By it a storage machine knows its cluster, even from a new issuer. */
+  cluster?: string | undefined
 }
 
+export const clusterCharacters = 12
 export const tokenBytes = 16
 const checksumBytes = 4
 
@@ -51,11 +54,12 @@ const tickets = message(
     networkKey: maybe(exactBytes('key', secretBytes)),
     zone: maybe(text('zone', limits.zoneBytesMax)),
     further: maybe(addressList),
+    cluster: maybe(text('cluster', clusterCharacters)),
   }),
   { refuse },
 )
 
-export function encodeTicket({ addresses: all, networkKey, zone, further, ...rest }: Ticket): string {
+export function encodeTicket({ addresses: all, networkKey, zone, further, cluster, ...rest }: Ticket): string {
   const shown = addressesToShow(all)
   // The addresses also say who the issuer is.
   const addresses = shown.length > 0 ? shown : all
@@ -64,6 +68,7 @@ export function encodeTicket({ addresses: all, networkKey, zone, further, ...res
     ...rest,
     addresses,
     zone,
+    cluster,
     further: further?.length ? further : undefined,
     networkKey: isRelayed ? networkKey : undefined,
   })

@@ -17,7 +17,7 @@ import type { Members } from '../../members/members.ts'
 import { forwardedProtocol } from '../../net/door/forward.ts'
 import { doorLimits } from '../../net/door/limits.ts'
 import type { Host } from '../../net/host.ts'
-import { encodeTicket, type Ticket, tokenBytes } from '../../net/secrets/invite.ts'
+import { clusterCharacters, encodeTicket, type Ticket, tokenBytes } from '../../net/secrets/invite.ts'
 import type { Rotated } from '../../net/secrets/rotation.ts'
 import { rotationOf, storageFormOf } from '../../net/secrets/rotation-message.ts'
 import { formFor } from '../../net/secrets/rotation-rights.ts'
@@ -69,7 +69,7 @@ export class TicketIssuer implements AsyncDisposable {
     { zone, further, ...terms }: TicketTerms,
     options: Abortable = {},
   ): Promise<{ line: string; rotated: Rotated | undefined }> {
-    const { host, roles, random } = this.#deps
+    const { host, roles, random, ledger } = this.#deps
     const rotated = await roles.enable(options)
     return await this.#inTurn(async () => {
       await this.#store.prune(this.#state)
@@ -80,8 +80,17 @@ export class TicketIssuer implements AsyncDisposable {
       await this.#store.put(token, { ...terms, ...unused, issuedMs: this.#state.nowMs, generation })
       await this.#serve()
       const { networkKey } = keysOf(current)
+      const cluster = terms.role === 'storage' ? ledger.all()[0]?.id.slice(0, clusterCharacters) : undefined
       return {
-        line: encodeTicket({ token, role: terms.role, addresses: host.network.addresses(), networkKey, zone, further }),
+        line: encodeTicket({
+          token,
+          role: terms.role,
+          addresses: host.network.addresses(),
+          networkKey,
+          zone,
+          further,
+          cluster,
+        }),
         rotated,
       }
     })

@@ -45,7 +45,7 @@ export function isStorageTicket(line: string | undefined): boolean {
 }
 
 /** The peer IDs in an invite, without those of relays. */
-function machinesIn(line: string): string[] {
+export function machinesIn(line: string): string[] {
   const { addresses, further = [] } = decodeInvite(line.trim())
   return [...addresses, ...further].map((address) => address.split('/p2p/').at(-1)!)
 }
@@ -63,7 +63,7 @@ export async function applyAnswers(
   peer: Peer,
   { invite, name, presence, disk, share = [], alerts, signal }: SetupOptions,
   clock: Clock,
-): Promise<Pick<SetupResult, 'changed' | 'joined'>> {
+): Promise<Pick<SetupResult, 'changed' | 'joined' | 'unconfirmed'>> {
   const changed: SetupChange[] = []
   const settings = await peer.config()
   const set = async (key: string, value: string | undefined): Promise<boolean> => {
@@ -91,7 +91,7 @@ export async function applyAnswers(
   for (const path of share)
     changed.push(...(await addFolder(peer, await realpath(path).catch(() => resolve(path)), signal)))
   await peer.overview.setup({ step: 'done', signal })
-  return { changed, ...(joined && { joined }) }
+  return { changed, ...(joined ? { joined } : joins && { unconfirmed: true }) }
 }
 
 /** A member joins again only if no member accepts it, and never with an old secret. `try`: they may merely be asleep. Throws IN_CLUSTER. */

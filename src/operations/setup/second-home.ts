@@ -8,8 +8,9 @@ import { type Config, mergeConfig, readSettings, writeSettings } from '../../hom
 import { NodeError } from '../../home/errors.ts'
 import { chooseFreePorts } from '../../home/free-ports.ts'
 import { Home } from '../../home/home.ts'
+import { secretsIn } from '../../node/join.ts'
 import { isInside } from '../../store/disks/adding.ts'
-import { isOwnCluster, isStorageTicket } from './answers.ts'
+import { isOwnCluster, isStorageTicket, machinesIn } from './answers.ts'
 
 export type OpenHome = (home: Home, options: Abortable & { online: boolean }) => Promise<Peer>
 
@@ -35,11 +36,22 @@ export async function secondHome(
       return home
     }
     const config = mergeConfig({}, await readSettings(home))
-    // One without a cluster is left from a failed attempt. The join refuses it if it has content.
-    if (config.bootstrap.length === 0) return home
-    await using other = await open(home, { online: false, signal })
-    if (await isOwnCluster(other, line)) return home
+    if (await isFor(line, home, config, () => open(home, { online: false, signal }))) return home
+    signal?.throwIfAborted()
     beside.push(config)
+  }
+}
+
+async function isFor(line: string, home: Home, { bootstrap }: Config, open: () => Promise<Peer>): Promise<boolean> {
+  if (machinesIn(line).some((id) => bootstrap.some((address) => address.endsWith(id)))) return true
+  try {
+    // One without a cluster is left from a failed attempt. The join refuses it if it has content.
+    if (bootstrap.length === 0 && (await secretsIn(home))?.current.kind !== 'storage') return true
+    await using peer = await open()
+    return await isOwnCluster(peer, line)
+  } catch {
+    // A damaged home must not keep another household out.
+    return false
   }
 }
 

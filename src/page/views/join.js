@@ -26,6 +26,8 @@ export function JoinForm({ onJoined, onTried, isInUse, children }) {
   const join = async () => {
     if (isForFriend) {
       const result = await ask('setup/apply', { invite: line })
+      if (result.unconfirmed)
+        say("No member answers, and the ticket was not used. Try again while your friend's machine is on.")
       return result.second ? setSecond(result) : onJoined()
     }
     /** @type {import('../../api/cluster.ts').Joined} */
