@@ -198,7 +198,7 @@ export class Members implements Membership, AsyncDisposable {
   /** What is wrong with this peer itself and only people can mend. */
   get trouble(): Trouble | undefined {
     const refusing = this.#memberList.claims().find(({ peer }) => this.#handshakes.hasOtherSecret(peer))
-    const isOut = refusing !== undefined && this.#handshakes.provenPeers().length === 0
+    const isOut = refusing !== undefined && !this.isForgotten(this.self) && this.#handshakes.provenPeers().length === 0
     return this.#copyTrouble() ?? (isOut ? this.#otherSecret(refusing.peer, false) : undefined)
   }
 

@@ -94,6 +94,9 @@ test('a machine in use takes a ticket into a second home, and a kit is revoked',
   mkdirSync(join(viewer.directory, 'photos'))
   for (const name of ['Continue', 'Create a cluster', 'Add a folder', 'photos', 'Add photos', /^Continue$/, 'Finish'])
     await press(name)
+  const second = `${(await viewer.peer.status()).home}-friend`
+  mkdirSync(second)
+  writeFileSync(join(second, 'config.json'), JSON.stringify({ listen: ['/ip4/127.0.0.1/tcp/0'] }))
   await follow('Machines')
   await press('Join a cluster')
   await fill('Invite', (await desk.peer.invite({ friend: 'cabin' })).line)

@@ -120,6 +120,14 @@ test('a ticket from any machine of the household finds its second home, running 
   const accept = async ({ peer }, answers) =>
     await setUp(friend, { invite: (await peer.invite({ friend: 'cabin' })).line, ...answers })
   await setUp(friend, {})
+  const local = {
+    listen: ['/ip4/127.0.0.1/tcp/0'],
+    api: '127.0.0.1:0',
+    gateway: '127.0.0.1:0',
+    mdns: false,
+    upnp: false,
+  }
+  for (const name of ['home-friend', 'home-friend2']) friend.write(`${name}/config.json`, JSON.stringify(local))
   const { home } = await accept(desk)
   await shell.leaveRunning('friend', `potluck --home ${home} start`, /is ready/)
   const laptop = await cluster.invite(desk, 'laptop', { role: 'admin' })
@@ -140,24 +148,24 @@ test('a ticket from any machine of the household finds its second home, running 
 
 test("advice to a forgotten friend names neither an admin's invite nor the friend's own home", async () => {
   const listen = [`/ip4/127.0.0.1/tcp/${await reservedPort()}`]
-  await using cluster = await clusterOf([{ listen }])
+  await using cluster = await clusterOf([{}, { listen }])
   await using shell = await Shell.open()
   await shell.machine('friend', {})
-  const [desk] = cluster
+  const [desk, laptop] = cluster
   const run = async (line) => (await shell.type('friend', `potluck ${line}`)).stdout
   const status = () => run('--home .potluck-friend status')
   await run('setup --no-service')
   await run(`setup --no-service --invite ${(await desk.peer.invite({ friend: 'cabin' })).line}`)
-  const { peerId } = (await Array.fromAsync(desk.peer.members())).find(({ self }) => !self)
+  const start = () => shell.leaveRunning('friend', 'potluck --home .potluck-friend start', /is ready/)
+  const stop = await start()
+  await eventually('all have met', async () => /3 (of 3 )?machines are here/.test(await status()))
+  const { peerId } = JSON.parse(await run('--json --home .potluck-friend status'))
+  await Promise.all([stop(), laptop.stop()])
   await eventually('it is missed', async () => (await memberAt(desk, peerId)).liveness !== 'alive')
   await desk.peer.forget(peerId)
-  await shell.leaveRunning('friend', 'potluck --home .potluck-friend start', /is ready/)
-  await eventually('it is told', async () => /forgotten.*-friend join LINE/s.test(await status()))
-  await run('--home .potluck-friend stop')
-  await desk.stop()
   await cluster.start('stranger', { listen })
-  await shell.leaveRunning('friend', 'potluck --home .potluck-friend start', /is ready/)
-  await eventually('it is refused', async () => /out of its cluster/.test(await status()))
+  await start()
+  await eventually('it is told', async () => /forgotten.*-friend join LINE/s.test(await status()))
   assert.doesNotMatch(await status(), /'potluck (invite'|join)/)
 })
 
