@@ -91,6 +91,8 @@ async function measureRepair(cluster: Cluster, options: RepairOptions, figures: 
   say(
     `pins held: ${Array.from(after, ([name, { pins }]) => `${name} ${before.get(name)!.pins} to ${pins}`).join(', ')}`,
   )
+  for (const [name, { bytesReceived }] of after)
+    say(`${name} received ${formatSize(bytesReceived - before.get(name)!.bytesReceived)}`)
   const copied = received(after) - received(before)
   const seconds = (endedMs - startedMs) / 1_000
   figures.rate.values.push(copied / 1e6 / seconds)

@@ -18,7 +18,7 @@ test('what a killed member held is copied once, and seen to be', async ({ signal
       runs: 1,
       files: 1,
       sizeBytes: 50_000,
-      // A round of audits may fall into the repair, and fetches up to eight blocks. Each pin has one.
+      // Each pin has one block, which a busy machine may fetch twice if two members have it.
       pins: 240,
       graceMs: 15_000,
       pinnedBytes: 6e6,
