@@ -61,6 +61,39 @@ test('without the voters, copies are added as with them, and none is removed', (
   })
 })
 
+test('the NAS holds a folder however many machines open it, and gets it while the friend is off', () => {
+  const nas = { peer: 'N', zone: 'x', is: 'empty' }
+  const friends = fc.constantFrom({ zone: 'y', isStorage: true }, { zone: 'x', isStorage: true }, { zone: 'y' })
+  const presences = fc.array(fc.constantFrom(true, undefined), { minLength: 2, maxLength: 5 })
+  const holds = (friend, sleepers, copies, sees, isFriendFirst) => {
+    const open = sleepers.map((sleeps, at) => ({ peer: `L${at}`, zone: 'x', sleeps, isNamed: true, is: 'holds' }))
+    const away = { ...friend, peer: 'F', isNamed: true, is: 'holds' }
+    const planWith = (own) =>
+      planOf([...open, ...(isFriendFirst ? [away, own] : [own, away])], copies, {
+        ...{ sees, preferred: open.map(({ peer }) => peer) },
+        staysOn: (peer) => peer === 'N' || peer === 'F',
+      })
+    assert.deepEqual(planWith(nas).toAdd, ['N'])
+    assert.deepEqual(planWith({ ...nas, isNamed: true, is: 'holds' }).toRemove, [])
+    assert.deepEqual(planWith({ ...nas, is: 'unfit' }).toAdd, [])
+  }
+  fc.assert(fc.property(friends, presences, fc.integer({ min: 2, max: 4 }), fc.boolean(), fc.boolean(), holds))
+})
+
+test('that costs at most one more copy, and none if a single machine that stays on has the folder open', () => {
+  check((walk, copies) => {
+    const staysOn = (peer) => !walk.find((one) => one.peer === peer).sleeps
+    for (const open of [walk.slice(0, 1), walk.slice(0, 3)]) {
+      const preferred = open.map(({ peer }) => peer)
+      const [before, after] = [{}, { staysOn }].map(
+        (more) => planOf(walk, copies, { preferred, ...more }).target.length,
+      )
+      const isServed = copies === 1 || (open.length === 1 && !open[0].sleeps && isAble(open[0]))
+      assert.ok(after <= before + (isServed ? 0 : 1))
+    }
+  })
+})
+
 /** The NAS stays on, and A, B and C sleep. */
 function householdAt(self, { sleeps = true } = {}) {
   const clock = new VirtualClock()

@@ -30,6 +30,8 @@ export interface Situation {
   walk: readonly Candidate[]
   /** Members of the walk that keep the content anyway: they hold it even if enough others do, and even in a minority. */
   preferred?: readonly PeerId[]
+  /** Only for a folder: true for a member whose presence is `always`. */
+  staysOn?: ((peer: PeerId) => boolean) | undefined
   standing: (peer: PeerId) => Standing
   /** True while the coordinator sees more than half of the voters. */
   sees: boolean
@@ -40,6 +42,8 @@ export interface Situation {
 export interface Plan {
   /** The members that should hold it, in placement order. */
   target: readonly PeerId[]
+  /** The target that passes a folder's changes between the machines at home. */
+  server?: PeerId
   /** Targets to ask, and to record once they accept. */
   toAdd: readonly PeerId[]
   /** Holders to remove from the record. */
@@ -50,22 +54,23 @@ export interface Plan {
 
 export function planPin(situation: Situation): Plan {
   const { named, preferred = [], standing, sees, mayAdd } = situation
-  const target = targetOf(situation)
+  const { target, server } = targetOf(situation)
   const isHeld = target.length > 0 && target.every((peer) => standing(peer).holds)
   const unnamed = target.filter((peer) => !named.includes(peer))
-  if (!sees)
-    return { target, toAdd: unnamed.filter((peer) => mayAdd || preferred.includes(peer)), toRemove: [], isHeld }
+  const chosen = { target, isHeld, ...(server && { server }) }
+  const needsNoMajority = (peer: PeerId): boolean => mayAdd || preferred.includes(peer) || peer === server
+  if (!sees) return { ...chosen, toAdd: unnamed.filter(needsNoMajority), toRemove: [] }
   const extra = named.filter((peer) => !target.includes(peer))
   return {
-    target,
+    ...chosen,
     toAdd: unnamed,
     // An absent holder may have the last copy, so it stays until the targets have theirs. Without a target, all stay.
     toRemove: extra.filter((peer) => standing(peer).full || (target.length > 0 && (isHeld || standing(peer).left))),
-    isHeld,
   }
 }
 
-function targetOf({ named, copies, walk, preferred = [], standing }: Situation): PeerId[] {
+function targetOf(situation: Situation): { target: PeerId[]; server: PeerId | undefined } {
+  const { named, copies, walk, preferred = [], standing } = situation
   const able = walk.filter(({ peer }) => canHold(standing(peer)))
   // What went to others while a member slept stays there when it wakes, unless that member adds a zone.
   const holding = able.filter(({ peer }) => named.includes(peer))
@@ -76,26 +81,47 @@ function targetOf({ named, copies, walk, preferred = [], standing }: Situation):
     holding.some((one) => one.zone === zone && one.isStorage === isStorage)
   const chosen = chooseHolders(holding.length < copies ? able : able.filter((one) => !isPassedOver(one)), copies)
   const target = [...chosen, ...preferred.filter((peer) => !chosen.includes(peer) && canHold(standing(peer)))]
-  target.push(...keptElsewhere({ walk, preferred, copies }, holding, target))
+  target.push(...keptElsewhere(situation, holding, target))
+  const server = homeServerOf(situation, able, target)
+  if (server && !target.includes(server)) target.push(server)
   // New content does not stay on one machine until another wakes.
   const missing = Math.min(2, copies) - target.filter((peer) => !standing(peer).lags).length
-  if (missing <= 0) return target
+  if (missing <= 0) return { target, server }
   const spare = able.filter(({ peer }) => !target.includes(peer) && !standing(peer).lags)
   const namedFirst = spare.toSorted((a, b) => Number(named.includes(b.peer)) - Number(named.includes(a.peer)))
-  return [...target, ...namedFirst.slice(0, missing).map(({ peer }) => peer)]
+  return { target: [...target, ...namedFirst.slice(0, missing).map(({ peer }) => peer)], server }
+}
+
+/**
+ * The machine at home that stays on and holds a folder without having it open, as a NAS does. Machines that open the folder never
+ * displace it, even if that exceeds `copies`: without it, laptops that are awake in turn would depend on the other house.
+ */
+function homeServerOf(situation: Situation, able: readonly Candidate[], target: readonly PeerId[]): PeerId | undefined {
+  const { named, copies, walk, preferred = [], staysOn } = situation
+  if (!staysOn || copies < 2) return undefined
+  const isElsewhere = elsewhereIn(situation)
+  const awake = able.flatMap((one) => (one.sleeps || isElsewhere(one) ? [] : one.peer))
+  const isOnlyOnSleepers = preferred.length > 0 && walk.every(({ peer, sleeps }) => sleeps || !preferred.includes(peer))
+  const servers = awake.filter((peer) => !preferred.includes(peer) && (isOnlyOnSleepers || staysOn(peer)))
+  const chosen = servers.filter((peer) => target.includes(peer))
+  const isDisplaced = chosen.length === 0 && (preferred.length > 1 || !awake.some((peer) => target.includes(peer)))
+  const candidates = isDisplaced ? servers : chosen
+  return candidates.find((peer) => named.includes(peer)) ?? candidates[0]
+}
+
+/** A test for storage machines, and for members in a zone where nobody has the content open. */
+function elsewhereIn({ walk, preferred = [] }: Situation): (member: Candidate) => boolean {
+  const homes = new Set(walk.flatMap(({ peer, zone }) => (preferred.includes(peer) ? [zone] : [])))
+  return ({ zone, isStorage }) => isStorage || (homes.size > 0 && !homes.has(zone))
 }
 
 /**
  * Holders outside the target that keep their copies all the same. A copy on a storage machine, or in a zone where nobody has the
  * content open, gives way to another such copy and to the first one at home, and never to one more.
  */
-function keptElsewhere(
-  { walk, preferred = [], copies }: Pick<Situation, 'walk' | 'preferred' | 'copies'>,
-  holding: readonly Candidate[],
-  target: readonly PeerId[],
-): PeerId[] {
-  const homes = new Set(walk.flatMap(({ peer, zone }) => (preferred.includes(peer) ? [zone] : [])))
-  const isElsewhere = ({ zone, isStorage }: Candidate): boolean => isStorage || (homes.size > 0 && !homes.has(zone))
+function keptElsewhere(situation: Situation, holding: readonly Candidate[], target: readonly PeerId[]): PeerId[] {
+  const { walk, copies } = situation
+  const isElsewhere = elsewhereIn(situation)
   const elsewhere = holding.filter(isElsewhere)
   const staying = walk.filter((one) => isElsewhere(one) && target.includes(one.peer))
   const missing = Math.min(elsewhere.length, Math.max(1, copies - 1)) - staying.length

@@ -4,6 +4,7 @@ import type { RingMember, View } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import { ringOf } from '../../placement/ring.ts'
+import { isOfPin } from '../group-keys.ts'
 import { spreadOrder, walkOfGroup } from '../groups/placement.ts'
 import { copiesOf, offloadersOf, type Pin, placeOf } from '../pin.ts'
 import type { Presence } from '../presence.ts'
@@ -37,7 +38,8 @@ export function planFor(deps: ClusterState, tracked: TrackedPin, when: When): Pl
   }
   const outdated = new Set(view.members.map(({ peer }) => peer).filter((peer) => upgrades.isOutdated(peer)))
   const placed = { key, group: pin.group, copies: situation.copies }
-  const plan = planPin({ ...situation, ...walkOfGroup(view, { ...placed, except: gaveAway.union(outdated) }) })
+  const staysOn = isOfPin(key) ? undefined : (peer: PeerId): boolean => membership.member(peer)?.presence === 'always'
+  const plan = planPin({ ...situation, staysOn, ...walkOfGroup(view, { ...placed, except: gaveAway.union(outdated) }) })
   if (plan.target.length > 0 || !pin.holders.some((peer) => standing(peer).holds)) return plan
   // Only excluded members are left. One of them takes it, or the last holder could never leave.
   const { walk } = walkOfGroup(view, { ...placed, except: outdated })
