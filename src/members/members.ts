@@ -158,8 +158,9 @@ export class Members implements Membership, AsyncDisposable {
     return list.own !== undefined && this.#handshakes.proven(peer) && !list.isForgotten(peer) && list.isAdmitted(peer)
   }
 
-  claims(): Uint8Array[] {
-    return claimsToTell(this.#memberList.entries)
+  claims(isHidden?: (peer: PeerId) => boolean): Uint8Array[] {
+    const { entries } = this.#memberList
+    return claimsToTell(isHidden ? new Map(entries.entries().filter(([peer]) => !isHidden(peer))) : entries)
   }
 
   learn(claims: Uint8Array[]): boolean {

@@ -1,6 +1,7 @@
 // The two circles of a cluster. Admins and members keep the readable records and pins; everybody keeps the vault, which holds the
 // encrypted groups of private folders. Each circle sees only its own members, so no component has to know about roles to avoid
 // a storage machine.
+
 import { Listeners } from '../base/listeners.ts'
 import type { Log } from '../base/log.ts'
 import { type Member, type View, viewKey } from '../core/member.ts'
@@ -10,10 +11,11 @@ import type { Rights } from '../core/rights.ts'
 import type { Members } from '../members/members.ts'
 import { viewOf } from '../placement/ring.ts'
 import type { Ledger } from '../rights/ledger.ts'
+import { wasOnlyStorage } from '../rights/state.ts'
 import type { LedgerSync } from '../rights/sync.ts'
 
 interface CirclesDeps {
-  members: Membership & Pick<Members, 'noteUnanswered'>
+  members: Membership & Pick<Members, 'noteUnanswered' | 'claims'>
   ledger: Ledger
   sync: Pick<LedgerSync, 'isOutdated'>
   log: Log
@@ -23,8 +25,13 @@ export function openCircles(deps: CirclesDeps): Record<'readable' | 'vault', Cir
   const { members, ledger, sync } = deps
   const isBlind = (peer: PeerId): boolean => ledger.roleOf(peer) === 'storage'
   const isReadable = (peer: PeerId): boolean => !isBlind(peer) && !isBlind(members.self)
-  const readable = new Circle(deps, isReadable, (member) =>
-    isBlind(member.peer) ? { ...member, capacity: 0 } : member,
+  // A storage machine that was once a member may have voted or staged, and so counts like a forgotten one.
+  const isOutsider = (peer: PeerId): boolean => !isBlind(members.self) && wasOnlyStorage(ledger.state, peer)
+  const readable = new Circle(
+    deps,
+    isReadable,
+    (member) => (isBlind(member.peer) ? { ...member, capacity: 0 } : member),
+    isOutsider,
   )
   // A member of an earlier release would be chosen to drive groups, and never do it.
   const vault = new Circle(
@@ -50,7 +57,13 @@ export class Circle {
   #view: { of: View; state: Ledger['state']; view: View } | undefined
   #toldKey: string
 
-  constructor(deps: CirclesDeps, includes: (peer: PeerId) => boolean, adjust: (member: Member) => Member) {
+  /** `isOutsider`: it has never been in the circle. Its claim is hidden too, since a claim without a member means a lost one. */
+  constructor(
+    deps: CirclesDeps,
+    includes: (peer: PeerId) => boolean,
+    adjust: (member: Member) => Member,
+    isOutsider?: (peer: PeerId) => boolean,
+  ) {
     const { members, ledger, log } = deps
     this.#deps = deps
     this.includes = includes
@@ -70,7 +83,7 @@ export class Circle {
       member,
       view: () => this.#currentView(),
       proven: (peer) => members.proven(peer) && includes(peer),
-      claims: () => members.claims(),
+      claims: () => members.claims(ledger.hasRoles ? isOutsider : undefined),
       learn: (claims) => members.learn(claims),
       onChange: (listener) => this.#listeners.add(listener),
     }

@@ -65,6 +65,11 @@ export function roleIn({ machines }: State, peer: PeerId): Role | undefined {
 
 const isMember = (state: State, peer: PeerId): boolean => ['admin', 'member'].includes(roleIn(state, peer) ?? '')
 
+/** True for a present or former storage machine that has never had another role. */
+export function wasOnlyStorage(state: State, peer: PeerId): boolean {
+  return !isMember(state, peer) && state.machines?.get(peer)?.memberUntilMs === 0
+}
+
 /** What a machine may do with a private folder now. */
 export function levelIn(state: State, folder: string, peer: PeerId): Access['level'] {
   const access = state.folders.get(folder)?.readers.get(peer)

@@ -85,3 +85,15 @@ test('an earlier version stands in for one that never reached the friend, until 
   assert.ok(fresh.read('back/docs/thesis').equals(thesis))
   assert.ok(Object.values(fresh.readAll('back/docs')).includes('written again'))
 })
+
+test('a friend does not count as a lost voter, not even after it is forgotten', async () => {
+  for (const isForgotten of [false, true]) {
+    await using cluster = new Cluster()
+    const { nas, friend } = await household(cluster, { thesis: 'text' })
+    if (isForgotten) {
+      await friend.stop()
+      await eventually('the friend is forgotten', () => nas.peer.forget(friend.id).catch(() => false))
+    }
+    assert.equal((await nas.peer.recover()).needed, false)
+  }
+})

@@ -75,7 +75,8 @@ export async function riskReport(
     isAlone:
       !hasMetNobody(components) && members.members().every(({ peer, state }) => targets.has(peer) || state === 'left'),
     isMember: (peer) => (members.member(peer)?.state ?? 'left') !== 'left',
-    awayMs: (peer) => pins.awayMs(peer),
+    // The readable pins do not know a storage machine, and would say that it has left.
+    awayMs: (peer) => ((ledger.roleOf(peer) === 'storage' && components.vault()?.pins) || pins).awayMs(peer),
     hasOutdatedMembers: pins.pool.upgrades.pending().length > 0,
   }
   const isStorage = ledger.roleOf(self) === 'storage'
