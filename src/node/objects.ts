@@ -1,5 +1,6 @@
 // Wires the commits and indexes of folders that are used as buckets. Every member stages commits for the others, whether or not it
 // serves S3 itself.
+import type { Abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
@@ -8,6 +9,7 @@ import { runWorkers, type WorkerLoop } from '../base/worker.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { AnswerCall, Calls } from '../core/ports.ts'
 import type { AllFolders } from '../folders/all-folders.ts'
+import { registerPrefix } from '../folders/commits/register.ts'
 import { Staging, stageAnswers, stageRequests, stagingProtocol } from '../folders/commits/staging.ts'
 import { ObjectFolders } from '../folders/objects/object-folders.ts'
 import type { Config } from '../home/config.ts'
@@ -69,4 +71,14 @@ export async function openObjects(
     }),
   )
   return { objects, calls, loops: runWorkers(scope, deps, [staging, ...objects.workers]) }
+}
+
+/** The registers of all folders, also of private ones that this machine cannot read. */
+export async function registerKeys(
+  { components, folders }: { components: Components; folders?: AllFolders | undefined },
+  options: Abortable,
+): Promise<string[]> {
+  const plain = await Array.fromAsync(folders?.plain.known(options) ?? [])
+  const ids = [...plain, ...(folders?.all() ?? [])].flatMap(({ ids }) => ids)
+  return [...new Set([...ids, ...components.ledger.state.folders.keys()])].map((id) => registerPrefix + id)
 }

@@ -41,6 +41,7 @@ import { Belonging } from '../node/belonging.ts'
 import { learnMachines } from '../node/catch-up.ts'
 import type { MachineNames } from '../node/machines.ts'
 import { forgetMember, memberInfos, requireMember } from '../node/membership.ts'
+import { registerKeys } from '../node/objects.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { add } from './adding.ts'
 import { peerService } from './autostart/autostart.ts'
@@ -355,7 +356,10 @@ export class LocalPeer implements Peer {
   }
 
   readonly recover: Peer['recover'] = (options = {}) =>
-    this.#operations.run(options, (signal) => this.#needMember().records.recover({ ...options, signal }))
+    this.#operations.run(options, (signal) => {
+      const votedKeys = (): Promise<string[]> => registerKeys(this.#needOnline(), { signal })
+      return this.#needMember().records.recover({ ...options, votedKeys, signal })
+    })
 
   connect(address: string, options: Abortable = {}): Promise<{ peerId: PeerId }> {
     const { network } = this.#needOnline().host

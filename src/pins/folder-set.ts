@@ -73,6 +73,8 @@ export interface FolderSet extends StoredSet {
   noteStaged(next: OpaqueState, stagers: Parts): void
   /** For stored blocks of a private folder that came as plaintext: holding their ciphertext then takes no second copy. */
   recognize(blocks: readonly Block[], options: Abortable): Promise<void>
+  /** The state that ends a commit's last manifest, as `list` named it. Undefined if no member that is here has the manifest. */
+  stateIn(manifest: CID, options: Abortable): Promise<CID | undefined>
   /** The key of a group that lists a block. */
   groupOf(block: CID): string | undefined
   /** The members that hold some of the folder. */

@@ -55,6 +55,7 @@ import type {
   RecordsDeps,
   RecordsOptions,
   RecordsStatus,
+  RecoverOptions,
   Recovery,
   RemoveOptions,
   StaleOptions,
@@ -144,8 +145,8 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
   handOff = new HandOffWorker(components)
   transfer = new Transfer(components)
   const catchUp = new CatchUpWorker({ ...components, antiEntropy })
-  const reconfigurer = new Reconfigurer(components)
-  const layoutWorker = new LayoutWorker({ ...components, reconfigurer })
+  const reconfigurer = new Reconfigurer({ ...components, coordinator })
+  const layoutWorker = new LayoutWorker({ ...components, coordinator, reconfigurer })
   layouts.onChange = () => layoutWorker.wake({ view: false })
   gossip = opening.use(new Gossip(components, (news) => void hear(components, coordinator, news)))
   opening.defer(
@@ -276,8 +277,8 @@ export class Records implements AsyncDisposable {
   }
 
   /** Reports whether a majority is lost; with `acceptLoss` the remaining members take over. Throws QUORUM_UNAVAILABLE. */
-  recover({ acceptLoss, signal }: Abortable & { acceptLoss?: boolean | undefined }): Promise<Recovery> {
-    return abortable(this.#components.reconfigurer.recover(acceptLoss === true), signal)
+  recover({ acceptLoss, votedKeys = async () => [], signal }: RecoverOptions): Promise<Recovery> {
+    return abortable(this.#components.reconfigurer.recover(acceptLoss === true, votedKeys), signal)
   }
 
   /** Calls back with every new version of keys that begin with `prefix`, once each; the returned function stops that. */
@@ -375,7 +376,7 @@ export class Records implements AsyncDisposable {
       mustExist,
       mayReturnChosen: options.mayReturnChosen,
     }
-    const strictly = () => strict.write(request, { level, isStrict: true, signal }, options.onChosen)
+    const strictly = () => strict.write(request, { level, isStrict: true, signal }, options)
     const plainly = async () => {
       const asked: Asked = { level, isStrict: false, signal }
       const seen = request.context ?? versionOf(await coordinator.present(key, asked))

@@ -67,6 +67,14 @@ export interface RemoveOptions extends Abortable {
   onChosen?: (() => void) | undefined
   /** For a key that is read strictly: with three or more voters, the write returns before it is copied to the replicas. */
   mayReturnChosen?: boolean | undefined
+  /** Called before a refusal if a minority of the voters may still have this write as their vote. */
+  onOutvoted?: (() => void) | undefined
+}
+
+export interface RecoverOptions extends Abortable {
+  acceptLoss?: boolean | undefined
+  /** The keys that are written with `mayReturnChosen`. Their values are also taken from the survivors' votes. */
+  votedKeys?: () => Promise<string[]>
 }
 
 export type PutOptions = RemoveOptions
@@ -157,6 +165,8 @@ export interface Votes {
   hasMajority(key: string): boolean
   /** This replica's record. `hasAllAcknowledged`: it is one of two voters, and lacks no acknowledged strict write. */
   readAlone(key: string): Found & { hasAllAcknowledged: boolean }
+  /** Replaces the votes for writes that have lost, so that no recovery applies one. Throws QUORUM_UNAVAILABLE unless all owners answer. */
+  eraseOutvoted(key: string, options: Abortable): Promise<void>
   /** Moves the vote after a change of presence. Returns the members that this waits for, perhaps none; undefined when it is over. */
   followPresence(options: Abortable): Promise<PeerId[] | undefined>
   /** Names these absent machines, and the commands that end the wait for them. */

@@ -19,7 +19,7 @@ import { trees } from '../map/trees.ts'
 import type { State } from '../map/types.ts'
 import type { OpenFolder } from '../open-folder.ts'
 import { readState } from '../state.ts'
-import { type Change, decideAll, type Staged, type Waiting } from './changes.ts'
+import { answerAll, type Change, decideAll, type Staged, type Waiting } from './changes.ts'
 import { commitLimits, commitTimes } from './limits.ts'
 import { type Majority, majorityFor } from './majority.ts'
 import { MinorityReads } from './minority-reads.ts'
@@ -149,7 +149,7 @@ export class Committer {
   }
 
   async #run(batch: Waiting[], signal: AbortSignal): Promise<void> {
-    const { clock, random } = this.#deps
+    const { clock, random, records } = this.#deps
     using lease = this.#folder.store.lease('a commit')
     await using writer = this.#folder.store.writer(lease)
     for (let attempt = 0; ; attempt++) {
@@ -172,10 +172,10 @@ export class Committer {
         if (known && codeOf(error) === 'COPIES_UNAVAILABLE') await this.view.sync(signal)
         throw error
       }
-      if (draft.state === draft.base || (await this.#commit(draft, accepted, read, signal).catch(explain))) {
-        for (const { refusal, done } of batch) refusal ? done.reject(refusal.error) : done.resolve(draft.state)
-        return
-      }
+      if (draft.state === draft.base || (await this.#commit(draft, accepted, read, signal).catch(explain)))
+        return await answerAll(batch, draft.state, () =>
+          records.votes.eraseOutvoted(registerPrefix + this.view.id, { signal }),
+        )
       await sleep(clock, random.unit() * commitTimes.contentionMs * Math.min(attempt + 1, 30), signal)
     }
   }
@@ -278,9 +278,11 @@ export class Committer {
       const onChosen = (): void => {
         early = adopt().catch(() => {})
       }
-      const isEntered = await this.#append(commit, read, { signal, onChosen, mayReturnChosen: true }).finally(
-        () => early,
-      )
+      const onOutvoted = (): void => {
+        for (const one of changes) one.isOutvoted = true
+      }
+      const options = { signal, onChosen, onOutvoted, mayReturnChosen: true }
+      const isEntered = await this.#append(commit, read, options).finally(() => early)
       if (isEntered) await adopt()
       return isEntered
     })

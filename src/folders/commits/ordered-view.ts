@@ -8,7 +8,7 @@ import { RecordsError } from '../../records/errors.ts'
 import { hasSeen } from '../map/entries.ts'
 import type { OpenFolder } from '../open-folder.ts'
 import { commitTimes } from './limits.ts'
-import { manifestsIn, type Position, type Register } from './register.ts'
+import { earlierCommits, manifestsIn, type Position, type Register } from './register.ts'
 import { type Read, type RegisterDeps, readRegister } from './register-record.ts'
 
 export interface OrderedViewDeps extends RegisterDeps {
@@ -25,8 +25,8 @@ export interface OrderedViewDeps extends RegisterDeps {
 export class OrderedView {
   readonly #deps: OrderedViewDeps
   readonly #folder: OpenFolder
-  /** States that no member has. */
-  readonly #lost = new Set<string>()
+  /** States that no member has, each with the last commit of its writer that one has staged. */
+  readonly #lost = new Map<string, Position | undefined>()
   #running: Promise<unknown> = Promise.resolve()
   /** A round that has not begun yet, which further callers can share. */
   #next: Promise<Read> | undefined
@@ -84,7 +84,9 @@ export class OrderedView {
   withoutLost(read: Read): Read {
     if (this.#lost.size === 0) return read
     const { vector } = this.#folder.state.state
-    const writers = read.register.writers.filter((one) => hasSeen(vector, one) || !this.#lost.has(one.state.toString()))
+    const writers = read.register.writers.flatMap((one) =>
+      hasSeen(vector, one) || !this.#lost.has(`${one.state}`) ? one : (this.#lost.get(`${one.state}`) ?? []),
+    )
     return { ...read, register: { ...read.register, writers } }
   }
 
@@ -118,7 +120,23 @@ export class OrderedView {
     this.#deps.log.warn(
       `no member has the last commit of ${position.writer} in the folder '${options.name}'; it is lost`,
     )
-    this.#lost.add(position.state.toString())
+    this.#lost.set(position.state.toString(), await this.#mergeEarlier(register, position, signal))
+  }
+
+  /** Merges the commits that precede a lost one, as far as members have staged them without a gap. Returns the last. */
+  async #mergeEarlier(register: Register, lost: Position, signal: AbortSignal): Promise<Position | undefined> {
+    const { state, replication } = this.#folder
+    const { set } = replication
+    let last: Position | undefined
+    for (const { count, manifest } of earlierCommits(lost)) {
+      const subject = await set.stateIn(manifest, { signal })
+      if (!subject && !hasSeen(state.state.vector, { writer: lost.writer, count })) break
+      const staged = lost.staged.filter((one) => one.count <= count)
+      if (subject) last = { writer: lost.writer, count, state: subject, recent: [], staged }
+    }
+    if (last && !this.#hasSeen(last))
+      await state.join(await set.stateOf(last.state, manifestsIn(register), { signal }), { signal })
+    return last
   }
 }
 

@@ -13,7 +13,7 @@ export interface Read {
   version: string
 }
 
-export type WriteOptions = Pick<PutOptions, 'signal' | 'onChosen' | 'mayReturnChosen'>
+export type WriteOptions = Pick<PutOptions, 'signal' | 'onChosen' | 'onOutvoted' | 'mayReturnChosen'>
 
 export interface RegisterDeps {
   records: Pick<Records, 'get' | 'put' | 'watch' | 'votes'>

@@ -90,6 +90,11 @@ export function joinRegisters(a: Register, b: Register): Register {
   return { ...a, era: Math.max(a.era, b.era), writers: [...ahead, ...kept] }
 }
 
+/** A writer's earlier commits that are still staged, oldest first. The last block of each `manifest` is that commit's state. */
+export function earlierCommits({ count, staged }: Position): Position['staged'] {
+  return staged.filter((one, at) => one.count < count && staged[at + 1]?.count !== one.count)
+}
+
 /** `settled`: manifests whose blocks the groups have. */
 export function withoutSettled(before: Register, settled: ReadonlySet<string>): Register {
   if (settled.size === 0) return before

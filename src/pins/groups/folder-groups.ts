@@ -1,12 +1,12 @@
 // Implements `FolderSet`, which documents the methods: what a folder's groups prove about its copies, writes and blocks.
 // grouping.ts is the worker that changes the groups.
 
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
 import type { Replication } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { lazy } from '../../base/lazy.ts'
 import { chunksOf } from '../../base/parallel.ts'
-import { Block, keyOfBlock } from '../../core/block.ts'
+import { Block, codecs, keyOfBlock } from '../../core/block.ts'
 import { BlockIndex } from '../../core/block-index.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { walkBlocks } from '../../core/walk.ts'
@@ -214,6 +214,14 @@ export class FolderGroups extends LiveSet implements FolderSet {
     const pushed = isSmall ? [...(await Promise.all(entries.map(read))), ...nodes] : []
     const last = (this.isSealed ? entries : blocks).at(-1)!.cid
     return { manifests: built.map(({ root }) => root), blocks: pushed, last, sizeBytes, nodes }
+  }
+
+  async stateIn(manifest: CID, options: Abortable): Promise<CID | undefined> {
+    const { groups } = this.deps
+    if ((await this.probe([manifest], options)).absent.length > 0) return undefined
+    const contents = await groups.contents({ cid: manifest.toString(), holders: groups.here() }, options)
+    const last = typeof contents === 'object' ? contents.live.at(-1)?.cid : undefined
+    return last && (this.isSealed ? last : CID.createV1(codecs.dagCbor, last.multihash))
   }
 
   async recognize(blocks: readonly Block[], options: Abortable): Promise<void> {

@@ -28,13 +28,15 @@ export interface Step {
 /** Strict writes are totally ordered, so a lineage issues their dots as if it were one store. No store ID has this prefix. */
 const strictStorePrefix = '!'
 
+export const strictStoreOf = (lineage: string): string => strictStorePrefix + lineage
+
 export function isStrictStore(store: string): boolean {
   return store.startsWith(strictStorePrefix)
 }
 
 /** How many strict writes of a lineage a value has seen. */
 export function strictWrites({ seen }: SiblingSet, lineage: string): number {
-  return seen.get(strictStorePrefix + lineage) ?? 0
+  return seen.get(strictStoreOf(lineage)) ?? 0
 }
 
 export class Change {
@@ -75,7 +77,7 @@ export class Change {
     // The write also replaces plain writes that a policy kept out of the value.
     const current = { ...versionOf(value), seen: joined(value.seen, replicated.seen) }
     const write = await sign(expected ? current : (context ?? current))
-    const store = strictStorePrefix + lineage
+    const store = strictStoreOf(lineage)
     const count = Math.max(value.seen.get(store) ?? 0, write.context.seen.get(store) ?? 0) + 1
     const next = this.#rules.issue(value, write, { store, count })
     const refusal = tooManySiblings(key, next)

@@ -1,5 +1,6 @@
 // Strict operations as callers see them: which protocol applies, copying chosen values to the replicas, and what a minority
-// answers. A write is acknowledged only when a quorum of replicas has it, so plain reads and recovery both find it.
+// answers. A write is acknowledged only when a quorum of replicas has it, so plain reads and recovery both find it;
+// salvage.ts covers the exception.
 import { abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { eachOf } from '../../base/parallel.ts'
@@ -11,7 +12,7 @@ import { RecordsError } from '../errors.ts'
 import { strictLimits } from '../limits.ts'
 import { type ListingDeps, listRecords } from '../listing.ts'
 import { foundOf } from '../results.ts'
-import type { Listed, ListOptions } from '../types.ts'
+import type { Listed, ListOptions, PutOptions } from '../types.ts'
 import { versionOf } from '../version.ts'
 import { Change, type WriteRequest } from './change.ts'
 import { blocking, ownersOf } from './layout.ts'
@@ -60,11 +61,12 @@ export class StrictOperations {
     }
   }
 
-  async write(request: WriteRequest, asked: Asked, onChosen?: () => void): Promise<Outcome> {
+  async write(request: WriteRequest, asked: Asked, { onChosen, onOutvoted }: PutOptions): Promise<Outcome> {
     const { key } = request
     const older = await this.#olderMembers(key, asked)
     if (older.length > 0) return { ...(await this.#writeWithoutLayout(request, asked)), older }
-    const chosen = await this.#run(key, new Change(this.#deps.rules, request), asked.signal)
+    const change = new Change(this.#deps.rules, request)
+    const chosen = await this.#run(key, change, asked.signal)
     const { result, isPublished } = chosen
     if (!(result instanceof RecordsError)) {
       onChosen?.()
@@ -74,7 +76,12 @@ export class StrictOperations {
       return outcomeOf(chosen, result)
     }
     if (!isPublished) await this.#publish(key, chosen, { ...asked, level: undefined })
+    if (change.wasProposed) onOutvoted?.()
     throw result
+  }
+
+  async eraseOutvoted(key: string, signal: AbortSignal | undefined): Promise<void> {
+    await this.#proposer.run(key, undefined, signal, { isUnanimous: true })
   }
 
   /** Reads every listed key that has a strict policy strictly. Throws QUORUM_UNAVAILABLE only if the prefix itself has one. */

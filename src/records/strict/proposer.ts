@@ -78,6 +78,8 @@ interface Operation {
   readonly change: Change | undefined
   readonly signal: AbortSignal | undefined
   readonly deadlineMs: number
+  /** Every owner must accept the value, which replaces any vote that has lost. */
+  readonly isUnanimous: boolean
   round: number
   /** A ballot of this operation that too many voters rejected for it ever to be chosen, and the value it was based on. */
   defeated?: Prepared
@@ -98,16 +100,22 @@ export class Proposer {
   }
 
   /** Reads the key, or applies `change`. Needs a layout. Throws QUORUM_UNAVAILABLE, after which a change may still happen. */
-  async run(key: string, change: Change | undefined, signal: AbortSignal | undefined): Promise<Chosen> {
+  async run(
+    key: string,
+    change: Change | undefined,
+    signal: AbortSignal | undefined,
+    { isUnanimous = false } = {},
+  ): Promise<Chosen> {
     const { layouts, clock, random } = this.#deps
     const operation: Operation = {
       key,
       change,
       signal,
       deadlineMs: clock.monotonicMs() + strictTimes.operationMs,
+      isUnanimous,
       round: 0,
     }
-    if (!change) {
+    if (!change && !isUnanimous) {
       const layout = layouts.current!
       const observed = await this.#observe(operation, layout, null)
       if (observed?.isChosen) return { ...observed, result: observed.value, need: this.#owners(layout, key).need }
@@ -127,8 +135,10 @@ export class Proposer {
 
   /** One ballot. Undefined if it was lost to another proposer or to a new layout. */
   async #attempt(operation: Operation, layout: Layout): Promise<Chosen | undefined> {
-    const { key, change, signal } = operation
+    const { key, change, signal, isUnanimous } = operation
     const { registers, clock } = this.#deps
+    // The previous owners keep their votes until the transition ends.
+    if (isUnanimous && layout.previous) return undefined
     const [stamp, quorum] = [stampOf(layout), this.#owners(layout, key)]
     const isFinal = change?.returnsChosen(quorum.owners.length) === true && this.#matchesRing(layout)
     // The writer of a commit has just reached a majority, so its ballot need not be recent.
@@ -142,7 +152,7 @@ export class Proposer {
     const { value, replicated } = observed
     const step = change ? await change.apply(value, replicated, layout.lineage) : { value, result: value }
     // An earlier proposal of this change could still be chosen, unless a higher ballot is.
-    if (observed.isChosen && !change?.wasProposed) return { ...observed, ...step, need: quorum.need }
+    if (observed.isChosen && !change?.wasProposed && !isUnanimous) return { ...observed, ...step, need: quorum.need }
     const request: Request = {
       type: 'propose',
       stamp,
@@ -152,7 +162,8 @@ export class Proposer {
       isUnprepared: !!prepared,
       decidesIn: undefined,
     }
-    const accepted = await this.#accepting.run(quorum, request, { signal, isFinal })
+    const need = isUnanimous ? quorum.owners.length : quorum.need
+    const accepted = await this.#accepting.run({ ...quorum, need }, request, { signal, isFinal })
     if (prepared && accepted.rejections.length > quorum.owners.length - quorum.need) operation.defeated = prepared
     if (!this.#isWon(operation, layout, accepted)) return undefined
     this.#prepared.set(key, { stamp, ballot: successor(ballot), value: step.value, atMs: clock.monotonicMs() })

@@ -1,5 +1,6 @@
 // Choosing the next layout: founding the first, following the member list, setting policies and recovering. Each choice is one
 // Paxos instance among the current voters, so any member may attempt it at any time. Recovery alone bypasses the vote.
+
 import { sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { eachOf } from '../../base/parallel.ts'
@@ -27,10 +28,11 @@ import {
   withPolicy,
 } from './layout.ts'
 import { isMember, type LayoutStore, uniqueId } from './layout-store.ts'
+import { type SalvageDeps, salvageVotes } from './salvage.ts'
 import { seemsUp, type VoteDeps, vote } from './vote.ts'
 import { absenceAdvice, electorateOf, hasNonVoters, type MachineLabels } from './voting.ts'
 
-export interface ReconfigureDeps extends VoteDeps {
+export interface ReconfigureDeps extends VoteDeps, SalvageDeps {
   layouts: LayoutStore
   rings: Rings
   labels: MachineLabels
@@ -47,6 +49,8 @@ interface Survey {
   older: PeerId[]
   /** Members that are to vote and did not answer. */
   silent: PeerId[]
+  /** All members that answered. */
+  present: PeerId[]
   answered: (voter: Voter) => boolean
   exists: (voter: Voter) => boolean
 }
@@ -103,7 +107,7 @@ export class Reconfigurer {
   }
 
   /** Starts a new lineage among the remaining members if a majority is lost. Throws QUORUM_UNAVAILABLE. */
-  async recover(acceptLoss: boolean): Promise<Recovery> {
+  async recover(acceptLoss: boolean, votedKeys: () => Promise<string[]>): Promise<Recovery> {
     const { layouts, membership, labels } = this.#deps
     await this.follow()
     const survey = await this.#survey()
@@ -125,6 +129,7 @@ export class Reconfigurer {
     if (obstacle !== 'lost') throw unavailable('too few members are reachable; try again when more are back')
     const lost = [...new Set(former.filter((voter) => !exists(voter)).map(({ peer }) => peer))]
     if (!acceptLoss) return { needed: true, recovered: false, lost }
+    if (layout) await salvageVotes(this.#deps, { layout, survivors: survey.present, keys: await votedKeys() })
     await layouts.adopt(this.#newLineage(survey))
     await this.#announce()
     this.obstacle = undefined
@@ -230,7 +235,7 @@ export class Reconfigurer {
     const exists = (voter: Voter): boolean =>
       statuses.has(voter.peer) ? answered(voter) : isMember(membership, voter.peer)
     const silent = members.flatMap(({ peer }) => (statuses.has(peer) ? [] : [peer]))
-    return { layout, target, older, silent, answered, exists }
+    return { layout, target, older, silent, present: [...statuses.keys()], answered, exists }
   }
 
   async #askAll(request: Request): Promise<Map<PeerId, Answer>> {

@@ -1,4 +1,5 @@
 // Implements `Votes`, which documents the methods: what commits, `wait` and the status need to know about the voters.
+
 import { partitionOf } from '../../core/keyspace.ts'
 import type { Membership } from '../../core/ports.ts'
 import type { Replica } from '../replica.ts'
@@ -8,6 +9,7 @@ import { emptySet } from '../version.ts'
 import { isMet, majority, ownersOf } from './layout.ts'
 import type { LayoutStore } from './layout-store.ts'
 import type { LayoutWorker } from './layout-worker.ts'
+import type { StrictOperations } from './operations.ts'
 import type { Registers } from './registers.ts'
 import { absenceAdvice, electorateOf, hasNonVoters, type MachineLabels } from './voting.ts'
 
@@ -18,6 +20,7 @@ interface VotesDeps {
   registers: Registers
   replica: Replica
   labels: MachineLabels
+  strict: StrictOperations
 }
 
 export function votesOf(deps: VotesDeps): Votes {
@@ -41,6 +44,7 @@ export function votesOf(deps: VotesDeps): Votes {
       ...foundOf(key, replica.read(key)?.set ?? emptySet),
       hasAllAcknowledged: registers.hasAllAcknowledged(key),
     }),
+    eraseOutvoted: (key, { signal }) => deps.strict.eraseOutvoted(key, signal),
     followPresence: ({ signal }) => layoutWorker.followPresence(signal),
     advise: (absent) => absenceAdvice(deps, absent),
     useNames(names) {
