@@ -121,6 +121,8 @@ const invited = object({
   ),
   role: optional(word(roles, 'present if the line is a ticket, which this machine redeems')),
   zone: optional(text('the zone that the invited machine takes')),
+  grants: optional(list(text(), 'with the option `folders`: the names of the private folders that it grants')),
+  expires: optional(text('with the option `folders`: ISO 8601')),
   rotated: optional(rotated),
   folders: optional(
     list(
@@ -216,10 +218,18 @@ export const clusterOperations = {
       role: optional(
         word(roles, 'role of the invited machine; default: admin for a new machine, and its present role for a member'),
       ),
-      expiresMs: optional(quantity('future', 'expiry time, milliseconds since 1970; default: never')),
+      expiresMs: optional(
+        quantity('future', 'expiry time, milliseconds since 1970; default: never, or in two days with `folders`'),
+      ),
       once: optional(flag('admit only one machine')),
       zone: optional(
         text('where the invited machine stands, such as the name of another house; default: it keeps its zone'),
+      ),
+      folders: optional(
+        either(
+          [word(['all']), list(text())],
+          'private folders that the one invited machine may read and change; `all`: those that this machine writes now',
+        ),
       ),
       friend: optional(text('invite one storage machine, in the zone of this name')),
       convert: optional(

@@ -3,7 +3,19 @@
 import type { PeerId } from '../core/peer.ts'
 import { byName } from './folder-files.ts'
 import { operation, positional } from './operation.ts'
-import { count, flag, list, type ObjectOf, object, optional, path, quantity, text, word } from './schema.ts'
+import {
+  count,
+  flag,
+  list,
+  type ObjectOf,
+  object,
+  optional,
+  path,
+  quantity,
+  type TypeOf,
+  text,
+  word,
+} from './schema.ts'
 
 export const readers = list(
   object({
@@ -41,7 +53,22 @@ export const recoveredFields = {
 }
 export type RecoveredFolder = ObjectOf<typeof recoveredFields>
 
+const hidden = object({
+  id: text(),
+  granted: flag('this machine has been granted it, but its keys or its record have not arrived'),
+  writers: list(text(), 'names of the machines that can grant it'),
+})
+export type HiddenFolder = TypeOf<typeof hidden>
+
 export const accessOperations = {
+  hidden: operation({
+    path: 'folder/hidden',
+    summary: 'List the private folders that this machine cannot read',
+    allows: 'read',
+    options: { name: optional(text('only those that may have this name; the members are asked for news first')) },
+    gives: 'many',
+    result: hidden,
+  }),
   grant: operation({
     path: 'folder/grant',
     summary: 'Let a machine read a private folder with all its versions, and write to it',

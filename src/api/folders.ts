@@ -30,6 +30,9 @@ import {
 
 const isPrivate = optional(flag('contents, file names and history leave its readers only encrypted'))
 
+const yes = optional(flag('create it even if a private folder that this machine cannot read may have the same name'))
+const note = optional(text('a warning that such a folder may exist'))
+
 const mode = optional(
   word(
     ['both', 'send', 'receive'],
@@ -49,7 +52,6 @@ const missing = list(text(), 'selected paths that are not in the folder now')
 const time = quantity('past', 'milliseconds since 1970')
 
 const located = { name: text(), path: text("directory on the peer's machine") }
-const opened = object(located)
 
 const listed = object({
   name: text(),
@@ -57,7 +59,8 @@ const listed = object({
   files: nullable(count(), 'null if the folder is not open on that machine'),
   size: nullable(count('bytes')),
   private: isPrivate,
-  id: optional(text('of a private folder; it can replace a name that several folders have')),
+  id: optional(text('of a private folder, and of a plain one whose name is ambiguous; it can replace the name')),
+  readOnly: optional(flag('a private folder that this machine can neither change nor grant')),
 })
 export type ListedFolder = TypeOf<typeof listed>
 
@@ -265,8 +268,8 @@ export const folderOperations = {
     summary: 'Create an empty folder without a local directory',
     allows: 'write',
     positional: byName,
-    options: { keepMs, private: isPrivate },
-    result: object({ name: text() }),
+    options: { keepMs, private: isPrivate, yes },
+    result: object({ name: text(), note }),
   }),
   share: operation({
     path: 'folder/share',
@@ -279,8 +282,9 @@ export const folderOperations = {
       mode,
       lean,
       private: isPrivate,
+      yes,
     },
-    result: opened,
+    result: object({ ...located, note }),
   }),
   open: operation({
     path: 'folder/open',

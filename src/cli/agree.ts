@@ -4,13 +4,22 @@ import { createInterface } from 'node:readline/promises'
 
 export const hasTerminal = (): boolean => process.stdin.isTTY && process.stderr.isTTY && !process.stdin.readableEnded
 
-/** Undefined without a terminal. */
-export async function agrees(question: string, signal: AbortSignal): Promise<boolean | undefined> {
+/** For commands whose output scripts capture, as in `$(potluck invite)`. */
+export const isInteractive = (): boolean => hasTerminal() && process.stdout.isTTY
+
+/** Undefined without a terminal. `byDefault` is what Enter means; the end of input always declines. */
+export async function agrees(
+  question: string,
+  signal: AbortSignal,
+  { byDefault = false } = {},
+): Promise<boolean | undefined> {
   if (!hasTerminal()) return undefined
   const lines = createInterface({ input: process.stdin, output: process.stderr, terminal: false })
-  const ended = new Promise<string>((resolve) => lines.once('close', () => resolve('')))
+  const ended = new Promise<string>((resolve) => lines.once('close', () => resolve('no')))
   try {
-    return /^y/i.test((await Promise.race([lines.question(`${question} [y/N] `, { signal }), ended])).trim())
+    const asked = lines.question(`${question} [${byDefault ? 'Y/n' : 'y/N'}] `, { signal })
+    const answer = (await Promise.race([asked, ended])).trim()
+    return answer === '' ? byDefault : /^y/i.test(answer)
   } finally {
     lines.close()
   }

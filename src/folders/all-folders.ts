@@ -1,5 +1,5 @@
 // The plain and the private folders of this machine behind one set of names. A name means the folder that is open here, or else
-// the only one of that name that this machine knows; a private folder can also be named by its ID.
+// the only one of that name that this machine knows; a folder can also be named by its ID.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
@@ -12,6 +12,7 @@ import type { EndOptions } from './ended.ts'
 import { FoldersError, unknownFolder } from './errors.ts'
 import type { Folders } from './folders.ts'
 import type { ShareOptions } from './folders-deps.ts'
+import { ambiguousName, type Namesake, plainIdIn, takenByNamesake } from './namesakes.ts'
 import type { OpenFolder } from './open-folder.ts'
 import { requireApart, type Wish } from './open-options.ts'
 import type { PrivateFolder } from './private/private-folder.ts'
@@ -86,7 +87,7 @@ export class AllFolders implements AsyncDisposable {
 
   async end(name: string, options: EndOptions = {}): Promise<void> {
     const route = await this.#writable(name, options)
-    const open = route.private ? undefined : this.plain.get(name)
+    const open = route.private ? undefined : this.plain.get(route.name)
     if (open && this.conversions.obstacleOf(open.options.id)) throw beingConverted(name)
     await route.folders.history.requireUnlocked(route.name, options)
     await route.folders.end(route.name, options)
@@ -114,10 +115,9 @@ export class AllFolders implements AsyncDisposable {
     for (const folders of await this.#sets()) yield* folders.known(options)
   }
 
-  /** True if the members know a plain folder of this name. It lists them all: asking for the name would tell it to the members. */
+  /** True if the members know a plain folder of this name. */
   async isPlain(name: string, options: Abortable): Promise<boolean> {
-    for await (const folder of this.#records.list(options)) if (folder.name === name.normalize('NFC')) return true
-    return false
+    return (await this.#plainDefinition(name, options)) !== undefined
   }
 
   /** Asks the members, since the news may not have arrived. Throws FOLDER_UNKNOWN, or FOLDER_PAUSED if its name has been used again. */
@@ -159,9 +159,24 @@ export class AllFolders implements AsyncDisposable {
       // It may be the name of a private folder whose keys are still on their way.
       if (folders === this.plain && this.private.awaitsKeys && !(await this.isPlain(name, wish)))
         throw unknownFolder(name)
+      const taken = this.get(name)?.options
+      if (taken && (taken.path !== undefined || !folders.get(name)) && (await this.#namesakes(name, wish)).length > 1)
+        throw takenByNamesake(name, taken)
+      await this.requireUnambiguous(wish.name, wish)
       for (const open of this.all()) if (open !== folders.get(name)) requireApart({ ...wish, name }, open.options)
       return await folders.join({ ...wish, name })
     })
+  }
+
+  /** For operations that must not assume that the folder which is open here is meant. Throws FOLDER_EXISTS. */
+  async requireUnambiguous(name: string, options: Abortable): Promise<void> {
+    const namesakes = await this.#namesakes(name.normalize('NFC'), options)
+    if (namesakes.length > 1) throw ambiguousName(name, namesakes)
+  }
+
+  /** The name of the plain folder with this name or ID; undefined if the members know none. */
+  async plainName(typed: string, options: Abortable): Promise<string | undefined> {
+    return (await this.#plainDefinition(typed, options))?.name
   }
 
   /** Undefined for a plain folder, and for an unknown one. */
@@ -203,29 +218,55 @@ export class AllFolders implements AsyncDisposable {
     return this.private.all().find((folder) => folder.id === id)?.folders ?? this.plain
   }
 
+  /** It lists them all: asking for the name would tell it to the members. */
+  async #plainDefinition(typed: string, options: Abortable): Promise<Definition | undefined> {
+    const [name, id] = [typed.normalize('NFC'), plainIdIn(typed)]
+    let named: Definition | undefined
+    for await (const folder of this.#records.list(options)) {
+      if (id === undefined ? folder.name === name : folder.ids.includes(id)) return folder
+      if (folder.name === name) named = folder
+    }
+    return named
+  }
+
+  /** Empty unless a private folder has this name, because plain names are unique. */
+  async #namesakes(name: string, options: Abortable): Promise<Namesake[]> {
+    const found: Namesake[] = []
+    for (const one of await this.private.current())
+      if (one.name === name && one.access !== 'none' && !this.conversions.isHidden(one.id))
+        if (one.folders.get(name) || (await isDefined(one, options)))
+          found.push({ id: one.id, path: one.folders.get(name)?.options.path })
+    const plain = found.length > 0 && (await this.#plainDefinition(name, options))
+    return plain ? [...found, { id: plain.ids[0]!, path: this.plain.get(name)?.options.path }] : found
+  }
+
+  /** A write by ID opens a namesake without a directory, which must not change what the name means. */
   #openRoute(name: string): Route | undefined {
-    if (this.plain.get(name)) return { folders: this.plain, name }
-    const open = this.private.all().find((one) => one.folders.get(one.id === name ? one.name : name))
-    return open && { folders: open.folders, name: open.name, private: open }
+    const id = plainIdIn(name)
+    const plain = id === undefined ? undefined : this.plain.all().find(({ ids }) => ids.includes(id))
+    if (plain) return { folders: this.plain, name: plain.options.name }
+    const named = this.private.all().filter((one) => one.folders.get(one.id === name ? one.name : name))
+    const routes: Route[] = named.map((one) => ({ folders: one.folders, name: one.name, private: one }))
+    // Writes that were meant for a private folder must never go to a plain one. A conversion switches over by itself.
+    const isConverting = named.some((one) => this.conversions.isHidden(one.id))
+    if (this.plain.get(name)) routes.splice(isConverting ? 0 : routes.length, 0, { folders: this.plain, name })
+    return routes.find((one) => one.folders.get(one.name)?.options.path !== undefined) ?? routes[0]
   }
 
   /** Throws FOLDER_EXISTS for an ambiguous name, and ROLE_REFUSED for a folder that this machine may not read any more. */
   async #route(name: string, options: Abortable): Promise<Route> {
     const all = await this.private.current()
     const plain = { folders: this.plain, name }
+    const byId = plainIdIn(name) && (this.#openRoute(name)?.name ?? (await this.plainName(name, options)))
+    if (byId && byId !== name) return { ...plain, name: byId }
     const named = all.filter((one) => one.id === name || one.name === name.normalize('NFC'))
     const open = named.length > 0 ? this.#openRoute(name) : plain
     if (open) return open
     const defined: PrivateFolder[] = []
     for (const one of named) if (one.access !== 'none' && (await isDefined(one, options))) defined.push(one)
-    const hasPlain = await this.isPlain(name, options)
-    if (defined.length + Number(hasPlain) > 1) {
-      const ids = defined.map(({ id }) => id).join(', ')
-      throw new FoldersError(
-        'FOLDER_EXISTS',
-        `several folders are called '${name}'; name a private one by its ID: ${ids}`,
-      )
-    }
+    const plainIds = (await this.#plainDefinition(name, options))?.ids.slice(0, 1) ?? []
+    const [hasPlain, namesakes] = [plainIds.length > 0, [...defined, ...plainIds.map((id) => ({ id }))]]
+    if (namesakes.length > 1) throw ambiguousName(name, namesakes)
     if (defined[0]) return { folders: defined[0].folders, name: defined[0].name, private: defined[0] }
     if (!hasPlain && named.some(({ access }) => access === 'none')) throw noAccess(name)
     return hasPlain ? plain : { folders: named[0]!.folders, name: named[0]!.name }

@@ -21,7 +21,7 @@ import type { Components } from './assemble.ts'
 interface ClusterDeps {
   home: Home
   host: Pick<Host, 'door' | 'network' | 'signer' | 'secrets' | 'changeSecrets'>
-  components: Pick<Components, 'members' | 'ledger' | 'pins'>
+  components: Pick<Components, 'members' | 'ledger' | 'keys' | 'pins'>
   /** The table of members. */
   table: Table
   clock: Clock
@@ -70,6 +70,6 @@ export async function openClusterSecrets(
   if (held.current.kind === 'hub') return { rotations, access: undefined, workers: [rotations, renewal] }
   const requireUpgraded = (options: Abortable) => pins.pool.upgrades.requireRoles('using roles', options)
   const roles = scope.use(new RoleChanges({ ...common, rotations, requireUpgraded }))
-  const tickets = scope.use(await TicketIssuer.open({ ...common, roles }))
+  const tickets = scope.use(await TicketIssuer.open({ ...common, roles, keys: components.keys }))
   return { rotations, access: { roles, tickets }, workers: [rotations, renewal, roles] }
 }

@@ -3,6 +3,7 @@
 import type { Invited, InviteOptions } from '../api/cluster.ts'
 import type { Clock } from '../base/clock.ts'
 import { disclosureOf, isRendezvous } from '../core/rendezvous.ts'
+import { timeOf } from '../core/units.ts'
 import { parseSetting } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import { parseRole } from '../home/parse-role.ts'
@@ -12,8 +13,10 @@ import type { RendezvousStatus } from '../net/rendezvous/transport.ts'
 import { furtherAddresses, worksElsewhere } from '../net/secrets/invite-addresses.ts'
 import { rotationOf } from '../net/secrets/rotation-message.ts'
 import { inviteLine } from '../net/secrets/secrets.ts'
+import { ticketLimits } from '../node/access/limits.ts'
 import { requireMember } from '../node/membership.ts'
 import type { Online } from '../node/online.ts'
+import { foldersToGrant, requireMayGrant } from './invited-folders.ts'
 
 /**
  * Throws CONFIG_INVALID in an open network, and NO_MEMBER on a machine that was forgotten: whoever joined by its line would meet
@@ -24,10 +27,15 @@ export async function invitation(
     host,
     components,
     access,
-  }: Pick<Online, 'components' | 'access'> & { host: Pick<Host, 'secrets' | 'network' | 'status'> },
-  { hub = false, role: given, expiresMs, once = false, zone: place, signal }: InviteOptions,
+    folders,
+  }: Pick<Online, 'components' | 'access' | 'folders'> & { host: Pick<Host, 'secrets' | 'network' | 'status'> },
+  options: InviteOptions,
   clock: Clock,
 ): Promise<Invited> {
+  requireMayGrant(options)
+  const { hub = false, role: given, folders: chosen, zone: place, signal } = options
+  const once = chosen !== undefined || (options.once ?? false)
+  const expiresMs = options.expiresMs ?? (chosen && Math.round(clock.nowMs()) + ticketLimits.grantingMs)
   if (components.members.standing === 'forgotten') requireMember(components)
   const secrets = host.secrets()
   if (!secrets) throw new NodeError('CONFIG_INVALID', 'an open network needs no invitation: anybody may connect')
@@ -56,9 +64,19 @@ export async function invitation(
       'REQUEST_INVALID',
       "no machine could redeem this invite here: set 'potluck config listen' first",
     )
-  const terms = { role, namesRole: given !== undefined, expiresMs, once, zone, further }
+  const granted = chosen && folders && (await foldersToGrant(folders, chosen, { signal }))
+  const terms = {
+    role,
+    namesRole: given !== undefined,
+    expiresMs,
+    once,
+    zone,
+    further,
+    folders: granted?.map(({ id }) => id),
+  }
   const { line, rotated } = await access.tickets.issue(terms, { signal })
-  return { line, ...noted, role, ...(rotated && { rotated }) }
+  const grants = granted && { grants: granted.map(({ name }) => name), expires: timeOf(expiresMs!) }
+  return { line, ...noted, role, ...grants, ...(rotated && { rotated }) }
 }
 
 function adviceOn(

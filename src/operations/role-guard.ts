@@ -21,7 +21,7 @@ const storageOperations = new Set([
 ])
 
 /** Status displays ask for these lists, which are empty on a storage machine. */
-const emptyOnStorage = new Set(['folders.list', 'folders.status', 'links.list', 'overview.activity'])
+const emptyOnStorage = new Set(['folders.list', 'folders.hidden', 'folders.status', 'links.list', 'overview.activity'])
 
 interface GuardDeps {
   home: Home

@@ -6,8 +6,10 @@ import type { PinInfo } from '../api/pins.ts'
 import { shellWord } from '../base/shell-word.ts'
 import { timeOf } from '../core/units.ts'
 import { restorableMs } from '../folders/ended.ts'
+import { ambiguousName, typedIdOf } from '../folders/namesakes.ts'
 import type { Ended } from '../folders/records.ts'
 import type { Online } from '../node/online.ts'
+import { isPrivateId } from '../rights/statement.ts'
 import { rootOf } from './content.ts'
 import { requireUnnamed } from './names.ts'
 import type { Operations } from './operations.ts'
@@ -46,8 +48,7 @@ export function peerTrash({
     pinRestore: (ref, options = {}) =>
       operations.run(options, async (signal) => {
         const trash = folders()
-        const isMeant = ({ name, states }: Ended) => name === ref.normalize('NFC') || states.includes(ref)
-        const ended = (await trash?.list({ signal }))?.find(isMeant)
+        const ended = folderMeant((await trash?.list({ signal })) ?? [], ref)
         if (!trash || !ended)
           return await reading.run(ref, 'pin restore', { ...options, signal }, async (content, resolved) =>
             restorePin(pinning(), await rootOf(content, resolved, signal), { signal }),
@@ -57,6 +58,14 @@ export function peerTrash({
         return { ...asPin(ended), note }
       }),
   }
+}
+
+/** A name that was used again means the last folder, unless a plain and a private one have had it. Throws FOLDER_EXISTS. */
+function folderMeant(all: readonly Ended[], ref: string): Ended | undefined {
+  const named = all.filter(({ name }) => name === ref.normalize('NFC'))
+  const namesakes = named.map(({ ids }) => ({ id: ids[0]! }))
+  if (new Set(namesakes.map(({ id }) => isPrivateId(id))).size > 1) throw ambiguousName(ref, namesakes)
+  return named[0] ?? all.find(({ ids, states }) => [...ids.map(typedIdOf), ...states].includes(ref))
 }
 
 function asPin({ name, states }: Ended): PinInfo {

@@ -9,7 +9,7 @@ import type { StepResult, Worker } from '../base/worker.ts'
 import { CoreError } from '../core/block.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Envelopes } from '../core/rights.ts'
-import { FolderKey, folderKeyBytes, keyIdIn } from '../core/sealed.ts'
+import { FolderKey, folderKeyBytes, keyIdIn, sealingBytes } from '../core/sealed.ts'
 import { counted } from '../core/units.ts'
 import { getsKeys, kitsAdmitted } from './kits.ts'
 import type { Ledger } from './ledger.ts'
@@ -88,6 +88,12 @@ export class KeyRing {
     const sealed = this.#names.get(folder)
     const name = sealed && this.open(folder, sealed)
     return name && Buffer.from(name).toString()
+  }
+
+  /** Without the folder's key, only the length of its name is known. */
+  mayHaveName(folder: string, name: string): boolean {
+    const known = this.nameOf(folder)
+    return known ? known === name : this.#names.get(folder)?.byteLength === sealingBytes + Buffer.byteLength(name)
   }
 
   /**

@@ -1,14 +1,17 @@
 // `potluck peers`, `connect`, `invite`, `join` and `rotate`: meeting other machines. All but `join` need a running peer, whose
 // connections they speak of.
 
-import type { InviteOptions, Rotated } from '../../api/cluster.ts'
+import type { Invited, InviteOptions, Rotated } from '../../api/cluster.ts'
+import type { ListedFolder } from '../../api/folders.ts'
 import type { Role } from '../../core/rights.ts'
 import { formatTime } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { parseRole } from '../../home/parse-role.ts'
 import { inviteFor } from '../../members/problems.ts'
-import { define, onPeer, type Register } from '../define.ts'
+import { define, type OnPeer, onPeer, type Register } from '../define.ts'
+import { oneLine } from '../output.ts'
 import { expiresFlag } from '../typed-flags.ts'
+import { choosePrivate } from './folder-questions.ts'
 import { inviteFriend } from './invite-friend.ts'
 import { registerJoin } from './join.ts'
 import { missedHint, sayRotated } from './rotation-text.ts'
@@ -46,17 +49,23 @@ const registerInvite: Register = (parent) =>
     name: 'invite',
     summary: 'print an invite for another machine; without --role, anyone who has it can read and change everything',
     flags: [
+      [
+        '--folders <names>',
+        'let one machine read and change these private folders: NAME,... or all (default: ask on a terminal, otherwise none)',
+        'repeats',
+      ],
       ['--friend <name>', "invite a friend's machine to keep encrypted copies, in the zone of this name"],
       ['--convert', 'with --friend: make all plain folders private without asking; this cannot be undone'],
       ['--rendezvous <nodes>', 'with --friend: set the rendezvous without asking: off, public or HOST:PORT,...'],
       ['--role <role>', 'admin (default for a new machine), member, or storage, which keeps only encrypted data'],
-      ['--expires <time>', 'expire after a duration or on a date, such as 2d (default: never)'],
+      ['--expires <time>', 'expire after a duration or on a date, such as 2d (default: never, or 2d with --folders)'],
       ['--once', 'admit only one machine'],
       ['--zone <name>', 'location of the new machine, such as the name of another house'],
       ['--hub', 'invite a hub, which can connect and relay but cannot read content'],
     ],
     examples: [
       'potluck invite',
+      'potluck invite --folders photos,papers',
       'potluck invite --friend cabin',
       'ssh laptop potluck join "$(potluck invite)"',
       'potluck invite --role storage --zone cabin --expires 2d --once',
@@ -68,11 +77,17 @@ const registerInvite: Register = (parent) =>
       const terms = { role, expiresMs: expiresFlag(output, flags.expires), once: flags.once ? true : undefined }
       const zone = flags.zone as string | undefined
       const { friend, convert, rendezvous } = flags as InviteOptions
+      const folders = foldersFlag(flags.folders as string[] | undefined)
       if ((friend ?? convert ?? rendezvous) !== undefined)
-        return await inviteFriend({ peer, output, signal }, { friend, convert, rendezvous, hub, zone, ...terms })
-      const invited = await peer.invite({ signal, hub, zone, ...terms })
+        return await inviteFriend(
+          { peer, output, signal },
+          { friend, convert, rendezvous, hub, zone, folders, ...terms },
+        )
+      const offered = folders || hub || role === 'storage' ? [] : await grantable({ peer, output, signal })
+      const chosen = await choosePrivate(offered, 'the new machine', signal)
+      const invited = await peer.invite({ signal, hub, zone, ...terms, folders: chosen.length > 0 ? chosen : folders })
       // An earlier release that ignores these options would answer with the cluster secret.
-      if (!invited.role && Object.values(terms).some((term) => term !== undefined))
+      if (!invited.role && [folders, ...Object.values(terms)].some((term) => term !== undefined))
         throw new NodeError('PEER_OUTDATED', 'the running peer does not support roles; restart it with this release')
       if (zone !== undefined && invited.zone === undefined)
         throw new NodeError(
@@ -90,12 +105,33 @@ const registerInvite: Register = (parent) =>
         output.say(
           "its copies count as off-site only in a zone of its own: add '--zone NAME' if it stands in another house",
         )
-      const warning = hub ? 'it lets a machine connect and relay' : warningOf(invited.role, terms.once)
+      if (invited.grants || offered.length > 0) output.say(grantsText(invited))
+      const warning = hub
+        ? 'it lets a machine connect and relay'
+        : warningOf(invited.role, terms.once ?? invited.grants !== undefined)
       output.say(
         `run ${hub ? '' : "'potluck setup --invite LINE' or "}'potluck join LINE' on the other machine; ${warning}`,
       )
     }),
   })
+
+function foldersFlag(values: readonly string[] | undefined): InviteOptions['folders'] {
+  const names = values?.flatMap((value) => value.split(',')).map((name) => name.trim())
+  return names?.length === 1 && names[0] === 'all' ? 'all' : names
+}
+
+/** An invite also works where folders cannot be listed, as on a hub. */
+async function grantable({ peer, signal }: OnPeer): Promise<ListedFolder[]> {
+  const all = await Array.fromAsync(peer.folders.list({ signal })).catch(() => [])
+  return all.filter((folder) => folder.private && !folder.readOnly)
+}
+
+function grantsText({ grants, expires }: Invited): string {
+  if (!grants) return "it grants no private folder; for another laptop of yours, use 'potluck invite --folders all'"
+  const what =
+    grants.length > 0 ? `access to ${grants.join(', ')}` : 'no private folder, because this machine writes none'
+  return oneLine(`it grants ${what}, and expires at ${expires}`)
+}
 
 function warningOf(role: Role | undefined, once: boolean | undefined): string {
   if (!role) return 'keep the line secret, it opens the whole cluster'

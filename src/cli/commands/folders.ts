@@ -17,6 +17,7 @@ import { copyLines } from './folder-copies.ts'
 import { registerFolderFiles } from './folder-files.ts'
 import { registerFolderLocal, warnMissing } from './folder-local.ts'
 import { convertingLines } from './folder-private.ts'
+import { confirmNewFolder, sayHidden } from './folder-questions.ts'
 import { leanFlag, readsText, registerFolderMerge, registerFolderSet, retentionText } from './folder-set.ts'
 import { massChangeLines, registerFolderSnapshots, snapshotLines } from './folder-snapshots.ts'
 import { registerFolderThumbnail } from './folder-thumbnail.ts'
@@ -48,6 +49,7 @@ export const registerFolders: Register = (parent) => {
   const folder = parent.command('folder').description('synchronize folders between machines, with version history')
   folder.addHelpText('after', gettingStarted)
   registerOpenings(folder)
+  registerCreate(folder)
   registerListings(folder)
   registerFolderSet(folder)
   registerFolderMerge(folder)
@@ -67,6 +69,11 @@ const privateFlag: [string, string] = [
   "encrypt it, so that storage machines can keep it; only machines given access with 'folder grant' can read it",
 ]
 
+const yesFlag: [string, string] = [
+  '--yes',
+  'create it even if a private folder that this machine cannot read may have the same name',
+]
+
 const registerOpenings: Register = (folder) => {
   define(folder, {
     name: 'share',
@@ -78,6 +85,7 @@ const registerOpenings: Register = (folder) => {
       privateFlag,
       leanFlag,
       ...oneWay,
+      yesFlag,
     ],
     examples: ['potluck folder share ~/photos', 'potluck folder share ~/Documents --name team/papers --keep 90d'],
     async action(context, [path = ''], flags) {
@@ -86,8 +94,11 @@ const registerOpenings: Register = (folder) => {
       await using peer = await context.runningPeer()
       const keepMs = durationFlag(output, '--keep', keep)
       const options = { name, keepMs, lean, mode: modeOf(flags), private: flags.private as true | undefined, signal }
-      const shared = await peer.folders.share(resolve(path), options)
+      const yes =
+        flags.yes === true || (await confirmNewFolder({ peer, output, signal }, name ?? basename(resolve(path))))
+      const shared = await peer.folders.share(resolve(path), { ...options, yes })
       await output.result(shared, `${shared.name}  ${shared.path}`)
+      if (shared.note) output.warn(oneLine(`warning: ${shared.note}`))
       const word = shellWord(shared.name)
       if (flags.private) output.say(keyAdvice(shared.name))
       output.say(
@@ -116,16 +127,26 @@ const registerOpenings: Register = (folder) => {
       sayExisting(output, opened.name, opened)
     }),
   })
+}
+
+const registerCreate: Register = (folder) => {
   define(folder, {
     name: 'create',
     args: '<name>',
     summary: 'create an empty folder without a local directory',
-    flags: [keepFlag, privateFlag],
+    flags: [keepFlag, privateFlag, yesFlag],
     examples: ['potluck folder create backups', 'potluck folder create team/scans --keep 90d'],
     action: onPeer(async ({ peer, output, signal }, [name = ''], flags) => {
       const keepMs = durationFlag(output, '--keep', flags.keep)
-      const created = await peer.folders.create(name, { keepMs, private: flags.private as true | undefined, signal })
+      const yes = flags.yes === true || (await confirmNewFolder({ peer, output, signal }, name))
+      const created = await peer.folders.create(name, {
+        keepMs,
+        yes,
+        private: flags.private as true | undefined,
+        signal,
+      })
       await output.result(created, `${created.name}  created`)
+      if (created.note) output.warn(oneLine(`warning: ${created.note}`))
       if (flags.private) output.say(keyAdvice(created.name))
       output.say(`to add a file: potluck folder put ${shellWord(created.name)} FILE`)
     }),
@@ -142,7 +163,12 @@ function listedLine(
   { name, path, files, private: isPrivate, id }: ListedFolder,
   { isAmbiguous }: { isAmbiguous: boolean },
 ): string {
-  const kind = isAmbiguous && id ? `  (private; name it by its ID, ${id})` : isPrivate ? '  (private)' : ''
+  const kind =
+    isAmbiguous && id
+      ? `  (${isPrivate ? 'private' : 'plain'}; name it by its ID, ${id})`
+      : isPrivate
+        ? '  (private)'
+        : ''
   return `${name}  ${path ?? (files === null ? 'not open here' : noDirectory)}${kind}`
 }
 
@@ -161,6 +187,7 @@ const registerListings: Register = (folder) => {
         const byName = Map.groupBy(all, (one) => one.name)
         for (const one of all)
           await output.result(one, listedLine(one, { isAmbiguous: byName.get(one.name)!.length > 1 }))
+        await sayHidden({ peer, output, signal })
       }
     }),
   })

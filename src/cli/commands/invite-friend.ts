@@ -45,7 +45,7 @@ async function askFor(
   const convert: string[] = []
   if (folders.length > 0)
     tell(
-      "only private folders go to a friend. Making one private cannot be undone, and machines that join later need 'potluck folder grant' to read it",
+      "only private folders go to a friend. Making one private cannot be undone, and machines that join later need 'potluck invite --folders' to read it",
     )
   for (const { name, conversion, why } of folders) {
     const ends = conversion ? consequenceLines(conversion) : [`  that is not possible now: ${why}`]

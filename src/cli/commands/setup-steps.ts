@@ -1,5 +1,6 @@
 // What `potluck setup` does and says. Unless a peer is running, it runs one in its own process until the answers are applied, so
 // that a wrong invite or directory fails before a service is installed.
+
 import { spawnSync } from 'node:child_process'
 import { resolve } from 'node:path'
 import type { Status } from '../../api/peer.ts'
@@ -8,18 +9,20 @@ import { sleep, systemClock } from '../../base/clock.ts'
 import { CodedError } from '../../base/errors.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { times } from '../../core/times.ts'
+import { readSettings } from '../../home/config.ts'
 import { NodeError, RelayedError } from '../../home/errors.ts'
 import { chooseFreePorts } from '../../home/free-ports.ts'
 import { expandPath } from '../../home/local-path.ts'
 import { isTaken } from '../../home/lock.ts'
 import { lingerWarning } from '../../operations/autostart/autostart.ts'
 import { reachHome } from '../../operations/open.ts'
-import { applyAnswers, checkAnswers } from '../../operations/setup/answers.ts'
+import { applyAnswers, checkAnswers, isStorageTicket } from '../../operations/setup/answers.ts'
 import { secondHome } from '../../operations/setup/second-home.ts'
 import { agrees, hasTerminal } from '../agree.ts'
 import type { Context } from '../context.ts'
 import { oneLine } from '../output.ts'
 import { readInvite } from '../read-invite.ts'
+import { folderQuestions, offerGranted } from './folder-questions.ts'
 import { agreeToRendezvous, sayJoined } from './join.ts'
 import { askForAnswers } from './setup-questions.ts'
 import { installService, sayPorts, startService } from './start-at-boot.ts'
@@ -48,7 +51,7 @@ export async function setUp(context: Context, flags: SetupOptions): Promise<void
       context.output.say('the setup is not finished; run it again once the error below is fixed')
     throw error
   })
-  if (flags.service !== false) await ensureService(context)
+  if (flags.service !== false) await ensureService(context, isStorageTicket(answers.invite))
   const service = flags.service !== false && { service: await context.autostart.status() }
   await showStatus(context, { ...(await settledStatus(context)), ...applied, ...service })
 }
@@ -78,7 +81,8 @@ async function apply(context: Context, answers: SetupOptions, second = false): P
     return await apply(context, answers, true)
   }
   if (answers.invite !== undefined) await agreeToRendezvous({ peer, output, signal }, answers.invite)
-  const applied = await applyAnswers(peer, answers, systemClock)
+  const questions = hasTerminal() ? folderQuestions({ peer, output, signal }) : undefined
+  const applied = await applyAnswers(peer, answers, systemClock, questions)
   const { changed, joined, unconfirmed } = applied
   output.names = new Map(Object.entries(await peer.machines()))
   if (isNew && answers.invite === undefined) output.say('this is the first machine of a new cluster')
@@ -89,6 +93,7 @@ async function apply(context: Context, answers: SetupOptions, second = false): P
   else if (answers.invite !== undefined)
     output.say(joined ? 'joined the cluster' : 'this machine is in that cluster already')
   if (joined) await sayJoined({ peer, output, signal }, joined, context.command)
+  if (joined) changed.push(...(await offerGranted({ peer, output, signal })))
   for (const change of changed) output.say(oneLine(changeText(change)))
   return { home: home.path, second, ...applied }
 }
@@ -107,7 +112,7 @@ function changeText({ what, value, why }: SetupChange): string {
   }[what]
 }
 
-async function ensureService(context: Context): Promise<void> {
+async function ensureService(context: Context, isStorage: boolean): Promise<void> {
   const { autostart, home, output, signal } = context
   const { available, enabled, starts } = await autostart.status()
   if (!available)
@@ -120,7 +125,8 @@ async function ensureService(context: Context): Promise<void> {
   else if (!enabled)
     await autostart.start().then(() => output.say('it takes over as soon as you stop the peer that runs now'))
   if ((await autostart.status()).starts !== 'session') return
-  if (await agrees('potluck would stop when you log out. Use sudo now to let it keep running?', signal))
+  const byDefault = (await readSettings(home)).presence === 'always' || isStorage
+  if (await agrees('potluck would stop when you log out. Use sudo now to let it keep running?', signal, { byDefault }))
     spawnSync('sudo', ['loginctl', 'enable-linger', String(process.getuid?.())], { stdio: ['inherit', 2, 2] })
   output.say(
     (await autostart.status()).starts === 'session'

@@ -37,9 +37,14 @@ export interface Ticket {
   zone?: string | undefined
   /** The start of the ID of the ledger's first statement. By it a storage machine knows its cluster, even from a new issuer. */
   cluster?: string | undefined
+  /** The ends of the IDs of the private folders that it grants, so that a member can tell whether it needs the ticket. */
+  grants?: readonly string[] | undefined
 }
 
 export const clusterCharacters = 12
+export const grantCharacters = 6
+/** Each makes the line longer, and adds two statements to the ledger while the new machine waits. */
+export const grantsMax = 100
 export const tokenBytes = 16
 const checksumBytes = 4
 
@@ -55,11 +60,12 @@ const tickets = message(
     zone: maybe(text('zone', limits.zoneBytesMax)),
     further: maybe(addressList),
     cluster: maybe(text('cluster', clusterCharacters)),
+    grants: maybe(list('list of folders', text('folder', grantCharacters), grantsMax)),
   }),
   { refuse },
 )
 
-export function encodeTicket({ addresses: all, networkKey, zone, further, cluster, ...rest }: Ticket): string {
+export function encodeTicket({ addresses: all, networkKey, zone, further, cluster, grants, ...rest }: Ticket): string {
   const shown = addressesToShow(all)
   // The addresses also say who the issuer is.
   const addresses = shown.length > 0 ? shown : all
@@ -69,6 +75,7 @@ export function encodeTicket({ addresses: all, networkKey, zone, further, cluste
     addresses,
     zone,
     cluster,
+    grants,
     further: further?.length ? further : undefined,
     networkKey: isRelayed ? networkKey : undefined,
   })

@@ -6,6 +6,8 @@ export const ticketLimits = {
   storedMax: 4_096,
   /** For how long a ticket that has ended is remembered, so that a late attempt is told why it fails. */
   rememberMs: 30 * 86_400_000,
+  /** The default life of a ticket that grants folders: enough to set up a laptop, and soon harmless in a mailbox. */
+  grantingMs: 2 * 86_400_000,
   /** A token, a PeerId and a signature. */
   requestBytesMax: 512,
   /** The whole ledger, which is some kilobytes in most clusters. */

@@ -130,5 +130,6 @@ const sentences: Record<Refusal, string> = {
   rotated: 'this invite ended when the cluster secret was replaced',
   'no admin': 'the machine that issued this invite is no longer an admin',
   forgotten: 'this invite was used by a machine that has been forgotten since',
+  storage: 'this invite grants private folders, which a storage machine must not read',
   full: 'this invite cannot be used, because the cluster has as many members as it can have',
 }

@@ -1,5 +1,6 @@
 // Issues tickets and redeems them. A joining machine has no key yet, so it comes to the door, directly or forwarded by
 // a member, or through a relay with the network key from its ticket. No way is open while this machine has no ticket stored.
+
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { ByteReader, frameOf } from '../../base/frames.ts'
@@ -17,12 +18,14 @@ import type { Members } from '../../members/members.ts'
 import { forwardedProtocol } from '../../net/door/forward.ts'
 import { doorLimits } from '../../net/door/limits.ts'
 import type { Host } from '../../net/host.ts'
-import { clusterCharacters, encodeTicket, type Ticket, tokenBytes } from '../../net/secrets/invite.ts'
+import { clusterCharacters, encodeTicket, grantCharacters, type Ticket, tokenBytes } from '../../net/secrets/invite.ts'
 import type { Rotated } from '../../net/secrets/rotation.ts'
 import { rotationOf, storageFormOf } from '../../net/secrets/rotation-message.ts'
 import { formFor } from '../../net/secrets/rotation-rights.ts'
 import { keysOf, type Secrets } from '../../net/secrets/secrets.ts'
+import type { FolderKeys } from '../../rights/keys.ts'
 import type { Ledger } from '../../rights/ledger.ts'
+import { levelIn } from '../../rights/state.ts'
 import { ticketLimits } from './limits.ts'
 import type { RoleChanges } from './role-changes.ts'
 import { type RedeemAnswer, redeemAnswers, redeemRequests, redemptionBytes, ticketProtocol } from './ticket-messages.ts'
@@ -32,6 +35,7 @@ import { TicketStore } from './ticket-store.ts'
 export interface TicketIssuerDeps {
   host: Pick<Host, 'door' | 'network' | 'signer' | 'secrets'>
   ledger: Ledger
+  keys: Pick<FolderKeys, 'handOut'>
   members: Pick<Members, 'self' | 'isForgotten'>
   roles: Pick<RoleChanges, 'enable' | 'assign'>
   /** The table of members. */
@@ -41,7 +45,8 @@ export interface TicketIssuerDeps {
   log: Log
 }
 
-type TicketTerms = Pick<IssuedTicket, 'role' | 'namesRole' | 'expiresMs' | 'once'> & Pick<Ticket, 'zone' | 'further'>
+type TicketTerms = Pick<IssuedTicket, 'role' | 'namesRole' | 'expiresMs' | 'once' | 'folders'> &
+  Pick<Ticket, 'zone' | 'further'>
 
 export class TicketIssuer implements AsyncDisposable {
   readonly #deps: TicketIssuerDeps
@@ -90,6 +95,7 @@ export class TicketIssuer implements AsyncDisposable {
           zone,
           further,
           cluster,
+          grants: terms.folders?.map((id) => id.slice(-grantCharacters)),
         }),
         rotated,
       }
@@ -151,6 +157,8 @@ export class TicketIssuer implements AsyncDisposable {
     // Marked first: after a crash the same machine can retry, and no other.
     if (ticket.once) await this.#store.put(token, { ...ticket, usedBy: peer })
     await roles.assign(peer, () => roleIn(decide()))
+    // A retry must not restore a grant that was revoked.
+    if (ticket.folders && !ticket.isAssigned) await this.#grant(ticket.folders, peer)
     if (ticket.once) await this.#store.put(token, { ...ticket, usedBy: peer, isAssigned: true })
     const form = formFor(ledger, rotationOf(this.#secrets)!, peer)
     const signed = this.#secrets.rotation!
@@ -158,6 +166,19 @@ export class TicketIssuer implements AsyncDisposable {
     if (!rotation) return refused('no admin')
     log.info(`${peer} has redeemed an invite, and has the role ${ledger.roleOf(peer)}`)
     return { kind: 'admitted', rotation, statements: ledger.statements() }
+  }
+
+  /** The keys are sealed for that machine, and reach it with the ledger. */
+  async #grant(folders: readonly string[], peer: PeerId): Promise<void> {
+    const { ledger, keys, members, log } = this.#deps
+    for (const folder of folders) {
+      const writes = (machine: PeerId): boolean => levelIn(ledger.state, folder, machine) === 'write'
+      const grant = { kind: 'access', folder, peer, level: 'write' } as const
+      await ledger.record(() => (writes(members.self) && !writes(peer) ? grant : undefined), { isPushed: false })
+      if (writes(members.self)) await keys.handOut(folder)
+      else log.warn(`${folder} was not granted to ${peer}, because this machine no longer writes it`)
+    }
+    await ledger.links?.push()
   }
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {

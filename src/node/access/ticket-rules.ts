@@ -11,6 +11,8 @@ export interface IssuedTicket {
   issuedMs: number
   expiresMs: number | undefined
   once: boolean
+  /** The IDs of the private folders that it grants. Such a ticket is for one use. */
+  folders?: readonly string[] | undefined
   /** Of the cluster secret when it was issued. */
   generation: number
   /** Of a single-use ticket: who may retry it, and whether that machine's role has been assigned. */
@@ -18,7 +20,7 @@ export interface IssuedTicket {
   isAssigned: boolean
 }
 
-export const refusals = ['unknown', 'expired', 'used', 'rotated', 'no admin', 'forgotten', 'full'] as const
+export const refusals = ['unknown', 'expired', 'used', 'rotated', 'no admin', 'forgotten', 'full', 'storage'] as const
 export type Refusal = (typeof refusals)[number]
 
 export interface IssuerState {
@@ -44,6 +46,7 @@ export function decideRedemption(
   const end = endOf(isRetry ? { ...ticket, usedBy: undefined } : ticket, issuer)
   if (end) return { refusal: end }
   if (standing === 'forgotten') return { refusal: isRetry ? 'used' : 'forgotten' }
+  if (standing === 'storage' && ticket.folders) return { refusal: 'storage' }
   const present = standing === 'left' ? undefined : standing
   if (isRetry && ticket.isAssigned) return present ? { role: present } : { refusal: 'used' }
   // Admin is the default, so an earlier ticket for it may not have named it.

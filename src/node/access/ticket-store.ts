@@ -1,10 +1,13 @@
 // The tickets that this machine has issued, by the hash of their token. They are in the table of members, so they end when the
 // machine leaves its cluster.
+
 import { sha256 } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
 import type { Table } from '../../core/ports.ts'
 import { roles } from '../../core/rights.ts'
-import { count, flag, map, maybe, message, peerId, word } from '../../core/shapes.ts'
+import { count, flag, list, map, maybe, message, peerId, text, word } from '../../core/shapes.ts'
 import { NodeError } from '../../home/errors.ts'
+import { grantsMax } from '../../net/secrets/invite.ts'
 import { ticketLimits } from './limits.ts'
 import { endOf, type IssuedTicket, type IssuerState } from './ticket-rules.ts'
 
@@ -18,6 +21,7 @@ const rows = message(
     usedBy: maybe(peerId),
     isAssigned: flag,
     namesRole: maybe(flag),
+    folders: maybe(list('list of folders', text('id', limits.folderWriterCharactersMax), grantsMax)),
   }),
   { refuse: (what) => new NodeError('HOME_INVALID', `a stored invite has ${what}`) },
 )
@@ -41,7 +45,9 @@ export class TicketStore {
   }
 
   put(token: Uint8Array, ticket: IssuedTicket): Promise<void> {
-    return this.#table.write([{ put: rowOf(token), value: rows.encode({ namesRole: undefined, ...ticket }) }])
+    return this.#table.write([
+      { put: rowOf(token), value: rows.encode({ namesRole: undefined, folders: undefined, ...ticket }) },
+    ])
   }
 
   /** Deletes old tickets that have ended, and recent ones too if there is no room. */

@@ -13,6 +13,7 @@ import { codeOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { folderName } from '../../core/input/names.ts'
 import type { ChangeOptions } from '../../folders/ignore/protection.ts'
+import { typedIdOf } from '../../folders/namesakes.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { NodeError } from '../../home/errors.ts'
 import { version } from '../../home/version.ts'
@@ -83,7 +84,9 @@ async function* perform(outer: Access, { name, operation }: (typeof table)[numbe
     requireArguments(args, special?.args ?? ['name', ...rule.args])
     if (special) return yield* special.run(access, args)
     requireRelative(args)
-    await openFolder(access, args.name, rule.use)
+    const folder = await openFolder(access, args.name, rule.use)
+    // The refusal of an ambiguous name would list folders that the device may not know of.
+    if (operation.path === 'folder/restore') args.name = typedIdOf(folder.options.id)
     const first = fields.map((field) => (field === operation.body ? untilAborted(args[field], signal) : args[field]))
     const owner = name.slice(0, -1).reduce((object, key) => Reflect.get(object, key), access.peer as object)
     const change: ChangeOptions = { signal, protectsRules: true }
@@ -142,7 +145,7 @@ async function* status({ peer }: Access): AsyncGenerator<Pick<Status, 'name' | '
 
 async function* list({ peer, grant, signal }: Access): AsyncGenerator<ListedFolder> {
   for await (const { name, id, files, size, private: isPrivate } of peer.folders.list({ signal }))
-    if (covers(grant, id ?? name)) yield { name, path: null, files, size, private: isPrivate }
+    if (covers(grant, isPrivate ? id! : name)) yield { name, path: null, files, size, private: isPrivate }
 }
 
 async function* statuses(access: Access, { name }: Args): AsyncGenerator<FolderInfo> {

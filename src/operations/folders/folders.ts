@@ -2,7 +2,7 @@
 // operation, and returns the shapes of the API.
 
 import { basename, sep } from 'node:path'
-import type { FolderInfo } from '../../api/folders.ts'
+import type { FolderInfo, ListedFolder } from '../../api/folders.ts'
 import type { PeerFolders } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -19,6 +19,7 @@ import type { ShareOptions } from '../../folders/folders-deps.ts'
 import { attributesBelow } from '../../folders/map/attributes.ts'
 import { originalOf } from '../../folders/map/conflict-names.ts'
 import { Nodes } from '../../folders/map/nodes.ts'
+import { typedIdOf } from '../../folders/namesakes.ts'
 import { readPolicies, readPolicyOf, setReadPolicy } from '../../folders/objects/read-policy.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { type FolderStatus, statusOfFolder } from '../../folders/status.ts'
@@ -39,6 +40,7 @@ import { folderBrowse } from './browse.ts'
 import { comparisonOf, folderChecks, shownChecks } from './checks.ts'
 import { requireReplicated } from './copies.ts'
 import { folderFiles } from './files.ts'
+import { checkNewName, folderHidden } from './hidden.ts'
 import { changeOf, folderHistory } from './history.ts'
 import { Listings } from './listings.ts'
 import { localOptions, readSelection, selectionIn, withDirectory } from './local-options.ts'
@@ -87,7 +89,8 @@ function openings(deps: Deps): Pick<PeerFolders, 'create' | 'share' | 'open' | '
     create: (name, { keepMs = times.folderKeepMs, ...options } = {}) =>
       operations.run(options, async (signal) => {
         const wish = { name, path: undefined, keepMs: validKeepMs(keepMs) }
-        return { name: await share({ ...wish, mode: 'both', signal }, options.private) }
+        const warning = await checkNewName(deps, name, { isEmptyDirectory: false, yes: options.yes, signal })
+        return { name: await share({ ...wish, mode: 'both', signal }, options.private), ...warning }
       }),
     share: (path, { name = basename(path), keepMs = times.folderKeepMs, mode = 'both', lean, ...options } = {}) =>
       operations.run(options, async (signal) => {
@@ -98,8 +101,14 @@ function openings(deps: Deps): Pick<PeerFolders, 'create' | 'share' | 'open' | '
           throw new FilesError('NOT_DIRECTORY', `'${path}' is not a folder; put it into one, and share that`)
         await requireOutside(deps, real)
         const wish = { name: folderName(name), path: real, keepMs: validKeepMs(keepMs), mode, lean }
-        const hasEntries = (await environment.hasEntries?.(real)) ?? false
-        return { name: await share({ ...wish, hasEntries, signal }, options.private), path: real }
+        const hasEntries = await environment.hasEntries?.(real)
+        const check = { isEmptyDirectory: hasEntries === false, yes: options.yes, signal }
+        const warning = await checkNewName(deps, wish.name, check)
+        return {
+          name: await share({ ...wish, hasEntries: hasEntries ?? false, signal }, options.private),
+          path: real,
+          ...warning,
+        }
       }),
     open: (name, path, { mode = 'both', only, lean, ...options } = {}) =>
       operations.run(options, async (signal) => {
@@ -177,18 +186,8 @@ function folderMethods(deps: Deps): PeerFolders {
     fullStatusOf(deps, folder, { signal, measures })
   return {
     ...openings(deps),
-    list: (options = {}) =>
-      operations.stream(options, async function* (signal) {
-        const folders = needFolders()
-        const open = new Set(folders.all())
-        for await (const { name, ids } of folders.known({ signal })) {
-          const found = folders.get(name)
-          const folder = found && privateIdIn(found.ids) === privateIdIn(ids) ? found : undefined
-          if (folder) open.delete(folder)
-          yield listed(name, folder, ids)
-        }
-        for (const folder of open) yield listed(folder.options.name, folder, folder.ids)
-      }),
+    list: (options = {}) => operations.stream(options, (signal) => listFolders(needFolders(), signal)),
+    hidden: folderHidden(deps),
     status: (name, { disk = false, ...options } = {}) =>
       operations.stream(options, async function* (signal) {
         const folders = needFolders()
@@ -215,6 +214,7 @@ function folderMethods(deps: Deps): PeerFolders {
     ...localOptions(deps),
     remove: (name, options = {}) =>
       operations.run(options, async (signal) => {
+        await needFolders().requireUnambiguous(name, { signal })
         const open = needFolders().get(name)
         if (open) deps.mounts().requireNone(open)
         await needFolders().end(name, { signal })
@@ -272,15 +272,27 @@ function retentionOf({ retention, others }: OpenFolder): Pick<FolderInfo, 'keepM
 
 const privateIdIn = (ids: readonly string[]): string | undefined => ids.find(isPrivateId)
 
-function listed(name: string, folder: OpenFolder | undefined, ids: readonly string[]) {
-  const top = folder?.state.state.top
-  const id = privateIdIn(ids)
-  return {
-    name,
-    path: folder?.options.path ?? null,
-    files: folder ? (top?.files ?? 0) : null,
-    size: folder ? (top?.bytes ?? 0) : null,
-    ...(id !== undefined && { private: true, id }),
+async function* listFolders(folders: AllFolders, signal: AbortSignal): AsyncGenerator<ListedFolder> {
+  const open = new Set(folders.all())
+  const all: { name: string; ids: readonly string[]; folder: OpenFolder | undefined }[] = []
+  for await (const { name, ids } of folders.known({ signal })) {
+    const id = privateIdIn(ids)
+    const folder = id === undefined ? folders.plain.get(name) : folders.get(id)
+    if (folder) open.delete(folder)
+    all.push({ name, ids, folder })
+  }
+  for (const folder of open) all.push({ name: folder.options.name, ids: folder.ids, folder })
+  const byName = Map.groupBy(all, ({ name }) => name)
+  for (const { name, ids, folder } of all) {
+    const [top, id] = [folder?.state.state.top, privateIdIn(ids)]
+    yield {
+      name,
+      path: folder?.options.path ?? null,
+      files: folder ? (top?.files ?? 0) : null,
+      size: folder ? (top?.bytes ?? 0) : null,
+      ...(id === undefined ? byName.get(name)!.length > 1 && { id: typedIdOf(ids[0]!) } : { private: true, id }),
+      ...(folders.private.all().some((one) => one.id === id && one.access !== 'write') && { readOnly: true }),
+    }
   }
 }
 

@@ -54,6 +54,8 @@ export function folderHistory(
           throw new NodeError('REQUEST_INVALID', '--affected-only needs --snapshot, and restores in place, without -o')
         if (options.locked && output === undefined)
           throw new NodeError('REQUEST_INVALID', '--locked writes a copy; say where with -o')
+        // Locked states must stay readable without the cluster's records.
+        if (!options.locked) await needFolders().requireUnambiguous(name, { signal })
         if (output === undefined) return await restoreInPlace({ folders: needFolders(), clock }, name, request)
         if (request.dryRun || request.skipUnavailable)
           throw new NodeError(
@@ -65,6 +67,7 @@ export function folderHistory(
       }),
     purge: (name, file, options = {}) =>
       operations.run(options, async (signal) => {
+        await needFolders().requireUnambiguous(name, { signal })
         const versions = await needFolders().history.purge(name, pathOf(file), signal)
         const snapshots = await snapshotsAfterPurge(needFolders(), name, pathOf(file), signal)
         const folder = needFolders().get(name)

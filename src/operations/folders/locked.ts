@@ -1,5 +1,6 @@
 // What this machine keeps because of locks, and writing it out. None of it needs the folder, or a membership.
 // src/folders/locks/locked-folder.ts reads the states.
+
 import type { RestoredFolder } from '../../api/folder-restore.ts'
 import type { LockedData, LockedFolderInfo } from '../../api/folder-snapshots.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -14,6 +15,7 @@ import { hasBrokenLock } from '../../folders/locks/state-locks.ts'
 import { Nodes } from '../../folders/map/nodes.ts'
 import type { RestoreStep } from '../../folders/map/restore.ts'
 import type { Directory } from '../../folders/map/types.ts'
+import { typedIdOf } from '../../folders/namesakes.ts'
 import { findListed } from '../../folders/snapshots/labels.ts'
 import type { Components } from '../../node/assemble.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
@@ -68,7 +70,7 @@ export function lockedFolders(
   return lockedHere(components).flatMap(({ id, name }) => {
     const { readable } = isPrivateId(id) ? sealed : store
     const folder = new LockedFolder({ pool: poolOf(components, id), readable, fetcher, keys }, id, options)
-    return [id, name].includes(wanted) || folder.states.some((one) => one.name === wanted) ? folder : []
+    return [id, typedIdOf(id), name].includes(wanted) || folder.states.some((one) => one.name === wanted) ? folder : []
   })
 }
 

@@ -12,6 +12,7 @@ export function folderMerge({ operations, needFolders }: FolderFilesDeps): PeerF
     operations.run(options, async (signal) => {
       const folders = needFolders()
       folders.plain.guard.requireRight('removeFolder')
+      for (const typed of [name, folderName(into)]) await folders.requireUnambiguous(typed, { signal })
       using source = await folders.read(name, signal)
       using target = await folders.read(folderName(into), signal)
       const both = [source.folder, target.folder] as const
@@ -22,13 +23,13 @@ export function folderMerge({ operations, needFolders }: FolderFilesDeps): PeerF
       const periods = both.map(({ retention }) => retention.keepMs)
       if (periods[0] !== periods[1])
         for (const { options } of both)
-          await folders.setRetention(options.name, { keepMs: Math.max(...periods) }, { signal })
+          await folders.plain.setRetention(options.name, { keepMs: Math.max(...periods) }, { signal })
       await folders.plain.names.merge(from.name, to.name, { signal })
       // Nobody may have the first one open.
       const root = source.folder.state.cid
-      if (root) await folders.write(to.name, signal, (folder) => folder.state.join(root, { signal }))
+      if (root) await folders.plain.write(to.name, signal, (folder) => folder.state.join(root, { signal }))
       const closed = from.path !== undefined && to.path !== undefined && { closed: from.path }
-      return { name: to.name, path: folders.get(to.name)?.options.path ?? '', ...closed }
+      return { name: to.name, path: folders.plain.get(to.name)?.options.path ?? '', ...closed }
     })
 }
 

@@ -66,10 +66,10 @@ export async function restoreInPlace(
   })
   const { changes: _, ...restored } = { ...placeOf(folder, names), ...report }
   if (names.length === 0 && (await folder.disk.wasRemoved?.())) {
-    const { name, path, mode, only, lean } = folder.options
+    const { path, mode, only, lean } = folder.options
     // Opened anew, it knows nothing of what lay there, and takes nothing for deleted. Nobody may interrupt it half-way.
-    await folders.close(name)
-    await folders.join({ name, path, mode, only, lean })
+    await folders.close(typed)
+    await folders.join({ name: typed, path, mode, only, lean })
     return { ...restored, files: folder.state.state.top?.files ?? 0 }
   }
   const written = async (signal: AbortSignal): Promise<void> => await folder.disk.untilWritten?.({ signal })

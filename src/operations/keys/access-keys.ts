@@ -350,9 +350,10 @@ export class AccessKeys implements PeerKeys {
     const found = new Set<string>()
     for (const name of typed.map((one) => String(one).normalize('NFC'))) {
       const id = (await folders.privateOf(name, { signal }))?.id
-      if (!id && (isPrivateId(name) || !(await folders.isPlain(name, { signal }))))
+      const folder = id ?? (!isPrivateId(name) && (await folders.plainName(name, { signal })))
+      if (!folder)
         throw new FoldersError('FOLDER_UNKNOWN', `there is no folder '${name}'; 'potluck folder create' makes one`)
-      found.add(id ?? name)
+      found.add(folder)
     }
     return [...found]
   }

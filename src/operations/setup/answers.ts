@@ -1,17 +1,17 @@
 // Brings a peer into agreement with the answers of `potluck setup`. It uses only public operations, so the peer may be another
 // process. Each step first checks whether it is needed, so a setup that failed or was interrupted can be repeated.
-import { readdir, realpath, stat } from 'node:fs/promises'
-import { basename, resolve } from 'node:path'
+
+import { realpath } from 'node:fs/promises'
+import { resolve } from 'node:path'
 import type { Joined } from '../../api/cluster.ts'
 import type { Peer } from '../../api/operations.ts'
 import type { SetupChange, SetupOptions, SetupResult } from '../../api/setup.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
-import { codeOf } from '../../base/errors.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { times } from '../../core/times.ts'
 import { parseSetting } from '../../home/config.ts'
 import { describeError, NodeError } from '../../home/errors.ts'
 import { decodeInvite } from '../../net/secrets/invite.ts'
+import { addFolder, type FolderQuestions, requireDirectory } from './folders.ts'
 
 /** Finds what is wrong without a peer. `mayReceive`: a missing directory may be meant for a folder of the cluster. */
 export async function checkAnswers(
@@ -28,15 +28,6 @@ export async function checkAnswers(
     throw new NodeError('REQUEST_INVALID', 'this invite is for a storage machine, which has no folders of its own')
   if (disk !== undefined) await requireDirectory(disk, false)
   for (const path of share) await requireDirectory(path, mayReceive)
-}
-
-async function requireDirectory(path: string, mayBeMissing: boolean): Promise<void> {
-  const isUsable = await stat(path).then(
-    (found) => found.isDirectory(),
-    (error) => mayBeMissing && path !== '' && codeOf(error) === 'ENOENT',
-  )
-  if (!isUsable)
-    throw new NodeError('REQUEST_INVALID', `'${path}' is not a directory; mount its disk, or create it first`)
 }
 
 export function isStorageTicket(line: string | undefined): boolean {
@@ -63,6 +54,7 @@ export async function applyAnswers(
   peer: Peer,
   { invite, name, presence, disk, share = [], alerts, signal }: SetupOptions,
   clock: Clock,
+  questions?: FolderQuestions,
 ): Promise<Pick<SetupResult, 'changed' | 'joined' | 'unconfirmed'>> {
   const changed: SetupChange[] = []
   const settings = await peer.config()
@@ -89,12 +81,14 @@ export async function applyAnswers(
     changed.push({ what: 'alerts', value: value ?? 'off', ...(why && { why }) })
   }
   for (const path of share)
-    changed.push(...(await addFolder(peer, await realpath(path).catch(() => resolve(path)), signal)))
+    changed.push(
+      ...(await addFolder(peer, await realpath(path).catch(() => resolve(path)), { clock, questions, signal })),
+    )
   await peer.overview.setup({ step: 'done', signal })
   return { changed, ...(joined ? { joined } : joins && { unconfirmed: true }) }
 }
 
-/** A member joins again only if no member accepts it, and never with an old secret. `try`: they may merely be asleep. Throws IN_CLUSTER. */
+/** A member joins again only for folders or if no member accepts it, and never with an old secret. `try`: they may merely be asleep. Throws IN_CLUSTER. */
 async function mustJoin(
   peer: Peer,
   line: string,
@@ -111,39 +105,23 @@ async function mustJoin(
         'IN_CLUSTER',
         `this machine has joined another cluster, and setup never leaves one; run 'potluck ${isOutside ? 'join LINE' : 'leave'}' first, or use another --home`,
       )
-    if (!isOwn || isOutside) return true
+    if (!isOwn || isOutside || (await grantsMore(peer, line, signal))) return true
     const others = (await Array.fromAsync(peer.members({ signal })).catch(() => [])).filter(({ self }) => !self)
     if (others.some(({ used }) => used !== null)) return false
     if (clock.monotonicMs() > untilMs) return others.length > 0 && 'try'
   }
 }
 
+/** Whether the invite grants a private folder that this machine cannot write yet. */
+async function grantsMore(peer: Peer, line: string, signal: AbortSignal | undefined): Promise<boolean> {
+  const invite = decodeInvite(line.trim())
+  if (!('token' in invite) || !invite.grants) return false
+  const folders = await Array.fromAsync(peer.folders.list({ signal }))
+  return !invite.grants.every((end) => folders.some(({ id, readOnly }) => id?.endsWith(end) && !readOnly))
+}
+
 async function addDisk(peer: Peer, path: string, signal: AbortSignal | undefined): Promise<SetupChange[]> {
   for await (const known of peer.disks.list({ signal })) if (known.path === path && !known.home) return []
   const { known, home } = await peer.disks.add(path, { signal })
   return known && home ? [] : [{ what: 'disk', value: path }]
-}
-
-/** Files of this machine are never merged into another folder that merely has the same name. */
-async function addFolder(peer: Peer, path: string, signal: AbortSignal | undefined): Promise<SetupChange[]> {
-  const [folders, name] = [await Array.fromAsync(peer.folders.list({ signal })), basename(path).normalize('NFC')]
-  if (folders.some((folder) => folder.path === path)) return []
-  const namesake = folders.find((folder) => folder.name === name)
-  if (!namesake) {
-    await requireDirectory(path, false)
-    await peer.folders.share(path, { signal })
-    return [{ what: 'share', value: path }]
-  }
-  // Its disk is missing, and it opens by itself when that is back.
-  const { findings = [] } = await peer.status({ signal })
-  if (findings.some(({ cause, folder }) => cause === 'unopened' && folder === name)) return []
-  if (namesake.path !== null || (await readdir(path).catch(() => [])).length > 0) {
-    const merge = `, and 'potluck folder open ${shellWord(name)} ${shellWord(path)}' merges the two`
-    throw new NodeError(
-      'REQUEST_INVALID',
-      `the cluster has a folder ${name} already: 'potluck folder share ${shellWord(path)} --name NAME' shares this one apart${namesake.path === null ? merge : ''}`,
-    )
-  }
-  await peer.folders.open(name, path, { signal })
-  return [{ what: 'open', value: path }]
 }

@@ -1,5 +1,6 @@
 // Inviting a friend's machine: a ticket for a storage machine in a zone of its own, and, only if asked for, the two changes that
 // usually go with it. It composes `invite`, `folder/set` and `config`.
+
 import type { FriendPreview, Invited, InviteOptions } from '../../api/cluster.ts'
 import type { Peer } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -8,6 +9,7 @@ import { defaultZone } from '../../core/member.ts'
 import { disclosureOf, isRendezvous } from '../../core/rendezvous.ts'
 import { parseSetting } from '../../home/config.ts'
 import { NodeError } from '../../home/errors.ts'
+import { requireMayGrant } from '../invited-folders.ts'
 
 export async function previewFriend(peer: Peer, { signal }: Abortable): Promise<FriendPreview> {
   const folders: FriendPreview['folders'] = []
@@ -24,14 +26,15 @@ export async function previewFriend(peer: Peer, { signal }: Abortable): Promise<
 }
 
 async function plainFolders(peer: Peer, options: Abortable): Promise<string[]> {
-  return (await Array.fromAsync(peer.folders.list(options))).flatMap((one) => (one.private ? [] : one.name))
+  return (await Array.fromAsync(peer.folders.list(options))).flatMap((one) => (one.private ? [] : (one.id ?? one.name)))
 }
 
 /** Returns the zone. Throws REQUEST_INVALID and CONFIG_INVALID. */
 export async function checkFriend(
   peer: Peer,
-  { friend, rendezvous, hub, role = 'storage', zone }: InviteOptions,
+  { friend, rendezvous, hub, role = 'storage', zone, folders }: InviteOptions,
 ): Promise<string> {
+  requireMayGrant({ friend, folders })
   if (friend === undefined) throw new NodeError('REQUEST_INVALID', "'convert' and 'rendezvous' go with 'friend'")
   if (hub || role !== 'storage' || zone !== undefined)
     throw new NodeError(

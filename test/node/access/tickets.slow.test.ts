@@ -39,7 +39,7 @@ test('a ticket line survives pasting, and has the network key only for a relay',
   const line = encodeTicket(direct)
   assert.match(line, /^potluck2-[\w-]+$/)
   const mail = `Hello,\n> ${line.match(/.{1,30}/g)!.join('\n> ')}\nBye`
-  const absent = { zone: undefined, further: undefined, cluster: undefined }
+  const absent = { zone: undefined, further: undefined, cluster: undefined, grants: undefined }
   assert.deepEqual(decodeInvite(mail), { ...direct, ...absent, networkKey: undefined })
   assert.throws(() => decodeInvite(line.slice(0, -2)), /damaged/)
   assert.throws(() => decodeInvite(`${line} ${encodeTicket({ ...direct, role: 'admin' })}`), /several/)

@@ -1,0 +1,85 @@
+// The questions about private folders that `setup`, `invite`, `ui --pair` and `folder share` ask on a terminal. No answer grants
+// access by default.
+import { readdir } from 'node:fs/promises'
+import { homedir } from 'node:os'
+import { basename, join } from 'node:path'
+import type { HiddenFolder } from '../../api/folder-access.ts'
+import type { ListedFolder } from '../../api/folders.ts'
+import type { SetupChange } from '../../api/setup.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { shellWord } from '../../base/shell-word.ts'
+import { NodeError } from '../../home/errors.ts'
+import { hiddenText, possibleNamesake } from '../../operations/folders/hidden-text.ts'
+import { type FolderQuestions, listHidden } from '../../operations/setup/folders.ts'
+import { agrees, isInteractive } from '../agree.ts'
+import type { OnPeer } from '../define.ts'
+import { oneLine } from '../output.ts'
+
+export function folderQuestions({ peer, output, signal }: OnPeer): FolderQuestions {
+  return {
+    async sharesAnyway(name: string, hidden: readonly HiddenFolder[]) {
+      output.warn(oneLine(possibleNamesake(name, hidden)))
+      return (await agrees('Create a separate folder of that name instead?', signal)) === true
+    },
+    async wantsPrivate(name) {
+      const members = await Array.fromAsync(peer.members({ signal }))
+      if (!members.some(({ role, state }) => role === 'storage' && state === 'joined')) return false
+      const question = `Only private folders get a copy at your friend's. Make ${name} private? Other machines then need a grant to read it.`
+      return (await agrees(oneLine(question), signal, { byDefault: true })) === true
+    },
+  }
+}
+
+/** The option `yes` for a new folder. Throws CONFIRMATION_NEEDED if the user declines. */
+export async function confirmNewFolder(on: OnPeer, name: string): Promise<true | undefined> {
+  const hidden = isInteractive() ? await listHidden(on.peer, { name, signal: on.signal }) : []
+  if (hidden.length === 0) return undefined
+  if (await folderQuestions(on).sharesAnyway(name, hidden)) return true
+  throw new NodeError('CONFIRMATION_NEEDED', 'no folder was created')
+}
+
+/** Asks for each folder, and returns the IDs of those that were chosen. */
+export async function choosePrivate(
+  folders: readonly ListedFolder[],
+  recipient: string,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const chosen: string[] = []
+  for (const { name, id } of isInteractive() ? folders : []) {
+    const label = folders.some((other) => other.name === name && other.id !== id) ? `${name} (${id})` : name
+    if (await agrees(oneLine(`Give ${recipient} access to the private folder ${label}?`), signal)) chosen.push(id!)
+  }
+  return chosen
+}
+
+/** After a join: proposes a directory for each private folder that has none, and names what is left. */
+export async function offerGranted({ peer, output, signal }: OnPeer): Promise<SetupChange[]> {
+  const changes: SetupChange[] = []
+  for (const folder of await Array.fromAsync(peer.folders.list({ signal }))) {
+    if (!folder.private || folder.files !== null) continue
+    const path = join(homedir(), basename(folder.name))
+    // Another machine has chosen the name, and programs run what they find in dot directories.
+    const mayOffer = isInteractive() && !basename(path).startsWith('.') && (await isUnused(path))
+    const opened =
+      mayOffer &&
+      (await agrees(oneLine(`Put the folder ${folder.name} in ${path}?`), signal, { byDefault: true })) &&
+      (await peer.folders.open(folder.id!, path, { signal }).catch((error) => output.warn(sentenceOf(error))))
+    const command = `potluck folder open ${shellWord(folder.name)} DIRECTORY`
+    if (opened) changes.push({ what: 'open', value: opened.path })
+    else
+      output.say(oneLine(`this machine can read the private folder ${folder.name}; '${command}' puts it on this disk`))
+  }
+  await sayHidden({ peer, output, signal })
+  return changes
+}
+
+export async function sayHidden({ peer, output, signal }: OnPeer): Promise<void> {
+  const hidden = await listHidden(peer, { signal })
+  if (hidden.length > 0) output.say(oneLine(hiddenText(hidden)))
+}
+
+const isUnused = (path: string): Promise<boolean> =>
+  readdir(path).then(
+    (names) => names.length === 0,
+    (error: unknown) => codeOf(error) === 'ENOENT',
+  )

@@ -1,0 +1,37 @@
+// Folders that have the same name. Only readers know a private folder's name, so the cluster cannot keep it unique, and each folder
+// also has an ID that users can type. Pure.
+import { isPrivateId } from '../rights/statement.ts'
+import { FoldersError } from './errors.ts'
+
+const plainPrefix = 'plain-'
+const plainId = /^plain-[\w-]{16}$/
+
+/** A plain folder's ID gets a prefix, because it can begin with a hyphen. */
+export const typedIdOf = (id: string): string => (isPrivateId(id) ? id : plainPrefix + id)
+
+export const plainIdIn = (typed: string): string | undefined =>
+  plainId.test(typed) ? typed.slice(plainPrefix.length) : undefined
+
+export interface Namesake {
+  id: string
+  /** Its directory on this machine. */
+  path?: string | undefined
+}
+
+export function ambiguousName(name: string, folders: readonly Namesake[]): FoldersError {
+  const choices = folders.map(
+    ({ id, path }) => `${typedIdOf(id)} (${path === undefined ? 'no directory here' : `at ${path}`})`,
+  )
+  return new FoldersError(
+    'FOLDER_EXISTS',
+    `several folders are called '${name}'; use an ID in place of the name: ${choices.join(' or ')}`,
+  )
+}
+
+/** For a machine that shared `path` before it could read the private folder of that name. */
+export function takenByNamesake(name: string, { id, path }: Namesake): FoldersError {
+  return new FoldersError(
+    'FOLDER_EXISTS',
+    `several folders are called '${name}', and ${typedIdOf(id)} is open here${path === undefined ? '' : ` at ${path}`}. If that one was shared by mistake, run 'potluck folder rm ${typedIdOf(id)}' on an admin, which keeps its files; 'potluck folder open' then merges them into the other`,
+  )
+}
