@@ -1,5 +1,5 @@
 // What members send each other and keep on disk is declared once, as a shape: it has the type, turns a value into what DAG-CBOR
-// encodes, and checks whatever comes back, field by field, each of bounded length. Pure.
+// encodes, and checks it in both directions, field by field, each of bounded length. Pure.
 //
 // Shapes may grow: a field added at the end, and `maybe` there, is passed over by older peers and undefined from them.
 
@@ -219,19 +219,33 @@ function variants<T>(
   }
 }
 
+/** The size of a value as bytes, whether or not it is within its limits. */
+export function encodedSize<T>(shape: Shape<T>, value: T): number {
+  return encodeCbor(shape.pack(value)).byteLength
+}
+
 export interface Message<T> {
+  /** Throws for every value that `decode` would refuse, with the same error code. */
   encode(value: T): Uint8Array
   /** Throws what the message's `refuse` makes. */
   decode(bytes: Uint8Array): T
 }
 
-/** A shape as bytes, of `bytesMax` at most when they are read: what others send must have a bound. */
+/** A shape as bytes, of `bytesMax` at most: what others send must have a bound. */
 export function message<T>(
   shape: Shape<T>,
   { bytesMax = Number.POSITIVE_INFINITY, refuse }: { bytesMax?: number; refuse: Refuse },
 ): Message<T> {
+  // The sentences of `refuse` blame the sender or the disk.
+  const refuseOwn: Refuse = (what) => Object.assign(refuse(what), { message: `cannot store or send ${what}` })
   return {
-    encode: (value) => encodeCbor(shape.pack(value)),
+    encode(value) {
+      const packed = shape.pack(value)
+      shape.read(packed, refuseOwn)
+      const bytes = encodeCbor(packed)
+      if (bytes.byteLength > bytesMax) throw refuseOwn(`${bytes.byteLength} bytes; the limit is ${bytesMax}`)
+      return bytes
+    },
     decode(bytes) {
       if (bytes.byteLength > bytesMax) throw refuse(`${bytes.byteLength} bytes, which is too much`)
       let packed: unknown

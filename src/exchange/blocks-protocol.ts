@@ -31,8 +31,11 @@ const cidBytesMax = 256
 
 export const questionBytesMax = limits.blocksRequestWantsMax * cidBytesMax
 
-/** One frame. */
+/** One frame. Throws for more than a peer would read. */
 export function encodeQuestion(question: Question, cids: CID[]): Uint8Array {
+  const sizeBytes = cids.reduce((sum, { bytes }) => sum + bytes.byteLength, 1)
+  if (cids.length > limits.blocksRequestWantsMax || sizeBytes > questionBytesMax)
+    throw new RangeError(`cannot ask for ${cids.length} blocks in ${sizeBytes} bytes at once`)
   return frameOf([Uint8Array.of(kinds[question]), ...cids.map((cid) => cid.bytes)])
 }
 

@@ -78,6 +78,7 @@ function unmarked(addresses: readonly string[]): Pick<Claim, 'addresses' | 'pres
 
 /** Signs a claim of this peer. */
 export function signClaim(signer: Signer, claim: Claim): ClaimEntry {
+  if (!isZone(claim.zone)) throw refuse('a bad zone')
   const bytes = seal(signer, bodies.encode({ kind: 'claim', ...claim, addresses: markedAddresses(claim) }))
   return { kind: 'claim', peer: claim.peer, author: claim.peer, claim, bytes, id: idOf(bytes) }
 }

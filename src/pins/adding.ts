@@ -1,5 +1,6 @@
 // Pinning: adds a wish to a pin's record, and keeps the content here until the wish ends or the copy is given up.
 // Content that is larger than a group is divided into groups first.
+
 import type { CID } from 'multiformats/cid'
 import { toString as bytesToString } from 'uint8arrays/to-string'
 import { sentenceOf } from '../base/errors.ts'
@@ -8,7 +9,7 @@ import { PinsError } from './errors.ts'
 import { isUneven } from './groups/placement.ts'
 import type { SetBuilder } from './groups/set-builder.ts'
 import type { Parts } from './parts.ts'
-import { encodePin, type Pin, pinKey, pinOf, type Wish, withLabel, withoutWishes, withWish } from './pin.ts'
+import { cutLabel, encodePin, type Pin, pinKey, pinOf, type Wish, withLabel, withoutWishes, withWish } from './pin.ts'
 import type { PinOptions } from './types.ts'
 
 const wishIdBytes = 12
@@ -25,7 +26,7 @@ export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promi
   const endsMs = expiresMs === undefined ? undefined : Math.max(0, Math.round(time.atMs(expiresMs)))
   const by = membership.self
   const wish = { id, by, copies, expiresMs: endsMs, offload }
-  const label = { name: options.label, by, atMs: Math.max(0, Math.round(time.nowMs())) }
+  const label = { name: options.label && cutLabel(options.label), by, atMs: Math.max(0, Math.round(time.nowMs())) }
   const wished = (pin: Pin | undefined) => withLabel(withWish(pin, cid, sizeBytes, wish, series), label)
   const pending = streamed ? undefined : { key, id, before: holdings.ownPin(key), hadRoot: holdings.hasRoot(key, cid) }
   // First here: should the process end before it is known that the record was written, that is found out later.

@@ -53,6 +53,12 @@ const copies: Shape<number> = {
   },
 }
 
+export const cutLabel = (name: string): string => name.slice(0, limits.pinLabelCharactersMax).toWellFormed()
+
+const folderName = text('name', limits.recordKeyBytesMax)
+/** Releases up to 0.4.0 stored the whole name of a folder here, and refuse one that is not cut. */
+const labelName: Shape<string> = { pack: cutLabel, read: (value, refuse) => cutLabel(folderName.read(value, refuse)) }
+
 const wish = row('wish', {
   /** Random; names the wish. */
   id: text('wish', limits.pinWishIdCharactersMax),
@@ -76,7 +82,7 @@ const series: Shape<Series> = row('series', {
 
 const label = row('label', {
   /** What people call it: the name of the file or folder that it was made from. */
-  name: maybe(text('name', limits.pinLabelCharactersMax)),
+  name: maybe(labelName),
   by: peer,
   /** Wall time when it was pinned. */
   atMs: count('time'),

@@ -48,7 +48,9 @@ export class BatchSigner {
         signed.resolve(write)
       }
     } catch (error) {
-      for (const { signed } of waiting) signed.reject(error)
+      // A write that cannot be encoded must not fail the others.
+      if (waiting.length > 1) for (const one of waiting) this.#signSome([one])
+      else waiting[0]!.signed.reject(error)
     }
   }
 }

@@ -1,23 +1,16 @@
 // Records as bytes: a write that its author signed, the set of siblings that replicas store and exchange, and the version
 // that callers hold in their hands as text. All are canonical DAG-CBOR, so equal sets have equal bytes and equal hashes.
+
 import { sameBytes } from '../base/bytes.ts'
 import { Lru } from '../base/lru.ts'
+import { encodeCbor } from '../core/cbor.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Signer } from '../core/ports.ts'
 import { bytes, count, flat, list, message, nullable, type Shape, text, tuple, word } from '../core/shapes.ts'
 import { invalid, RecordsError } from './errors.ts'
 import { pathBytesMax, signTogether } from './signatures.ts'
-import {
-  compareDots,
-  covers,
-  type Dot,
-  type Sibling,
-  type SiblingSet,
-  type Vector,
-  type Version,
-  type Write,
-} from './version.ts'
+import { compareDots, covers, type Dot, type SiblingSet, type Vector, type Version, type Write } from './version.ts'
 
 const signatureBytesMax = 128
 
@@ -121,19 +114,12 @@ const dotsAndWrite = tuple<readonly [readonly Dot[], Uint8Array]>(
   dots,
   bytes('write', limits.recordBodyBytesMax + 2 * signatureBytesMax + pathBytesMax),
 )
-const sibling: Shape<Sibling> = {
-  pack: ({ dots, write }) => dotsAndWrite.pack([dots, write.bytes]),
-  read(packed, refuse) {
-    const [dots, write] = dotsAndWrite.read(packed, refuse)
-    return { dots, write: decodeWrite(write) }
-  },
-}
 
 const siblingSet = message(
   tuple(
     'record',
     vector,
-    list('list of siblings', sibling, limits.recordSiblingsHeldMax),
+    list('list of siblings', dotsAndWrite, limits.recordSiblingsHeldMax),
     flat('list of past writes', { rank: count('rank'), id: writeId }, limits.recordPastIdsMax),
   ),
   { refuse: invalid },
@@ -141,12 +127,10 @@ const siblingSet = message(
 
 /** Throws RECORD_INVALID for one that nobody could read or send: what members tell, taken together, may be too much. */
 export function encodeSet(set: SiblingSet): Uint8Array {
-  const isTooMuch =
-    set.seen.size > limits.recordStoresMax ||
-    set.siblings.length > limits.recordSiblingsHeldMax ||
-    set.siblings.some(({ dots }) => dots.length > limits.recordDotsMax)
-  const bytes = siblingSet.encode([set.seen, set.siblings, set.past])
-  if (isTooMuch || bytes.byteLength > limits.recordSetBytesMax) throw invalid('more than one record can hold')
+  requireConsistent(set.siblings[0]?.write.key, set)
+  // Each write was checked when it was signed or decoded.
+  const bytes = siblingSet.encode([set.seen, set.siblings.map(({ dots, write }) => [dots, write.bytes]), set.past])
+  if (bytes.byteLength > limits.recordSetBytesMax) throw invalid('more than one record can hold')
   if (set.siblings[0]) remember(set.siblings[0].write.key, bytes, set)
   return bytes
 }
@@ -156,13 +140,17 @@ export function decodeSet(key: string, bytes: Uint8Array): SiblingSet {
   const known = lately.get(key)?.find((one) => sameBytes(one.bytes, bytes))
   if (known) return known.set
   const [seen, siblings, past] = siblingSet.decode(bytes)
+  const set = { seen, siblings: siblings.map(([dots, write]) => ({ dots, write: decodeWrite(write) })), past }
+  requireConsistent(key, set)
+  remember(key, bytes, set)
+  return set
+}
+
+function requireConsistent(key: string | undefined, { seen, siblings }: SiblingSet): void {
   for (const { dots, write } of siblings) {
     if (write.key !== key) throw invalid('a write of another key')
     if (!dots.every((dot) => covers(seen, dot))) throw invalid('a record that has not seen its own dots')
   }
-  const set = { seen, siblings, past }
-  remember(key, bytes, set)
-  return set
 }
 
 /** The last two values of a key: a write meets the old and the new bytes in several places, and decoding costs most of it. */
@@ -174,11 +162,12 @@ function remember(key: string, bytes: Uint8Array, set: SiblingSet): void {
   lately.set(key, before ? [{ bytes, set }, before] : [{ bytes, set }])
 }
 
-const version = message(tuple<readonly [Vector, readonly string[]]>('version', vector, writeIds), { refuse: invalid })
+const versionShape = tuple<readonly [Vector, readonly string[]]>('version', vector, writeIds)
+const version = message(versionShape, { refuse: invalid })
 
-/** A version as text, for callers. */
+/** A version as text, for callers. It is checked when it comes back: a read must succeed even if the owners' answers exceed the limits together. */
 export function versionText({ seen, writes }: Version): string {
-  return seen.size === 0 ? 'none' : Buffer.from(version.encode([seen, writes])).toString('base64url')
+  return seen.size === 0 ? 'none' : Buffer.from(encodeCbor(versionShape.pack([seen, writes]))).toString('base64url')
 }
 
 /** Throws VERSION_INVALID. */

@@ -14,6 +14,7 @@ import {
   nullable,
   row,
   type Shape,
+  sentence,
   type TypeOf,
   text,
   tuple,
@@ -116,7 +117,7 @@ export type Request = TypeOf<typeof request>
 
 const answer = maps('answer', 'type', {
   epoch: { claims },
-  refused: { code: text('code', 64), sentence: text('sentence', 4_096), hasLayouts: flag },
+  refused: { code: text('code', 64), sentence: sentence('sentence', 4_096), hasLayouts: flag },
   /** `isPartial`: the sender has not received all of the key's partition. */
   record: { set: nullable(set), isOwner: flag, isPartial: flag },
   /** `news`: what is here afterwards, null where it is what was sent or nothing was asked. */

@@ -1,7 +1,20 @@
 // What S3 knows about an object beyond its bytes, stored as the extension of its entry in the folder. Any member can write an
 // extension, so one that is invalid is treated like none: as a file that came from a disk.
 import { hash } from 'node:crypto'
-import { bytes, count, exactBytes, flag, flat, maybe, message, row, type TypeOf, text, word } from '../core/shapes.ts'
+import {
+  bytes,
+  count,
+  encodedSize,
+  exactBytes,
+  flag,
+  flat,
+  maybe,
+  message,
+  row,
+  type TypeOf,
+  text,
+  word,
+} from '../core/shapes.ts'
 import type { ObjectInfo } from '../operations/served/objects.ts'
 import { algorithms, base64, type Checksum } from './checksums.ts'
 import { S3Error } from './errors.ts'
@@ -39,9 +52,9 @@ export type Attributes = Omit<TypeOf<typeof attributesShape>, 'format'>
 export type StoredHeaders = Attributes['headers']
 
 export function encodeAttributes(attributes: Attributes): Uint8Array {
-  const encoded = stored.encode({ format: 's3', ...attributes })
+  const value = { format: 's3', ...attributes } as const
   const { multipart } = attributes
-  if (encoded.byteLength <= bytesMax || !multipart?.runs) return encoded
+  if (!multipart?.runs || encodedSize(attributesShape, value) <= bytesMax) return stored.encode(value)
   const runs = multipart.digests ? multipart.runs : undefined
   return encodeAttributes({ ...attributes, multipart: { ...multipart, runs, digests: undefined } })
 }

@@ -28,7 +28,7 @@ export function corsRulesIn(document: XmlElement): readonly CorsRule[] {
   const names = 'ID AllowedOrigin AllowedMethod AllowedHeader ExposeHeader MaxAgeSeconds'
   const rules = new Children(document, 'CORSRule').groups('CORSRule', names).map(ruleOf)
   if (rules.length === 0) throw malformedXml('the configuration needs a CORSRule')
-  // Decoding checks the methods and the limits.
+  // Encoding checks the methods and the limits.
   return corsRules.decode(corsRules.encode(rules))
 }
 

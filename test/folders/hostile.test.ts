@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { decode, encode } from '@ipld/dag-cbor'
 import type { CID } from 'multiformats/cid'
 import { silentLog } from '../../src/base/log.ts'
 import { Block, codecs } from '../../src/core/block.ts'
@@ -71,7 +72,10 @@ async function openFolder() {
 test('the name of a writer, which copies are called by, leads nowhere', async () => {
   const { hear, paths } = await openFolder()
   for (const writer of ['/../../.config/autostart/x', '\\..\\x', 'a\nb']) {
-    const top = await lying({ 'a.desktop': { live: [entryOf(writer, 1), entryOf(writer, 2)] } })
+    const honest = await lying({ 'a.desktop': { live: [entryOf('eve', 1), entryOf('eve', 2)] } })
+    const node = decode((await store.get(honest.names)).bytes)
+    for (const [dot] of node.rows[0][1][0]) dot[0] = writer
+    const top = { ...honest, names: await put(encode(node)) }
     await assert.rejects(hear({ vector: new Map([['eve', 2]]), top }), { code: 'FOLDER_INVALID' })
   }
   assert.deepEqual(await paths(), ['note'])

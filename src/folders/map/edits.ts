@@ -1,8 +1,11 @@
 // What somebody did on a disk, written into the map. An edit replaces only what was on that disk: what others wrote meanwhile stays
 // beside it. Whoever edits, deletes or renames a file gives the other contents of that name rows of their own, under the names by
 // which they are shown. Otherwise one of them would take the file's name.
+
 import { posix } from 'node:path'
 import { sameBytes } from '../../base/bytes.ts'
+import { limits } from '../../core/limits.ts'
+import { invalid } from '../errors.ts'
 import type { Edit } from '../types.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
 import { addEntry, emptyRow, endEntries, isSameContent, isSameDot, isSuspect, keyOfDot } from './entries.ts'
@@ -32,6 +35,9 @@ export async function editState(
   edits: readonly Edit[],
   author: Author,
 ): Promise<{ state: State; tags: (string | undefined)[]; stranded: Stranded[] }> {
+  // A join checks the depth, which no single node shows.
+  if (edits.some(({ path, now }) => now && path.split('/').length > limits.folderLevelsMax))
+    throw invalid('a path with too many levels')
   const editing = new Editing({ ...deps, form: state.form }, author, state.vector.get(author.writer) ?? 0)
   let { top } = state
   let index = 0

@@ -296,8 +296,6 @@ export class Nodes {
 
   async #save(node: Node, at: string, inIt: readonly Weight[], form: Form): Promise<Part> {
     const block = Block.of(codecs.dagCbor, nodes.encode(node))
-    // One name of which others tell more than can be kept: whoever reads it would refuse it, also here after the next start.
-    if (block.bytes.byteLength > 2 * limits.folderNodeBytes) nodes.decode(block.bytes)
     await this.put(block)
     this.#read.set(textOf(block.cid.bytes), { node, at, weight: decodedBytes(block.bytes) })
     const part = { cid: block.cid, ...sumOf(inIt) }

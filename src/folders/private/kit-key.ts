@@ -42,7 +42,12 @@ function bodyOf(part: string): Uint8Array | undefined {
 export function formatKitKey({ secret, id, addresses }: KitKey): string {
   const first = prefix + partOf([secret, base32.baseDecode(id)])
   const pieces = addresses.flatMap((address) => [Uint8Array.of(address.byteLength), address])
-  return addresses.length > 0 ? `${first}.${partOf(pieces)}` : first
+  const key = addresses.length > 0 ? `${first}.${partOf(pieces)}` : first
+  const isFramed = addresses.every(({ byteLength }) => byteLength > 0 && byteLength <= addressBytesMax)
+  if (!isFramed || key.length > charactersMax)
+    throw new FoldersError('RECOVERY_KEY_INVALID', 'these addresses do not fit into the key of a kit')
+  parseKitKey(key)
+  return key
 }
 
 /** As lenient as `parseRecoveryKey`. Throws RECOVERY_KEY_INVALID. */

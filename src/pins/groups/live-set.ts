@@ -1,6 +1,7 @@
 // The groups of a folder, as one machine knows them. The machine follows their records, keeps their manifests, and indexes
 // their blocks, so that it can tell which blocks of a new state are in no group yet and append those to its own groups.
 // coverage.ts decides what to append, and maintenance.ts what to rewrite.
+
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
@@ -11,7 +12,7 @@ import type { Lease } from '../../core/ports.ts'
 import type { Kind } from '../../core/walk.ts'
 import type { StoredSet } from '../folder-set.ts'
 import { prefixOfSet } from '../group-keys.ts'
-import { type GroupPin, mergePins } from '../pin.ts'
+import { cutLabel, type GroupPin, mergePins } from '../pin.ts'
 import { byHolders } from '../safety/deletion.ts'
 import type { GroupState } from '../safety/verdict.ts'
 import type { Entry, Sealing } from '../sealing.ts'
@@ -250,7 +251,11 @@ export class LiveSet implements StoredSet {
       missing: before.group.missing + (section === 'missing' ? count : 0),
       subject: subject?.toString() ?? before.group.subject,
     }
-    const stamped = { name: sealing ? undefined : label, by: self, atMs: Math.max(0, Math.round(time.nowMs())) }
+    const stamped = {
+      name: sealing ? undefined : cutLabel(label),
+      by: self,
+      atMs: Math.max(0, Math.round(time.nowMs())),
+    }
     const pin = { ...before, cid: built.root.toString(), sizeBytes, proven: [], label: stamped, group }
     await this.#store(key, pin, built, { isAppend: true, signal })
     this.#tails.appended(kind, key)
