@@ -77,8 +77,10 @@ export const limits = {
 
   /** DAG levels below a root: 1,024 links a node reach 2^60 bytes in 6 levels, HAMT 8 bits a level in 8 more. */
   dagDepthMax: 1_024,
-  /** A name of a directory entry in bytes: what file systems allow. Longer ones are kept in DAGs but cannot be exported. */
+  /** A name of a directory entry in bytes: what every file system allows. */
   nameBytesMax: 255,
+  /** The same in UTF-16 units on APFS, NTFS and exFAT. Longer ones are kept in DAGs but cannot be exported. */
+  nameUnitsMax: 255,
   /** Header of a CAR: some thousand roots. */
   carHeaderBytesMax: 1 * MiB,
 

@@ -52,6 +52,7 @@ export class FolderReplication implements AsyncDisposable {
       this.#scope.use(pool.gate(id, (signal, isLarge) => this.#mayFetch(signal, isLarge)))
     folder.state.mayUpgrade = () => this.set.isSealed || pool.upgrades.pending().length === 0
     folder.state.requireUpgraded = (feature, options) => pool.upgrades.requireForm3(feature, options)
+    folder.state.longNamesRefusal = (options) => pool.upgrades.longNamesRefusal(options)
     const expiry =
       folder.access === 'write' && !isView ? [new VersionExpiry(folder, deps), new HistoryBudget(folder, deps)] : []
     this.workers = [this.set.worker, ...expiry, this.#legacyWorker()]

@@ -1,7 +1,9 @@
 // The subpaths that a partial folder keeps on this machine: reading them as users type them, and matching them to the folder's names.
+
 import { limits } from '../core/limits.ts'
 import { FoldersError } from './errors.ts'
 import { folderLimits } from './limits.ts'
+import { isName } from './map/names.ts'
 import type { Nodes } from './map/nodes.ts'
 import type { Directory } from './map/types.ts'
 
@@ -25,9 +27,10 @@ function parseSubpath(subpath: string): string {
     throw refusal(`${shown} is absolute; give a path from the top of the folder, such as 2026/summer`)
   const names = subpath.split('/').filter((name) => name !== '' && name !== '.')
   if (names.includes('..')) throw refusal(`${shown} contains '..'; give a path from the top of the folder`)
-  const isImpossible = (name: string): boolean =>
-    name.includes('\0') || !name.isWellFormed() || Buffer.byteLength(name) > limits.nameBytesMax
-  if (names.length > limits.folderLevelsMax || names.some(isImpossible))
+  if (
+    names.length > limits.folderLevelsMax ||
+    !names.every((name) => isName(name) && name.length <= limits.nameUnitsMax)
+  )
     throw refusal(`${shown} cannot be a path in a folder`)
   return names.join('/')
 }

@@ -10,6 +10,7 @@ import { Turns } from '../base/turns.ts'
 import { Block, codecs, keyOfBlock } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { BlockReader, BlockWriter, DagOptions, Deferrable } from '../core/ports.ts'
+import { FilesError } from '../files/errors.ts'
 import { Bringing } from './bringing.ts'
 import { type Cost, costOf } from './cost.ts'
 import { DiskProgress } from './disk-progress.ts'
@@ -23,7 +24,9 @@ import { decodeState, encodeState } from './map/encoding.ts'
 import { unknownForgottenMs } from './map/entries.ts'
 import { fetchTrees } from './map/fetch.ts'
 import { emptyState, forgetVersions, joinStates, upgradeState } from './map/join.ts'
+import { longNamesIn, pathFault } from './map/names.ts'
 import type { Nodes } from './map/nodes.ts'
+import { storedLongNames } from './map/paths.ts'
 import { type Put, type PutOptions, putTagged } from './map/put.ts'
 import { purgeState, type RestoreOptions, restoreState } from './map/restore.ts'
 import { editAndFollow } from './map/stranded.ts'
@@ -70,6 +73,8 @@ export class SharedState implements FolderState {
   mayUpgrade: () => boolean = () => false
   /** Throws UPGRADE_NEEDED unless every member can read form 3. */
   requireUpgraded: (feature: string, options: Abortable) => Promise<void> = async () => {}
+  /** The error UPGRADE_NEEDED, unless every member can read form 4. */
+  longNamesRefusal: (options: Abortable) => Promise<Error | undefined> = async () => undefined
   /** Whether edits that crossed a rename are moved to the new name, which is a write of this machine. */
   followsRenames = true
   /** The retention period. */
@@ -170,11 +175,33 @@ export class SharedState implements FolderState {
   /** Somebody changes the folder without a disk; what was there becomes a version. Content and result as for `edit`. */
   async put(given: readonly Put[], options: ChangeOptions & PutOptions = {}): Promise<(string | undefined)[]> {
     await this.#deps.requireContent?.(given, options)
+    const paths = given.map(({ names }) => names.join('/'))
+    const refused = await this.admitPaths(paths, options)
+    for (const [at, path] of paths.entries()) if (given[at]!.item && refused.has(path)) throw refused.get(path)
     const puts = await this.#withStorableDates(given, options)
     return await this.#change(options, async (deps) => {
       requirePermitted(puts, options)
       const base = await this.#upgraded(deps, puts.length)
       return await putTagged(deps, base, puts, { ...this.#writing('r'), isExact: options.isExact })
+    })
+  }
+
+  /** A long name that is new to the map needs form 4. The reasons are NAME_INVALID and UPGRADE_NEEDED. */
+  async admitPaths(paths: readonly string[], { signal }: Abortable): Promise<ReadonlyMap<string, Error>> {
+    const refused = new Map<string, Error>()
+    const long: string[] = []
+    for (const path of paths) {
+      const fault = pathFault(path)
+      if (fault) refused.set(path, new FilesError('NAME_INVALID', `a folder cannot hold this entry: ${fault}`))
+      else if (longNamesIn(path).length > 0) long.push(path)
+    }
+    if (long.length === 0 || this.#state.form >= 4) return refused
+    const refusal = await this.longNamesRefusal({ signal })
+    return await this.#change({ signal }, async (deps) => {
+      if (!refusal) return { state: await upgradeState(deps, this.#state, 4), result: refused }
+      const stored = await storedLongNames(deps.nodes, this.#state.top, long)
+      for (const path of long) if (!longNamesIn(path).every((name) => stored.has(name))) refused.set(path, refusal)
+      return { state: this.#state, result: refused }
     })
   }
 
@@ -440,8 +467,6 @@ export class SharedState implements FolderState {
     const files = items.flatMap((item) => (item && item.type !== 'folder' ? [item] : []))
     const contents = files.map(({ cid }) => cid)
     const written = this.roots.listOf(contents)
-    // With what others have told it may be more than can be read again, and the folder could never be opened any more.
-    decodeState(block.bytes)
     await writer.put(block)
     if (written) await writer.put(written)
     // The disk will say that it has come to the last state.

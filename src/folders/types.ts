@@ -89,6 +89,8 @@ export interface FolderState {
   admitEarlyDates?(options: Abortable): Promise<boolean>
   /** True if that is known to succeed. */
   mayUpgrade?(): boolean
+  /** Makes the state able to store these paths. Returns those that it cannot store now, with the reasons. */
+  admitPaths?(paths: readonly string[], options: Abortable): Promise<ReadonlyMap<string, Error>>
   /** Gives blocks of content from the store, or from others. Throws what fetching throws. */
   readonly reader: BlockReader
   /** Fetches all blocks of content that is not here. Throws what fetching throws. */

@@ -1,6 +1,8 @@
 // The operations of a mount that take paths. Each first holds the places that it needs, and then changes them without waiting, so
 // that no batch sees half of it. The kernel checks permissions.
+
 import { Lru } from '../base/lru.ts'
+import { limits } from '../core/limits.ts'
 import { errno } from './errno.ts'
 import { contentOf, type Inode, isBeingWritten, newInode, type Place, setInode, touch } from './inode.ts'
 import { mountLimits } from './limits.ts'
@@ -31,8 +33,8 @@ export class Names {
   }
 
   async stat(path: string): Promise<Inode | undefined> {
-    requireShortName(path)
     const inode = this.#files.unnamed.get(nameOf(path)) ?? (await this.#deps.overlay.find(path))
+    if (!inode && nameOf(path).length > limits.nameUnitsMax) throw errno('ENAMETOOLONG')
     if (inode?.type === 'file') this.#reported.set(path, inode.content.sizeBytes)
     return inode
   }
@@ -180,9 +182,12 @@ export class Names {
     if (isDirectory && (await this.#deps.overlay.list(path)).size > 0) throw errno('ENOTEMPTY')
   }
 
-  #holdNew(path: string, holds: DisposableStack): Promise<Held> {
+  async #holdNew(path: string, holds: DisposableStack): Promise<Held> {
     requireNewPath(path)
-    return this.#hold(path, holds)
+    const held = await this.#hold(path, holds)
+    // A long name from another machine can be saved over. A new one could be neither kept as a local file nor always shared.
+    if (!held.place.inode && held.place.before === null) requireShortName(path)
+    return held
   }
 
   async #hold(path: string, holds: DisposableStack): Promise<Held> {

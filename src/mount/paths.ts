@@ -20,7 +20,6 @@ export function requireDepth(path: string): void {
 }
 
 export function requireNewPath(path: string): void {
-  requireShortName(path)
   requireUnicode(nameOf(path))
   requireDepth(path)
 }

@@ -77,7 +77,7 @@ export async function safetyFacts(
   replicas.pins += sealed?.pins ?? 0
   replicas.reservedBytes += sealed?.reservedBytes ?? 0
   // The list of problems goes by what members said last about their release.
-  if (open.some(({ state }) => state.state.form === 3)) await pins.pool.upgrades.withoutForm3(options)
+  if (open.some(({ state }) => state.state.form >= 3)) await pins.pool.upgrades.withoutForm3(options)
   const copies = await Promise.all(open.map(copiesOf))
   const machine = {
     isStorage,

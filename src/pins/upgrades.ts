@@ -5,6 +5,7 @@ import { type Abortable, abortable, withDeadline } from '../base/abort.ts'
 import { backOffMs } from '../base/backoff.ts'
 import { sleep } from '../base/clock.ts'
 import { type StepResult, WakeableWorker } from '../base/worker.ts'
+import { limits } from '../core/limits.ts'
 import type { Member } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import { PinsError } from './errors.ts'
@@ -14,12 +15,12 @@ import type { PinsDeps } from './ports.ts'
 import type { Presence } from './presence.ts'
 
 /** What a release understands; later releases raise it. */
-const levels = { groups: 1, roles: 2, form3: 3, conversion: 4 }
-export const poolLevel = levels.conversion
+const levels = { groups: 1, roles: 2, form3: 3, conversion: 4, form4: 5 }
+export const poolLevel = levels.form4
 /** Of a member's record, and of the local row that remembers it. */
 const prefix = 'level/'
 
-type UpgradesDeps = Pick<PinsDeps, 'membership' | 'records' | 'table' | 'readableTable' | 'clock'> & {
+type UpgradesDeps = Pick<PinsDeps, 'membership' | 'records' | 'table' | 'readableTable' | 'clock' | 'rights'> & {
   presence: Presence
   peers: Peers
 }
@@ -29,6 +30,8 @@ export class Upgrades extends WakeableWorker {
   readonly #deps: UpgradesDeps
   /** Members that answered as earlier releases do, with their incarnation then. */
   readonly #outdated = new Map<PeerId, number>()
+  /** Members that have told their level, with their incarnation then. */
+  readonly #answered = new Map<PeerId, number>()
   #attempts = 0
 
   constructor(deps: UpgradesDeps) {
@@ -37,7 +40,7 @@ export class Upgrades extends WakeableWorker {
   }
 
   onMembersChanged(): void {
-    if (this.pending().length === 0) return
+    if (this.pending().length === 0 && this.#unanswered().length === 0) return
     this.#attempts = 0
     this.wake()
   }
@@ -89,6 +92,34 @@ export class Upgrades extends WakeableWorker {
     return this.#requireLevel(levels.conversion, feature, options)
   }
 
+  /** The error UPGRADE_NEEDED if a member cannot read form 4. Scans repeat this, so absent members are left to the worker. */
+  async longNamesRefusal({ signal }: Abortable = {}): Promise<Error | undefined> {
+    const present = this.#unanswered().filter(({ peer }) => this.#deps.presence.seesPeer(peer))
+    await Promise.all(present.map((member) => this.#askPatiently(member, signal)))
+    const pending = this.#withoutForm4()
+    if (pending.length === 0) return undefined
+    return new PinsError('UPGRADE_NEEDED', upgradeText(`a name of more than ${limits.nameBytesMax} bytes`, pending))
+  }
+
+  /** Members that have said since their last start that they support form 3, but not form 4. */
+  knownWithoutForm4(): PeerId[] {
+    const unsure = new Set([...this.#unanswered(), ...this.#pendingMembers(levels.form3)].map(({ peer }) => peer))
+    return this.#withoutForm4().filter((peer) => !unsure.has(peer))
+  }
+
+  /** A storage machine reads no map. */
+  #withoutForm4(): PeerId[] {
+    const { rights, readableTable } = this.#deps
+    return this.#pendingMembers(levels.form4)
+      .map(({ peer }) => peer)
+      .filter((peer) => rights?.roleOf(peer) !== 'storage' && levelOf(readableTable?.get(prefix + peer)) < levels.form4)
+  }
+
+  /** Members that may have been upgraded since they were last asked. */
+  #unanswered(): Member[] {
+    return this.#pendingMembers(poolLevel).filter(({ peer, incarnation }) => this.#answered.get(peer) !== incarnation)
+  }
+
   /** Members that are here and answer that they support groups, but not form 3. */
   async withoutForm3({ signal }: Abortable = {}): Promise<PeerId[]> {
     const { presence } = this.#deps
@@ -119,7 +150,8 @@ export class Upgrades extends WakeableWorker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { records, membership, table } = this.#deps
-    await Promise.all(this.#pendingMembers().map((member) => this.#ask(member, signal)))
+    const due = new Map([...this.#pendingMembers(), ...this.#unanswered()].map((member) => [member.peer, member]))
+    await Promise.all(due.values().map((member) => this.#ask(member, signal)))
     const key = prefix + membership.self
     const isDue = levelOf(table.get(key)) < poolLevel && membership.member(membership.self) !== undefined
     // A storage machine sees nobody who could keep a readable record.
@@ -167,8 +199,10 @@ export class Upgrades extends WakeableWorker {
     signal?.throwIfAborted()
     if (level > 0) {
       this.#outdated.delete(peer)
-      await table.write([{ put: prefix + peer, value: Uint8Array.of(level) }])
+      if (level !== levelOf(table.get(prefix + peer)))
+        await table.write([{ put: prefix + peer, value: Uint8Array.of(level) }])
     } else if (answer) this.#outdated.set(peer, incarnation)
+    if (answer) this.#answered.set(peer, incarnation)
     return level > 0 || answer !== undefined
   }
 }

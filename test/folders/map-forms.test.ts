@@ -1,6 +1,8 @@
 // Both forms of the folder map: incremental results equal those computed from all rows, and mixed forms converge.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { decode, encode } from '@ipld/dag-cbor'
 import fc from 'fast-check'
 import { changesOf, newestFirst } from '../../src/folders/map/changes.ts'
 import { wantedBetween } from '../../src/folders/map/differences.ts'
@@ -179,12 +181,17 @@ test('rows that differ only in what form 2 adds are different, and an oversized 
   assert.ok(!isSameRow(withExtension(new Uint8Array()), addEntry(emptyRow, entry(1))))
   const { dot } = entry(1)
   assert.ok(!isSameRow({ ...emptyRow, purged: [dot] }, { ...emptyRow, purged: [{ ...dot, andEarlier: true }] }))
-  const large = rowBytes.encode(['a', withExtension(new Uint8Array(mapLimits.extensionBytesMax + 1))])
+  const extension = new Uint8Array(mapLimits.extensionBytesMax + 1)
+  assert.throws(() => rowBytes.encode(['a', withExtension(extension)]), { code: 'FOLDER_INVALID' })
+  const packed = decode(rowBytes.encode(['a', withExtension(extension.subarray(1))]))
+  packed[1][0][0][1][6] = extension
+  const large = encode(packed)
   assert.throws(() => rowBytes.decode(large), { code: 'FOLDER_INVALID' })
 })
 
 test('a state of a later form is refused', () => {
-  assert.throws(() => decodeState(encodeState({ ...emptyState, form: 4 as never })), /update potluck/)
+  assert.throws(() => decodeState(encode([5, [], 0, null])), /update potluck/)
+  assert.throws(() => encodeState({ ...emptyState, form: 5 as never }), { code: 'FOLDER_INVALID' })
 })
 
 test('directories that a disk does not enter are listed without their contents', async () => {

@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { nameBeside } from '../../src/folders/map/conflict-names.ts'
-import { isName } from '../../src/folders/map/encoding.ts'
 import { emptyRow } from '../../src/folders/map/entries.ts'
+import { isShortName } from '../../src/folders/map/names.ts'
 import { shownIn } from '../../src/folders/map/shown.ts'
 import { fileOf } from './machines.ts'
 
@@ -19,7 +19,7 @@ test('a long name is cut, wherever its last dot is', () => {
   fc.assert(
     fc.property(fc.nat(84), fc.constantFrom('aaa', '字'), (before, letters) => {
       const beside = nameBeside(`${letters.repeat(before)}.${letters.repeat(84 - before)}`, tail)
-      assert.ok(isName(beside) && beside.includes(tail), beside)
+      assert.ok(isShortName(beside) && beside.includes(tail), beside)
     }),
     { examples: [[1, 'aaa']] },
   )

@@ -5,7 +5,7 @@ import fc from 'fast-check'
 import { plainCid } from '../../src/core/sealed.ts'
 import { commitLimits } from '../../src/folders/commits/limits.ts'
 import { emptyRegister, mayFollow, registers, withCommit } from '../../src/folders/commits/register.ts'
-import { isName } from '../../src/folders/map/encoding.ts'
+import { isShortName } from '../../src/folders/map/names.ts'
 import { keyOfPath, pathOfKey } from '../../src/folders/objects/keys.ts'
 import { mergeKeys, walkKeys } from '../../src/folders/objects/listing.ts'
 
@@ -14,7 +14,7 @@ const odd = ['/', '/', 'a', '.', '..', '\0', '%', '%00', '25', '=s3=', '=s3+', '
 
 test('every key is a path of valid names that leads back to it, and plain keys are their own paths', () => {
   const property = fc.property(textOf(odd, 10).filter(Boolean), (key) => {
-    assert.ok(pathOfKey(key).every(isName))
+    assert.ok(pathOfKey(key).every(isShortName))
     assert.equal(keyOfPath(pathOfKey(key)), key)
   })
   fc.assert(property, { seed: 1, numRuns: 2_000 })
@@ -23,11 +23,14 @@ test('every key is a path of valid names that leads back to it, and plain keys a
 })
 
 test('a file is listed only under a key that finds it again', () => {
-  const property = fc.property(fc.array(textOf(odd, 3).filter(isName), { minLength: 1, maxLength: 3 }), (names) => {
-    const key = keyOfPath(names)
-    if (names.some((name) => /^=s3[=+]/.test(name)) && key === undefined) return
-    assert.deepEqual(pathOfKey(key), names)
-  })
+  const property = fc.property(
+    fc.array(textOf(odd, 3).filter(isShortName), { minLength: 1, maxLength: 3 }),
+    (names) => {
+      const key = keyOfPath(names)
+      if (names.some((name) => /^=s3[=+]/.test(name)) && key === undefined) return
+      assert.deepEqual(pathOfKey(key), names)
+    },
+  )
   fc.assert(property, { seed: 1, numRuns: 2_000 })
 })
 

@@ -39,7 +39,7 @@ const { encode, decode } = message(
   row('note of a folder', {
     path: text('path', Number.MAX_SAFE_INTEGER),
     /** By name, how each file lay on the disk when it had been written. */
-    files: flat('list of files', { name: text('name', limits.nameBytesMax), mark: text('mark', 64) }, 2 ** 32 - 1),
+    files: flat('list of files', { name: text('name', limits.nameUnitsMax), mark: text('mark', 64) }, 2 ** 32 - 1),
   }),
   { refuse: (what) => new FilesError('DISK_FAILED', `the note of what was written to a folder has ${what}`) },
 )

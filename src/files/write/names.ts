@@ -19,8 +19,7 @@ function problemOf(name: string): string | undefined {
   if (name === '') return 'it is empty'
   if (name === '.' || name === '..') return 'it refers to another directory'
   if (name.includes('/') || name.includes('\0')) return 'it contains a slash or a null character'
-  const length = Buffer.byteLength(name)
-  if (length > limits.nameBytesMax) return `it has ${length} bytes, more than ${limits.nameBytesMax}`
+  if (name.length > limits.nameUnitsMax) return `it has ${name.length} characters, more than ${limits.nameUnitsMax}`
   return undefined
 }
 

@@ -121,6 +121,8 @@ class Writing implements AsyncDisposable {
   #replacing: Entry[] | undefined
   /** The same for large files of which nobody had a piece: they hold up no others. */
   #lacking: Entry[] | undefined
+  /** Entries whose names are too long for this disk. They fail the run only after all else is written. */
+  #tooLong: { first: string; count: number } | undefined
   #target = ''
   #sizeBytes = 0
   #files = 0
@@ -176,6 +178,14 @@ class Writing implements AsyncDisposable {
     for (const { path, target } of this.#symlinks) await this.#symlink(path, target)
     // Those above come first, and one that nobody may enter would hide what is in it.
     for (const { path, attributes } of this.#late.reverse()) await setAttributes(path, attributes)
+    if (this.#tooLong) {
+      const { first, count } = this.#tooLong
+      const which = `'${first}'${count > 1 ? ` and ${count - 1} more` : ''}`
+      throw new FilesError(
+        'NAME_INVALID',
+        `cannot write ${which}: the name is too long for this disk; everything else was written`,
+      )
+    }
     return { path, sizeBytes: this.#sizeBytes, files: this.#files, kept: this.#kept }
   }
 
@@ -251,6 +261,14 @@ class Writing implements AsyncDisposable {
     for await (const link of linksIn(this.#reader, directory, { signal: this.#lanes.signal })) {
       const { name, cid, tsize } = link
       requireEntryName(name, platform.name)
+      if (
+        Buffer.byteLength(name) > limits.nameBytesMax &&
+        (await describe(pathIn(path, name)).catch(codeOf)) === 'NAME_INVALID'
+      ) {
+        this.#tooLong ??= { first: pathIn(path, name), count: 0 }
+        this.#tooLong.count++
+        continue
+      }
       // Two entries of one name, or of names that this disk does not tell apart: one would be lost.
       if (names.has(name))
         throw new FilesError('DAG_INVALID', `folder ${directory.cid} has two entries ${JSON.stringify(name)}`)

@@ -5,7 +5,7 @@ import type { DraftPut } from '../draft.ts'
 import { emptyRow, isSuspect } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
 import type { Directory, Entry, State } from '../map/types.ts'
-import { pathOfKey } from '../objects/keys.ts'
+import { placeOfKey } from '../objects/key-place.ts'
 import { type DeleteMarker, type ObjectInfo, objectIn, type Place, placeAt, putsFor } from '../objects/rows.ts'
 import { isCommit } from '../writers.ts'
 import { type BucketSettings, decoded, tagRecords, type VersionRecord, versionRecords } from './formats.ts'
@@ -65,7 +65,7 @@ export class KeyVersions {
   }
 
   static async of(nodes: Nodes, state: State, key: string): Promise<KeyVersions> {
-    const place = await placeAt(nodes, state.top, pathOfKey(key))
+    const place = await placeOfKey(nodes, state.top, key)
     const versions = new KeyVersions(nodes, key, await settingsOf(nodes, state), place)
     await versions.#readFile(state)
     if (versions.settings.versioning) await versions.#readVersions(state)

@@ -1,10 +1,13 @@
 // What the bucket tree adds to a folder's history. It still has a version after the file's own row has lost it to thinning, expiry or
 // a purge, and for the folder's retention period after S3 has deleted it.
+
 import { type Change, newestFirst } from '../map/changes.ts'
 import { machineOf } from '../map/entries.ts'
 import { historyOf } from '../map/history.ts'
+import { isLongName } from '../map/names.ts'
 import type { Nodes } from '../map/nodes.ts'
 import type { Directory, Entry, State } from '../map/types.ts'
+import { placeOfKey } from '../objects/key-place.ts'
 import { keyOfPath, pathOfKey } from '../objects/keys.ts'
 import { placeAt } from '../objects/rows.ts'
 import { decoded, versionRecords } from './formats.ts'
@@ -20,10 +23,10 @@ export interface Stay {
   isWithdrawn: boolean
 }
 
-/** The path of the file that an entry of the bucket tree is a version of. */
-export function pathOfVersion({ item }: Entry): string | undefined {
+/** The path of the file that an entry of the bucket tree is a version of. `unescaped`: as for `pathOfKey`. */
+export function pathOfVersion({ item }: Entry, unescaped: readonly string[] = []): string | undefined {
   const key = decoded(versionRecords, item.extension)?.key
-  return key ? pathOfKey(key).join('/') : undefined
+  return key ? pathOfKey(key, unescaped).join('/') : undefined
 }
 
 export function isWithin(names: readonly string[], path: string | undefined): boolean {
@@ -40,7 +43,7 @@ export async function versionsAt(
   const found = new Map<string, Stay>()
   if (!state.bucket) return found
   const search = async (directory: Directory | undefined): Promise<void> => {
-    for await (const stay of staysIn(nodes, directory)) {
+    for await (const stay of staysIn(nodes, state.top, directory)) {
       const { path, entry, untilMs, isWithdrawn } = stay
       if (!isWithin(names, path)) return
       if (entry.atMs <= atMs && atMs < untilMs + (isWithdrawn ? graceMs : 0)) return void found.set(path, stay)
@@ -53,8 +56,9 @@ export async function versionsAt(
   return found
 }
 
-export async function* staysOf(nodes: Nodes, { bucket }: State): AsyncGenerator<Stay> {
-  for await (const rows of nodes.groups(bucket?.names)) for (const [, { below }] of rows) yield* staysIn(nodes, below)
+export async function* staysOf(nodes: Nodes, { bucket, top }: State): AsyncGenerator<Stay> {
+  for await (const rows of nodes.groups(bucket?.names))
+    for (const [, { below }] of rows) yield* staysIn(nodes, top, below)
 }
 
 /** As `historyOf`. For one file it adds the versions that its row has lost. */
@@ -68,7 +72,7 @@ export async function historyWithBucket(
   const own = (await placeAt(nodes, state.top, query.names)).row ? await historyOf(nodes, state.top, query) : []
   const listed = new Set(own.map(({ cid }) => cid?.toString()))
   const added: Change[] = []
-  for await (const { path, entry } of staysIn(nodes, directory)) {
+  for await (const { path, entry } of staysIn(nodes, state.top, directory)) {
     const { item, atMs, dot } = entry
     if (added.length >= query.most) break
     if (item.type === 'file' && !listed.has(item.cid.toString()))
@@ -82,7 +86,11 @@ async function directoryOf(nodes: Nodes, { bucket }: State, names: readonly stri
   return key ? (await nodes.row(bucket?.names, nameOfKey(key)))?.below : undefined
 }
 
-async function* staysIn(nodes: Nodes, directory: Directory | undefined): AsyncGenerator<Stay> {
+async function* staysIn(
+  nodes: Nodes,
+  top: Directory | undefined,
+  directory: Directory | undefined,
+): AsyncGenerator<Stay> {
   for await (const [id, { live, past }] of versionRows(nodes, directory, { withDeleted: true })) {
     const last = live[0] ?? past[0]
     const version = versionOf(id, last)
@@ -90,8 +98,9 @@ async function* staysIn(nodes: Nodes, directory: Directory | undefined): AsyncGe
     if (!last || !item) continue
     const untilMs = version.replacedMs ?? (live.length > 0 ? Number.POSITIVE_INFINITY : past[0]!.untilMs)
     const entry = { dot: last.dot, item, atMs: version.writtenMs, isCopy: false }
+    const names = isLongName(version.key) ? (await placeOfKey(nodes, top, version.key)).names : pathOfKey(version.key)
     yield {
-      path: pathOfKey(version.key).join('/'),
+      path: names.join('/'),
       entry,
       untilMs,
       isWithdrawn: live.length === 0 && version.replacedMs === undefined,

@@ -4,6 +4,7 @@
 
 import type { Abortable } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
+import { codeOf } from '../../base/errors.ts'
 import { codecs } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
@@ -41,6 +42,8 @@ export class Finding {
   readonly #journals: StoredJournals
   /** Paths to look at again soon. `busy`: somebody is writing there. `racy`: it has been taken in, and may change unseen. */
   readonly again = new Map<string, 'busy' | 'racy'>()
+  /** One of the paths that wait for a member's upgrade. */
+  #awaitingUpgrade: string | undefined
   /** Edits given to the state so far. */
   reported = 0
   /** Changed paths that are being read now. */
@@ -64,6 +67,7 @@ export class Finding {
     const beganMs = clock.monotonicMs() - this.#readMs
     const walk = new Walk(this.#deps, await files.mountPoints(), { makeWay, checksStorage })
     for (const findings of [reports.problems, localChanges.found]) findings.beginScan()
+    this.#awaitingUpgrade = undefined
     await this.#deps.rolledBack.beginScan()
     await this.#takeAll(walk.all(), { ...options, makeWay })
     await this.lookAtHeld(this.#deps.held.paths, options)
@@ -128,7 +132,7 @@ export class Finding {
     const { root, clock, origins } = this.#deps
     await root.require()
     let lookedAtMs = clock.nowMs()
-    let changed = await this.#changedAt(paths)
+    let changed = await this.#admitted(await this.#changedAt(paths), { signal })
     for (const path of paths) this.again.delete(path)
     if (changed.length === 0) return 0
     const beganMs = clock.monotonicMs()
@@ -158,6 +162,28 @@ export class Finding {
       this.#reading = 0
       this.#readMs += clock.monotonicMs() - beganMs
     }
+  }
+
+  /** Reports what the folder cannot store, and leaves it out. */
+  async #admitted(changed: Looked[], options: Abortable): Promise<Looked[]> {
+    const { state, mode, reports } = this.#deps
+    if (mode === 'receive') return changed
+    const refused = await state.admitPaths?.(
+      changed.map(({ path }) => path),
+      options,
+    )
+    return changed.filter(({ path, now }) => {
+      const refusal = now && refused?.get(path)
+      if (refusal) reports.problems.set(path, refusal.message)
+      if (codeOf(refusal) === 'UPGRADE_NEEDED') this.#awaitingUpgrade = path
+      return !refusal
+    })
+  }
+
+  /** True if a scan would share paths that had to wait for a member's upgrade. */
+  async isUnblocked(options: Abortable): Promise<boolean> {
+    const path = this.#awaitingUpgrade
+    return path !== undefined && (await this.#deps.state.admitPaths?.([path], options))?.size === 0
   }
 
   /** Those of the paths that have to be read or told. */

@@ -1,9 +1,11 @@
 // Paths that could not be written, why, and when each is tried again. This is kept in memory only: after a restart every path
 // is tried at once.
+
 import { backOffMs } from '../../base/backoff.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { times } from '../../core/times.ts'
+import { longNamesIn } from '../map/names.ts'
 
 interface Failure {
   code: string | undefined
@@ -14,6 +16,8 @@ interface Failure {
 
 /** Drivers for FAT, NTFS and SMB refuse a name with "no such file" or "invalid argument", which says nothing to its owner. */
 function reasonOf(path: string, error: unknown): string {
+  if (error instanceof Error && codeOf(error.cause) === 'ENAMETOOLONG' && longNamesIn(path).length > 0)
+    return `cannot write '${path}': the name is too long for this disk; shorten it on another machine, or with 'potluck folder mv'`
   const isRefusal = error instanceof Error && ['ENOENT', 'EINVAL', 'EILSEQ'].includes(codeOf(error.cause) ?? '')
   const character = isRefusal ? /[\\:*?"<>|\p{Cc}]/u.exec(path)?.[0] : undefined
   if (character === undefined) return sentenceOf(error)

@@ -11,6 +11,7 @@ import { discardingWriter } from '../../files/add/add.ts'
 import { AddRun } from '../../files/add/add-file.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import { requirePath } from '../../files/write/names.ts'
+import { longNamesIn } from '../map/names.ts'
 import type { Changes, DiskStatus, Wanted } from '../types.ts'
 import type { Asides } from './asides.ts'
 import { ownersMode, stepTo } from './decide.ts'
@@ -175,6 +176,8 @@ export class Writing implements AsyncDisposable {
       if (!item || !isDue(wanted)) continue
       try {
         requirePath(wanted.path, platform.name)
+        // Otherwise each attempt would write the whole file before the disk refuses its name.
+        if (longNamesIn(wanted.path).length > 0) await this.#deps.files.look(this.#deps.root.at(wanted.path))
       } catch (error) {
         this.#postpone(wanted.path, error)
         continue

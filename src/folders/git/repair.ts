@@ -3,7 +3,7 @@
 import { Block, codecs, sha256Text } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import { conflictRefName, originalOf } from '../map/conflict-names.ts'
-import { isName } from '../map/encoding.ts'
+import { isShortName } from '../map/names.ts'
 import type { Edit } from '../types.ts'
 import type { GitFile, Repository } from './repository.ts'
 
@@ -143,5 +143,5 @@ class Plan implements Repair {
 /** Ref names come from the content of a file, which can be anything. */
 function isPath(path: string): boolean {
   const names = path.split('/')
-  return names.length <= limits.gitRefLevelsMax && names.every(isName)
+  return names.length <= limits.gitRefLevelsMax && names.every(isShortName)
 }

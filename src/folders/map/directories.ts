@@ -31,7 +31,7 @@ const laterProfile: Profile = {
   shardAboveBytes: mapLimits.shardAboveBytes,
   shardBits: mapLimits.shardBits,
 }
-const profiles: Record<Form, Profile> = { 1: unixfsV1, 2: laterProfile, 3: laterProfile }
+const profiles: Record<Form, Profile> = { 1: unixfsV1, 2: laterProfile, 3: laterProfile, 4: laterProfile }
 
 type Totals = Pick<Directory, 'items' | 'files' | 'bytes' | 'odd'>
 const noTotals: Totals = { items: 0, files: 0, bytes: 0, odd: 0 }

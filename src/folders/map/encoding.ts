@@ -23,7 +23,8 @@ import { invalid } from '../errors.ts'
 import type { Item } from '../types.ts'
 import { hasEarlyDate, packDate, unpackDate } from './dates.ts'
 import { mapLimits } from './limits.ts'
-import type { Directory, Node, Part, Purged, Row, SnapshotEntry, State, StoredItem, Summary } from './types.ts'
+import { isName } from './names.ts'
+import type { Directory, Form, Node, Part, Purged, Row, SnapshotEntry, State, StoredItem, Summary } from './types.ts'
 
 const content = { cid: cid('CID'), sizeBytes: count('size'), dagBytes: count('size') }
 const mode = count('mode', 0o7777)
@@ -119,13 +120,8 @@ const one: Shape<Row> = row('row', {
   below: maybe(directory),
 })
 
-/** One entry of a directory can be named so. Nothing else may come from others: names become paths. */
-export function isName(name: string): boolean {
-  const isOne = name !== '' && name !== '.' && name !== '..' && !/[/\0]/.test(name)
-  return isOne && name.isWellFormed() && Buffer.byteLength(name) <= limits.nameBytesMax
-}
-
-const anyName = text('name', limits.nameBytesMax)
+// Long names are read in every form, because releases up to 0.4.0 stored them unchecked.
+const anyName = text('name', mapLimits.nameBytesMax)
 const name: Shape<string> = {
   pack: anyName.pack,
   read(value, refuse) {
@@ -182,8 +178,16 @@ const snapshotEntry: Shape<SnapshotEntry> = rows('snapshot', 'kind', {
 })
 export const snapshotEntries = message(snapshotEntry, { refuse: invalid })
 
+const form: Shape<Form> = {
+  pack: (value) => value,
+  read(value, refuse) {
+    if (value === 1 || value === 2 || value === 3 || value === 4) return value
+    throw refuse('a state of another version, perhaps a newer one: update potluck here')
+  },
+}
+
 const packedState = row('state', {
-  form: count('form'),
+  form,
   vector: list(
     'list of writers',
     tuple<[string, number]>('writer', writer, count('count of writes')),
@@ -215,8 +219,6 @@ export function encodeState({ vector, ...state }: State): Uint8Array {
 /** Throws FOLDER_INVALID. */
 export function decodeState(bytes: Uint8Array): State {
   const { form, vector, forgottenMs, top, snapshots, bucket } = states.decode(bytes)
-  if (form !== 1 && form !== 2 && form !== 3)
-    throw invalid('a state of another version, perhaps a newer one: update potluck here')
   const added = form >= 3 && { ...(snapshots?.length && { snapshots }), ...(bucket && { bucket }) }
   return { form, vector: new Map(vector), forgottenMs, top, ...added }
 }

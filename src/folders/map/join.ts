@@ -54,8 +54,8 @@ export async function joinStates(deps: JoinDeps, one: State, other: State): Prom
  */
 export async function upgradeState(deps: DirectoriesDeps, state: State, form: Form = 2): Promise<State> {
   if (state.form >= form) return state
-  // Form 3 only adds optional fields to form 2.
-  if (state.form === 2) return { ...state, form }
+  // Later forms only add optional fields and longer names to form 2.
+  if (state.form >= 2) return { ...state, form }
   return { ...state, form, top: await rewriteDirectory({ nodes: deps.nodes, form }, state.top) }
 }
 

@@ -10,6 +10,8 @@ export const mapLimits = {
   extensionBytesMax: 20 * KiB,
   /** Format: the same in form 2. S3 allows 2 KiB of user metadata for an object. */
   form2ExtensionBytesMax: 4 * KiB,
+  /** Format: the longest name of any file system (FUSE, ZFS). 255 UTF-16 units have at most 765 bytes. */
+  nameBytesMax: KiB,
   /** Up to this many rows, a UnixFS directory is built from the rows, which is as cheap as patching it. */
   rebuiltRowsMax: 64,
   /** Changed rows that are held in memory for one directory, at about 2 KB each. */

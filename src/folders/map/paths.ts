@@ -1,6 +1,8 @@
 // Reads, changes and searches rows by their paths, including rows that have only versions.
+
 import { DirectoryUpdate, type UpdateDeps } from './directories.ts'
 import { emptyRow } from './entries.ts'
+import { isLongName } from './names.ts'
 import type { Nodes } from './nodes.ts'
 import type { Directory, Row, Summary } from './types.ts'
 
@@ -28,6 +30,18 @@ export async function rowsAt(
   }
   await find(top, split(paths), 0)
   return found
+}
+
+/** The long names in these paths that have a row there already. */
+export async function storedLongNames(
+  nodes: Nodes,
+  top: Directory | undefined,
+  paths: readonly string[],
+): Promise<Set<string>> {
+  const ends = split(paths).flatMap(({ names }) =>
+    names.flatMap((name, at) => (isLongName(name) ? names.slice(0, at + 1).join('/') : [])),
+  )
+  return new Set((await rowsAt(nodes, top, new Set(ends))).keys().map((path) => path.split('/').at(-1)!))
 }
 
 /** The rows at and below a path, by what follows that path: nothing, or a slash and more names. */

@@ -178,7 +178,8 @@ export async function purgeState(
   let deleted = 0
   const forgetDeleted = (row: Row): Row => {
     const [last] = row.past
-    if (row.live.length > 0 || !last || !isWithin(names, pathOfVersion(last)) || only?.(last) === false) return row
+    if (row.live.length > 0 || !last || !isWithin(names, pathOfVersion(last, names)) || only?.(last) === false)
+      return row
     if (last.item.type === 'file' && last.item.sizeBytes > 0) deleted++
     return purge(row, state.form)
   }

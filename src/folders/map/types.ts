@@ -10,7 +10,7 @@ export interface Dot {
 }
 
 /** The revision of the format in which a state and all blocks below it are written. */
-export type Form = 1 | 2 | 3
+export type Form = 1 | 2 | 3 | 4
 
 /** A file may carry bytes that a later release defines. They are kept with the item and never interpreted. */
 export type StoredItem = Item & { readonly extension?: Uint8Array }

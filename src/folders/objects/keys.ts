@@ -1,6 +1,6 @@
 // Maps the keys of objects to paths in a folder, and back. Nearly every key is its own path. A segment that cannot be a file's name is
 // escaped, so that every key is stored faithfully and none leads out of the folder. Pure; the mapping is part of the stored format.
-import { isName } from '../map/encoding.ts'
+import { isLongName, isName } from '../map/names.ts'
 
 const mark = '=s3='
 /** Begins a directory that holds the first part of a long segment. */
@@ -9,9 +9,11 @@ const partBytes = 240
 /** The last name in the path of a key that ends in a slash. */
 export const markerName: string = mark
 
-export function pathOfKey(key: string): string[] {
+/** `unescaped`: long segments that are names in the folder; see key-place.ts. */
+export function pathOfKey(key: string, unescaped: readonly string[] = []): string[] {
   return key.split('/').flatMap((segment) => {
-    if (isName(segment) && !segment.startsWith(mark) && !segment.startsWith(longMark)) return [segment]
+    const fits = isName(segment) && (!isLongName(segment) || unescaped.includes(segment))
+    if (fits && !segment.startsWith(mark) && !segment.startsWith(longMark)) return [segment]
     const parts = ['']
     for (const character of segment.replaceAll('%', '%25').replaceAll('\0', '%00')) {
       if (Buffer.byteLength(parts.at(-1) + character) > partBytes) parts.push('')
@@ -36,5 +38,5 @@ export function keyOfPath(names: readonly string[]): string | undefined {
     }
   }
   const key = segments.join('/')
-  return key !== '' && pathOfKey(key).join('/') === path ? key : undefined
+  return key !== '' && pathOfKey(key, names).join('/') === path ? key : undefined
 }

@@ -14,9 +14,11 @@ import { bytes, count, integer, maybe, message, row, text } from '../../core/sha
 import { changedKeys, infoOf, KeyVersions } from '../bucket/key-versions.ts'
 import { FoldersError } from '../errors.ts'
 import { mapLimits } from '../map/limits.ts'
+import { longNamesIn } from '../map/names.ts'
 import type { Directory, Row, State } from '../map/types.ts'
 import type { OpenFolder } from '../open-folder.ts'
 import { readState } from '../state.ts'
+import { placeOfKey } from './key-place.ts'
 import { keyOfPath, markerName } from './keys.ts'
 import { impliedMarker } from './markers.ts'
 import { type ObjectInfo, objectIn } from './rows.ts'
@@ -124,7 +126,7 @@ export class ObjectIndex {
 
   async *#allChanges(before: State | undefined, now: State): AsyncGenerator<TableOperation> {
     const { nodes } = this.#folder.state
-    yield* this.#changes(before?.top, now.top, [])
+    yield* this.#changes(before?.top, now.top, [], now.top)
     for await (const [key, hasVersions] of changedKeys(nodes, before?.bucket, now.bucket)) {
       const row = rowOf(key)
       yield hasVersions
@@ -141,6 +143,7 @@ export class ObjectIndex {
     before: Directory | undefined,
     now: Directory | undefined,
     above: string[],
+    top: Directory | undefined,
   ): AsyncGenerator<TableOperation> {
     for await (const some of this.#folder.state.nodes.differences(before?.names, now?.names))
       for (const [name, one, other] of some) {
@@ -148,14 +151,16 @@ export class ObjectIndex {
         // A stored marker may replace an implied one, or the reverse.
         const [went, came] = [one, other].map((row) => markerOf(names, row))
         if (went && !came) yield { delete: `live/${rowOf(went.key)}` }
-        if (one?.below || other?.below) yield* this.#changes(one?.below, other?.below, names)
+        if (one?.below || other?.below) yield* this.#changes(one?.below, other?.below, names, top)
         if (came) yield putOf(came)
         const key = keyOfPath(names)
         if (key === undefined || key.length > keyBytesMax) continue
-        const [row, object] = [rowOf(key), objectIn(key, other)]
+        // Several paths can have a key with a long segment.
+        const current = longNamesIn(key).length > 0 ? (await placeOfKey(this.#folder.state.nodes, top, key)).row : other
+        const [row, object] = [rowOf(key), objectIn(key, current)]
         if (object) yield putOf(object)
         else if (one?.live.length) yield { delete: `live/${row}` }
-        if (other?.past.length) yield { put: `past/${row}`, value: entries.encode({ key, object: undefined }) }
+        if (current?.past.length) yield { put: `past/${row}`, value: entries.encode({ key, object: undefined }) }
         else if (one?.past.length) yield { delete: `past/${row}` }
       }
   }

@@ -91,7 +91,12 @@ function outdatedMembers({ components }: Online): (folder: OpenFolder) => PeerId
   const formOf = ({ state }: OpenFolder): number => state.state.form
   const withoutGroups = upgrades.pending().filter((peer) => upgrades.isOutdated(peer))
   const withoutForm3 = upgrades.knownWithoutForm3()
-  return (folder) => [...(formOf(folder) >= 2 ? withoutGroups : []), ...(formOf(folder) === 3 ? withoutForm3 : [])]
+  const withoutForm4 = upgrades.knownWithoutForm4()
+  return (folder) => [
+    ...(formOf(folder) >= 2 ? withoutGroups : []),
+    ...(formOf(folder) >= 3 ? withoutForm3 : []),
+    ...(formOf(folder) >= 4 ? withoutForm4 : []),
+  ]
 }
 
 type Measured = Pick<FolderEvidence, 'massChanges' | 'shortage'>

@@ -1,0 +1,26 @@
+// Finds the row of an object's key. A long segment is escaped when S3 creates it, and is a name of its own when it came from a disk.
+import { isName, longNamesIn } from '../map/names.ts'
+import type { Nodes } from '../map/nodes.ts'
+import { storedLongNames } from '../map/paths.ts'
+import type { Directory } from '../map/types.ts'
+import { pathOfKey } from './keys.ts'
+import { objectIn, type Place, placeAt } from './rows.ts'
+
+/** A key has room for three long segments. A request may name more. */
+const longSegmentsMax = 3
+
+/** If several paths have the object, the escaped one wins. A write at the result never adds a long name to the map. */
+export async function placeOfKey(nodes: Nodes, top: Directory | undefined, key: string): Promise<Place> {
+  const long = longNamesIn(key).filter(isName).slice(0, longSegmentsMax)
+  const subsets: string[][] = [[]]
+  for (const name of long) subsets.push(...subsets.map((some) => [...some, name]))
+  const places: Place[] = []
+  for (const unescaped of subsets) {
+    const names = pathOfKey(key, unescaped)
+    if (unescaped.length > 0 && !new Set(unescaped).isSubsetOf(await storedLongNames(nodes, top, [names.join('/')])))
+      continue
+    places.push(await placeAt(nodes, top, names))
+  }
+  if (places.length === 1) return places[0]!
+  return places.find(({ row }) => objectIn(key, row)) ?? places.find(({ row }) => row) ?? places.at(-1)!
+}
