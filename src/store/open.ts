@@ -49,7 +49,16 @@ import { discard } from './repair.ts'
 import { CatalogTable } from './table.ts'
 import { tidyClones } from './tidy-clones.ts'
 import { diskUserFiles, type UserFiles } from './user-files.ts'
-import { adoptOrphans, type Examined, examine, type Looked, lookFor, type Verified, verify } from './verify.ts'
+import {
+  adoptOrphans,
+  type Examined,
+  examine,
+  type Looked,
+  lookFor,
+  missingAmong,
+  type Verified,
+  verify,
+} from './verify.ts'
 import { StoreWriter } from './writer.ts'
 
 export interface StoreDeps {
@@ -296,6 +305,16 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       options,
     )
     return { ...looked, lost: await this.#discard(missing) }
+  }
+
+  /** The same for these blocks, or for the plaintext from which they are made. Those that are gone are no longer listed afterwards. */
+  async confirm(cids: readonly CID[], options: Abortable): Promise<void> {
+    const listed = cids.flatMap((cid) => {
+      const key = (this.has(cid) ? cid : (this.aliases.get(cid)?.hidden ?? cid)).multihash.bytes
+      const entry = this.#catalog.entry(key)
+      return entry ? [{ key, entry }] : []
+    })
+    await this.#discard(await missingAmong({ catalog: this.#catalog, files: this.#files }, listed, options))
   }
 
   /** Throws HOME_GONE if the home was deleted, moved or replaced since it was opened. */

@@ -85,6 +85,15 @@ export async function lookFor(
   { signal }: Abortable,
 ): Promise<Omit<Looked, 'lost'> & { missing: Listed[] }> {
   const batch = catalog.entries(after, blocksMost)
+  return { missing: await missingAmong({ catalog, files }, batch, { signal }), upTo: batch.at(-1)?.key }
+}
+
+/** The blocks whose files are gone, or have another size. */
+export async function missingAmong(
+  { catalog, files }: { catalog: Catalog; files: BlockFiles },
+  batch: readonly Listed[],
+  { signal }: Abortable,
+): Promise<Listed[]> {
   const missing: Listed[] = []
   for (let at = 0; at < batch.length; at += lookedForTogether) {
     signal?.throwIfAborted()
@@ -92,7 +101,7 @@ export async function lookFor(
     const isThere = await Promise.all(some.map((listed) => hasFile(files, listed)))
     missing.push(...some.filter(({ entry }, index) => !isThere[index] && !catalog.isAbsent(entry)))
   }
-  return { missing, upTo: batch.at(-1)?.key }
+  return missing
 }
 
 async function hasFile(files: BlockFiles, { key, entry }: Listed): Promise<boolean> {
