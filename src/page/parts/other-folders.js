@@ -17,5 +17,18 @@ export function useOtherFolders() {
     // While the peer is away, the frame says so.
     ask('folder/ls').then(setKnown, () => {})
   }, [open?.length, now])
-  return known?.filter(({ name, path }) => path === null && !open?.some((one) => one.name === name))
+  return known
+    ?.map((one) => ({ ...one, hasNamesake: known.some((other) => other !== one && other.name === one.name) }))
+    .filter(({ name, path, hasNamesake }) => path === null && (hasNamesake || !open?.some((one) => one.name === name)))
+}
+
+/**
+ * For operations that refuse an ambiguous name: the ID of the folder that the page shows under this name, if it needs one.
+ * @param {string} name
+ */
+export async function exactName(name) {
+  const named = /** @type {ListedFolder[]} */ (await ask('folder/ls')).filter((one) => one.name === name)
+  const open = named.filter(({ files }) => files !== null)
+  const shown = open.length > 1 ? open.find(({ path }) => path !== null) : open[0]
+  return (named.length > 1 && shown?.id) || name
 }

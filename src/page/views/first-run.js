@@ -1,5 +1,6 @@
 // The first-run guide, which takes the place of Home on a new machine: its name and presence, its cluster, a folder, and starting automatically.
 // The peer stores the step, so a reload continues there. Every step can be done later elsewhere in the page.
+
 import { html } from 'htm/preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { useLive, useNow } from '../live.js'
@@ -7,6 +8,7 @@ import { Act } from '../parts/act.js'
 import { useAnswer } from '../parts/answer.js'
 import { Autostart } from '../parts/autostart.js'
 import { Choice, Field, Form } from '../parts/fields.js'
+import { HiddenFolders } from '../parts/hidden-folders.js'
 import { Icon } from '../parts/icon.js'
 import { nameOf } from '../parts/members.js'
 import { presenceChoices } from '../parts/presence.js'
@@ -139,6 +141,7 @@ function FolderStep({ next }) {
   }
   return html`
     <p class="quiet">A folder stays where it is. potluck keeps its versions and copies it to your other machines.</p>
+    <${HiddenFolders} />
     ${
       folders.length > 0 &&
       html`<ul class="card rows list">

@@ -1,13 +1,16 @@
 // The three ways to get a folder onto this machine: share a directory, open a folder of the cluster, or recover a private one from
 // its key. The list of folders and the first-run guide use the same dialogs.
+
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'
 import { Dialog } from '../parts/dialog.js'
 import { DirectoryPicker, lastName } from '../parts/directory-picker.js'
 import { Field, Option } from '../parts/fields.js'
+import { accessAdvice } from '../parts/hidden-folders.js'
 import { ask } from '../peer.js'
 import { counted, sentence, sizeText } from '../words.js'
+import { useHasStorage } from './folder-private.js'
 import { RecoveryKeyDialog } from './folder-readers.js'
 import { LeanOption, Selection } from './folder-selection.js'
 
@@ -30,14 +33,33 @@ function placeFor(path, name) {
 export function ShareDialog({ onDone, onClose }) {
   const [path, setPath] = usePath()
   const [name, setName] = useState('')
-  const [isPrivate, setPrivate] = useState(false)
+  const hasStorage = useHasStorage()
+  const [isPrivate = hasStorage, setPrivate] = useState(/** @type {boolean | undefined} */ (undefined))
+  const [warning, setWarning] = useState({ name: '', advice: '' })
   const [lean, setLean] = useState(false)
   const [shared, setShared] = useState('')
   if (shared) return html`<${RecoveryKeyDialog} name=${shared} onClose=${() => onDone(shared)} />`
+  const folderName = name.trim() || lastName(path ?? '')
+  const isWarned = warning.advice !== '' && warning.name === folderName
   const share = async () => {
-    const result = await ask('folder/share', { path, name: name.trim() || undefined, private: isPrivate, lean })
+    const hidden = isWarned ? [] : await ask('folder/hidden', { name: folderName })
+    if (hidden.length > 0) return setWarning({ name: folderName, advice: accessAdvice(hidden) })
+    const result = await ask('folder/share', {
+      path,
+      name: name.trim() || undefined,
+      private: isPrivate,
+      lean,
+      yes: isWarned,
+    })
     ;(isPrivate ? setShared : onDone)(result.name)
   }
+  if (isWarned)
+    return html`
+      <${Dialog} key="warning" title=${`${folderName} may exist already`} onClose=${onClose}>
+        <p>This machine cannot read all private folders of your cluster, or see their names. ${warning.advice}</p>
+        <p>A folder that you add here is a separate one${!isPrivate && ', which every member can read'}.</p>
+        <div class="buttons"><button class="main" onClick=${onClose}>Cancel</button><${Act} run=${share}>Add a separate folder<//></div>
+      <//>`
   return html`
     <${Dialog} title="Which folder?" onClose=${onClose}>
       <${DirectoryPicker} needsChoice onChange=${setPath} />

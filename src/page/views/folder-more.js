@@ -7,6 +7,7 @@ import { Act } from '../parts/act.js'
 import { Dialog } from '../parts/dialog.js'
 import { Icon } from '../parts/icon.js'
 import { say } from '../parts/notice.js'
+import { exactName } from '../parts/other-folders.js'
 import { AdminOnly, useRole } from '../parts/roles.js'
 import { ask } from '../peer.js'
 import { go, to } from '../place.js'
@@ -114,10 +115,12 @@ const endings = {
   }),
 }
 
-function Ending({ name, way, onClose }) {
+/** With `id`, `name` is only shown. */
+export function Ending({ name, id, way, onClose }) {
   const { title, text, verb, operation, done } = endings[way](name)
   const run = async () => {
-    await ask(operation, { name })
+    await ask(operation, { name: id ?? (await exactName(name)) })
+    onClose()
     go(to('folders'))
     say(done)
   }

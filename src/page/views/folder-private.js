@@ -27,12 +27,14 @@ export function useNames() {
 
 /** Returns the words for a private or plain folder. Without a storage machine, being plain needs none. */
 export function useKindText() {
-  const hasStorage = useMembers().some(({ role, state }) => role === 'storage' && state !== 'left')
+  const hasStorage = useHasStorage()
   return (/** @type {boolean | undefined} */ isPrivate) => {
     if (!hasStorage) return isPrivate ? 'Private' : ''
     return isPrivate ? 'Private, goes to storage machines' : 'Not private, stays off storage machines'
   }
 }
+
+export const useHasStorage = () => useMembers().some(({ role, state }) => role === 'storage' && state !== 'left')
 
 /** @param {{ converting: NonNullable<import('../../api/folders.ts').FolderInfo['converting']> }} props */
 export function Converting({ converting: { waitingFor, peers = [], why } }) {

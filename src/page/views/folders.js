@@ -1,8 +1,10 @@
 // Folders: all that are shared, those of other machines too, and the way to share one more. The first name of the address opens one.
+
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { useDevice, useLive } from '../live.js'
 import { FolderState } from '../parts/folder-state.js'
+import { HiddenFolders } from '../parts/hidden-folders.js'
 import { Icon } from '../parts/icon.js'
 import { useOtherFolders } from '../parts/other-folders.js'
 import { useRole } from '../parts/roles.js'
@@ -10,6 +12,7 @@ import { go, to } from '../place.js'
 import { capital, copiesText, counted, sizeText } from '../words.js'
 import { Folder } from './folder.js'
 import { OpenHere, RecoverDialog, ShareDialog } from './folder-chooser.js'
+import { Ending } from './folder-more.js'
 import { useKindText } from './folder-private.js'
 
 export function Folders({ names, query }) {
@@ -20,12 +23,14 @@ export function Folders({ names, query }) {
 }
 
 function AllFolders() {
-  const open = useLive((live) => live.folders)
+  const all = useLive((live) => live.folders)
   const device = useDevice()
   const { role } = useRole()
   const elsewhere = useOtherFolders() ?? []
   const kindText = useKindText()
   const [dialog, show] = useState()
+  // A namesake without a directory is listed below, where its ID is known.
+  const open = all?.filter(({ name, path }) => path || !elsewhere.some((one) => one.name === name))
   if (!open) return html`<p class="quiet" role="status">Loading your folders …</p>`
   const mayAdd = !device && role !== 'storage'
   const isEmpty = open.length + elsewhere.length === 0
@@ -34,6 +39,7 @@ function AllFolders() {
     mayAdd && html`<button class="main" onClick=${() => show('share')}><${Icon} name="plus" />Add a folder</button>`
   return html`
     <header class="title"><h1>Folders</h1>${!isEmpty && add}</header>
+    ${mayAdd && html`<${HiddenFolders} />`}
     ${
       isEmpty &&
       html`<div class="empty">
@@ -48,8 +54,10 @@ function AllFolders() {
       elsewhere.length > 0 &&
       html`<h2 class="above">${device ? 'On other machines' : 'On your other machines'}</h2>
         <ul class="card rows list">
-          ${elsewhere.map(
-            ({ name, id, private: isPrivate }) => html`
+          ${elsewhere.map(({ name, id, private: isPrivate, hasNamesake }) =>
+            hasNamesake && mayAdd
+              ? html`<${Namesake} key=${id} name=${name} id=${id} isPrivate=${isPrivate} />`
+              : html`
               <li key=${id ?? name} class="with-action">
                 <a href=${to('folders', name)}>
                   <${Icon} name="folder" size=${24} />
@@ -63,6 +71,23 @@ function AllFolders() {
     ${mayAdd && html`<p class="more"><button onClick=${() => show('recover')}>Recover a private folder</button></p>`}
     ${dialog === 'share' && html`<${ShareDialog} ...${outcomes} />`}
     ${dialog === 'recover' && html`<${RecoverDialog} ...${outcomes} />`}
+  `
+}
+
+/** The private one is usually the original, so only the plain one is offered for ending. */
+function Namesake({ name, id, isPrivate }) {
+  const { isAdmin } = useRole()
+  const [isEnding, setEnding] = useState(false)
+  return html`
+    <li class="with-action">
+      <a href=${to('folders', id)}>
+        <${Icon} name="folder" size=${24} />
+        <span class="name">${name}<small>${isPrivate ? 'Private' : 'Not private'} · Duplicate name</small></span>
+      </a>
+      ${isPrivate && html`<${OpenHere} name=${name} id=${id} />`}
+      ${isAdmin && !isPrivate && html`<button onClick=${() => setEnding(true)}>End it …</button>`}
+      ${isEnding && html`<${Ending} name=${`${name} (${id})`} id=${id} way="end" onClose=${() => setEnding(false)} />`}
+    </li>
   `
 }
 

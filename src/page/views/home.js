@@ -1,11 +1,13 @@
 // Home: whether everything is safe, in one sentence and with the way to mend it if it is not; the machines, the folders, and what
 // moves now. It fits on one screen.
+
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { useLive, useNow } from '../live.js'
 import { useAnswer } from '../parts/answer.js'
 import { Chart } from '../parts/chart.js'
 import { FolderState } from '../parts/folder-state.js'
+import { HiddenFolders } from '../parts/hidden-folders.js'
 import { Icon } from '../parts/icon.js'
 import { isAway, nameOf, SpaceBar, spaceText, zonesOf } from '../parts/members.js'
 import { useOtherFolders } from '../parts/other-folders.js'
@@ -47,6 +49,7 @@ function Summary() {
   const isNew = role !== 'storage' && isEmpty && !hasOtherFolders && status.safety?.ok !== false
   return html`
     <${Safety} status=${status} members=${there} folders=${folders} isNew=${isNew} />
+    ${role !== 'storage' && folders.length === 0 && !hasOtherFolders && html`<${HiddenFolders} />`}
     ${isNew && html`<${Begin} isAlone=${there.length < 2} />`}
     <div class="columns">
       <div class="stack">
@@ -175,11 +178,11 @@ const OtherFolders = ({ folders }) => html`
     <h2 id="other-folders">Other folders of the cluster</h2>
     <ul class="rows">
       ${folders.slice(0, listed).map(
-        ({ name, id }) => html`
+        ({ name, id, hasNamesake }) => html`
           <li key=${id ?? name}>
-            <a href=${to('folders', name)}>
+            <a href=${hasNamesake ? to('folders') : to('folders', name)}>
               <${Icon} name="folder" size=${22} />
-              <span class="name">${name}<small>Not synchronized to this machine</small></span>
+              <span class="name">${name}<small>${hasNamesake ? 'Another folder has the same name' : 'Not synchronized to this machine'}</small></span>
             </a>
           </li>`,
       )}

@@ -1,5 +1,6 @@
 // The snapshots of a folder: taking, comparing, restoring and removing them, and their schedule. Also the banner of a mass change,
 // which offers the same for the state before it.
+
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { nowMs } from '../clock.js'
@@ -8,6 +9,7 @@ import { useAnswer } from '../parts/answer.js'
 import { Dialog } from '../parts/dialog.js'
 import { Message } from '../parts/message.js'
 import { say } from '../parts/notice.js'
+import { exactName } from '../parts/other-folders.js'
 import { AdminOnly, useRole } from '../parts/roles.js'
 import { ask } from '../peer.js'
 import { counted, sizeText } from '../words.js'
@@ -101,7 +103,7 @@ function Changes({ name, snapshot, deletedOnly = false, affectedOnly = false, is
   const changes = value?.filter(({ change }) => !deletedOnly || change === 'deleted')
   const restore = async (/** @type {string | undefined} */ file) => {
     const scope = file === undefined ? { affectedOnly } : { file }
-    const { files } = await ask('folder/restore', { name, snapshot, deletedOnly, ...scope })
+    const { files } = await ask('folder/restore', { name: await exactName(name), snapshot, deletedOnly, ...scope })
     say(`${counted(files, 'file')} restored from ${snapshot}`)
     if (file === undefined) onClose()
     else reload()

@@ -1,4 +1,5 @@
 // One file over its folder: a preview, its versions, and what can be done with it. Buttons, arrow keys and swipes go to its neighbours.
+
 import { html } from 'htm/preact'
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
 import { addressOf } from '../content.js'
@@ -7,6 +8,7 @@ import { Act } from '../parts/act.js'
 import { Dialog } from '../parts/dialog.js'
 import { Icon } from '../parts/icon.js'
 import { say, sayWrong } from '../parts/notice.js'
+import { exactName } from '../parts/other-folders.js'
 import { isPreviewedAsThumbnail, Preview } from '../parts/preview.js'
 import { useSwipe } from '../parts/swipe.js'
 import { thumbnailAddress } from '../parts/thumbnail.js'
@@ -93,7 +95,7 @@ function Versions({ name, file, entry, old, show, mayRestore }) {
     ask('folder/versions', { name, file, most: versionsShown }).then(set, sayWrong)
   }, [file, entry.cid])
   const restore = async ({ at }) => {
-    await ask('folder/restore', { name, file, atMs: new Date(at).getTime() })
+    await ask('folder/restore', { name: await exactName(name), file, atMs: new Date(at).getTime() })
     show(undefined)
     say(`${entry.name} is as it was ${momentText(at)}`)
   }
