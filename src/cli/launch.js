@@ -86,9 +86,11 @@ async function load(compiled) {
   return runJoined(fileURLToPath(new URL(bundle, root)), cache)
 }
 
-/** Whether to replace this process with one that has the heap flag. Only long-running commands are worth a second start. */
+/** Whether to replace this process with one that has the heap flag and the threads. Only long-running commands are worth a second start. */
 function needsRestart() {
-  if (hasHeapFlag || isWindows || !process.execve) return false
+  // Services and the single executable pass the flag themselves.
+  const lacksThreads = restartEnv.UV_THREADPOOL_SIZE !== process.env.UV_THREADPOOL_SIZE
+  if ((hasHeapFlag && !lacksThreads) || isWindows || !process.execve) return false
   // Only the standard streams stay open, so an IPC channel or `<(command)` would be lost.
   if (process.channel || process.argv.some((arg) => /\/fd\/\d+/.test(arg))) return false
   return startsPeer || process.argv.includes('bench')

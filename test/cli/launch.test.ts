@@ -94,24 +94,29 @@ test('the first line gives env no options, which BusyBox does not support', asyn
   assert.equal(launcher.split('\n')[0], '#!/usr/bin/env node')
 })
 
-test('a peer runs with the heap flags, in the process that was started', {
+test('a peer runs with the heap flags and 16 file threads, in the process that was started', {
   skip: process.platform === 'win32' && 'Windows cannot replace a process',
 }, async () => {
   const launcher = join(top, 'flags/src/cli/launch.js')
   await cp(join(import.meta.dirname, '../../src/cli/launch.js'), launcher)
-  const report = 'JSON.stringify([process.pid, process.execArgv, process.argv.slice(2)])'
+  const report =
+    'JSON.stringify([process.pid, process.execArgv, process.argv.slice(2), process.env.UV_THREADPOOL_SIZE])'
   await put('flags/package.json', '{ "type": "module" }')
   await put('flags/dist/cli/main.js', `export const main = () => console.log(${report})`)
   const ownFlags = ['--max-semi-space-size=8']
-  for (const [flags, args, expected] of [
-    [[], ['--home', 'a b', 'start'], heapFlags],
-    [ownFlags, ['start'], ownFlags],
+  for (const [flags, args, expected, threads = null, given] of [
+    [[], ['--home', 'a b', 'start'], heapFlags, '16'],
+    [ownFlags, ['start'], ownFlags, '16'],
+    [heapFlags, ['start', '--no-create'], heapFlags, '16'],
+    [heapFlags, ['start'], heapFlags, '8', '8'],
     [[], ['status'], []],
     [[], ['add', '--name', 'start', '/dev/fd/63'], []],
   ]) {
-    const running = promisify(execFile)(process.execPath, [...flags, launcher, ...args])
+    const running = promisify(execFile)(process.execPath, [...flags, launcher, ...args], {
+      env: { ...process.env, UV_THREADPOOL_SIZE: given },
+    })
     const { stdout, stderr } = await running
-    assert.deepEqual(JSON.parse(stdout), [running.child.pid, expected, args])
+    assert.deepEqual(JSON.parse(stdout), [running.child.pid, expected, args, threads])
     assert.equal(stderr, '')
   }
 })

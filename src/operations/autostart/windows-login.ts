@@ -32,7 +32,8 @@ interface LoginItem {
 export function windowsLoginItem({ name, userHome, home, command, installId }: LoginOptions): LoginItem {
   const file = win32.join(userHome, 'AppData', 'Local', 'potluck', `${name}.js`)
   const log = win32.join(home, 'service.log')
-  const start = `${[...command, '--home', home].map(quoted).join(' ')} start --no-create --log text >>${quoted(log)} 2>&1`
+  // The launcher cannot replace its process on Windows to set the number of file threads.
+  const start = `set UV_THREADPOOL_SIZE=16&& ${[...command, '--home', home].map(quoted).join(' ')} start --no-create --log text >>${quoted(log)} 2>&1`
   const [host, flags] = [windowsProgram('wscript'), ['//B', '//E:JScript']]
   const atLogin = [quoted(host), ...flags, quoted(file)].join(' ')
   const register = [windowsProgram('reg'), 'add', runKey, '/v', name, '/t', 'REG_SZ', '/d', atLogin, '/f']
