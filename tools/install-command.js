@@ -1,9 +1,9 @@
 // `npm run install:command [PREFIX]` and `npm run uninstall:command [PREFIX]`. Unlike `npm install --global`, they need neither root
 // nor npm's permission to run scripts, and can tell the user about the PATH and remove the service.
 import { spawnSync } from 'node:child_process'
-import { accessSync, constants, existsSync, lstatSync, realpathSync } from 'node:fs'
+import { accessSync, constants, existsSync, lstatSync, readdirSync, realpathSync } from 'node:fs'
 import { homedir } from 'node:os'
-import { delimiter, dirname, join, resolve } from 'node:path'
+import { basename, delimiter, dirname, join, resolve } from 'node:path'
 import { oldGlibc } from '../src/cli/diagnosis.js'
 import { installCopy } from './install-copy.js'
 import { globalPath, npmGlobally, systemNode } from './npm.js'
@@ -53,25 +53,58 @@ function uninstall(prefix) {
     const foreign = prefixes.find(isInstalled)
     fail(foreign ? `only root can uninstall potluck from ${foreign}` : `potluck is not in ${prefixes.join(' or ')}`)
   }
-  // A service that is left behind would try to start the missing program forever.
   const launcher = join(globalPath(prefix), 'src/cli/launch.js')
-  const service = [launcher, 'service']
-  const { status, stdout } = spawnSync(systemNode, [...service, 'status', '--json'], { encoding: 'utf8' })
-  if (status !== 0) console.error('potluck cannot report whether it has a service; if so, that remains installed')
-  else if (
-    JSON.parse(stdout).installed &&
-    spawnSync(systemNode, [...service, 'remove'], { stdio: 'inherit' }).status !== 0
-  )
-    fail('potluck was not uninstalled, because its service could not be removed')
-  // A peer that was started by hand would go on without its files, and without a command to stop it. 6: none is running.
-  const stop = spawnSync(systemNode, [launcher, 'stop'], { encoding: 'utf8' })
-  if (stop.status !== 6) process.stderr.write(`${stop.stdout}${stop.stderr}`)
+  const serviceFile = shutDown([launcher])
+  for (const home of friendHomes()) {
+    shutDown([launcher, '--home', home])
+    console.error(`Your friend's copies stay in ${home}, but are no longer updated or served; tell your friend`)
+  }
+  for (const file of serviceFile ? siblingsOf(serviceFile) : [])
+    if (/^(org\.)?potluck(-\w+)?\.(service|plist|js)$/.test(basename(file)))
+      console.error(
+        `The service ${file} starts another home and remains installed; if it uses this installation, stop it and delete that file`,
+      )
   try {
     npmGlobally('uninstall', prefix)
   } catch {
     fail('potluck was not uninstalled: npm failed, see above')
   }
   console.log(`Uninstalled potluck from ${prefix}; its home directory and your folders are unchanged`)
+}
+
+/**
+ * Removes the service of one home and stops its peer. Returns the path that its service file has or would have.
+ *
+ * @param {string[]} command
+ * @returns {string | undefined}
+ */
+function shutDown(command) {
+  // A service that is left behind would try to start the missing program forever.
+  const service = [...command, 'service']
+  const { status, stdout } = spawnSync(systemNode, [...service, 'status', '--json'], { encoding: 'utf8' })
+  if (status !== 0) console.error('potluck cannot report whether it has a service; if so, that remains installed')
+  const { installed, file } = JSON.parse(status === 0 ? stdout : '{}')
+  if (installed && spawnSync(systemNode, [...service, 'remove'], { stdio: 'inherit' }).status !== 0)
+    fail('potluck was not uninstalled, because its service could not be removed')
+  // A peer that was started by hand would go on without its files, and without a command to stop it. 6: none is running.
+  const stop = spawnSync(systemNode, [...command, 'stop'], { encoding: 'utf8' })
+  if (stop.status !== 6) process.stderr.write(`${stop.stdout}${stop.stderr}`)
+  return file
+}
+
+/** The homes that src/operations/setup/second-home.ts makes. */
+function friendHomes() {
+  const first = resolve(process.env.POTLUCK_HOME || join(homedir(), '.potluck'))
+  return siblingsOf(first).filter((path) => path.startsWith(first) && /^-friend\d*$/.test(path.slice(first.length)))
+}
+
+/** @param {string} path */
+function siblingsOf(path) {
+  try {
+    return readdirSync(dirname(path)).map((name) => join(dirname(path), name))
+  } catch {
+    return []
+  }
 }
 
 /**

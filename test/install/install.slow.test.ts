@@ -48,13 +48,15 @@ test('the uninstall line removes the command and its service, and keeps the home
   const isLinux = process.platform === 'linux'
   const owner = isLinux ? await withSystemd(user) : user
   await run(command, ['config', 'rendezvous', 'off'], owner)
-  const unit = isLinux && JSON.parse(await run(command, ['--json', 'service', 'install', '--no-start'], owner)).file
+  const units = []
+  for (const flags of isLinux ? [[], ['--home', `${user.env.POTLUCK_HOME}-friend`]] : [])
+    units.push(JSON.parse(await run(command, [...flags, '--json', 'service', 'install', '--no-start'], owner)).file)
   const inHome = () => readdir(user.env.POTLUCK_HOME, { recursive: true })
   const before = await inHome()
 
   type(await documented('docs/reference/install.md', 'uninstall'), owner, clone)
   assert.ok(!(await readdir(dirname(command))).some((name) => name.startsWith('potluck')))
   assert.ok(!existsSync(globalPath(userPrefix)))
-  if (unit) assert.ok(!existsSync(unit), 'the service is removed')
+  for (const unit of units) assert.ok(!existsSync(unit), 'the service is removed')
   assert.deepEqual(await inHome(), before)
 })

@@ -48,7 +48,9 @@ test('a prefix that is a file is refused with the reason', { skip }, async () =>
   assert.match(stderr, /file is not a directory that you can write to/)
 })
 
-test('uninstalling stops a peer that was started by hand, and keeps its home', { skip }, async () => {
+test('uninstalling stops the peers that were started by hand, also for a friend, and keeps their homes', {
+  skip,
+}, async () => {
   await using program = await Program.open()
   const installed = globalPath(program.path('prefix'))
   mkdirSync(join(installed, 'src/cli'), { recursive: true })
@@ -57,9 +59,12 @@ test('uninstalling stops a peer that was started by hand, and keeps its home', {
   writeFileSync(join(installed, 'src/cli/launch.js'), `import ${JSON.stringify(launcher)}`)
   const peer = await program.start('home')
   const exit = once(peer.process, 'exit')
+  const friendExit = once((await program.start('home-friend2')).process, 'exit')
   const { code, stderr } = await script(program, ['uninstall', program.path('prefix')]).result
   assert.equal(code, 0, stderr)
   assert.match(stderr, /stopped the peer/)
+  assert.match(stderr, /friend's copies stay in .*home-friend2/)
   assert.deepEqual(await exit, [0, null])
+  assert.deepEqual(await friendExit, [0, null])
   assert.deepEqual([existsSync(installed), existsSync(join(peer.home, 'identity.key'))], [false, true])
 })
