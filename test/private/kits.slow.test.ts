@@ -47,7 +47,8 @@ describe('a kit', () => {
     assert.deepEqual([kit.state, kit.folders, kit.unreached], ['active', ['diary'], []])
     await eventually('the alert arrives', () => alerts.some(({ kind }) => kind === 'kit'))
     assert.match(alerts.find(({ kind }) => kind === 'kit').title, new RegExp(`${kit.id} was made on laptop`))
-    assert.match((await nas.peer.status()).notices[0], /was made on laptop/)
+    assert.match((await nas.peer.status()).notices[0], /was made on laptop.*no action is needed if/)
+    assert.equal((await laptop.peer.status()).notices, undefined)
     assert.deepEqual(await kitProblems(nas), [])
     assert.deepEqual(parseKitKey(pageOf(kit)), parseKitKey(kit.key))
     const secrets = [Buffer.from(parseKitKey(kit.key).secret), kit.key.slice(0, 40)]
@@ -104,7 +105,7 @@ describe('a kit', () => {
       notices.map((text) => /was (\w+)/.exec(text)[1]),
       ['confirmed', 'revoked'],
     )
-    assert.doesNotMatch(notices.join(), new RegExp(`exclude|revoke ${thief.id}`))
+    assert.doesNotMatch(notices.join(), new RegExp(`stolen|revoke ${thief.id}`))
     await assert.rejects(nas.peer.kits.confirm(thief.id), refusal('ROLE_REFUSED', /revoked/))
     const [path, from] = [fresh.at('nothing'), `localhost:${await portOf(friend)}`]
     await assert.rejects(fresh.peer.kits.restore(thief.key, path), refusal('RECOVERY_REFUSED', /revoked/))

@@ -19,7 +19,10 @@ export function kitProblems({ components, machines }: Online): Problem[] {
   })
 }
 
-/** One for each time that a kit was made, confirmed or revoked, the oldest first. `isLast`: nothing has happened to it since. */
+/**
+ * One for each time that a kit was made, confirmed or revoked, the oldest first.
+ * `isLast`: status shows it, because nothing has happened to the kit since, and it is not this machine's own new kit.
+ */
 export function kitEvents({ components, machines }: Online): (Problem & { isLast: boolean })[] {
   const { ledger, members } = components
   if (ledger.state.kits.size === 0) return []
@@ -31,14 +34,18 @@ export function kitEvents({ components, machines }: Online): (Problem & { isLast
     const verb = { kit: 'made', confirm: 'confirmed', revoke: 'revoked' }[kind]
     const isOther = author !== members.self && ledger.roleOf(author) !== undefined && !goneFrom(components)(author)
     const run = ledger.state.kits.get(kit)?.isRevoked ? 'create' : `revoke ${kitIdOf(kit)}`
+    const isOwnKit = author === members.self && kind === 'kit'
+    const remedy = isOwnKit
+      ? "see 'potluck kit ls'"
+      : `run 'potluck kit ${run}'${isOther ? ', and treat that machine as stolen' : ''}`
     return {
       ...{ id: `kit/${id}`, kind: 'kit', peer: author },
       what: `the recovery kit ${kitIdOf(kit)} was ${verb} on ${machines.names.get(author) ?? author}`,
       mend:
         author !== members.self && !may(ledger, members.self, 'replaceSecret')
           ? 'if that is unexpected, tell an admin of the cluster'
-          : `if you do not know why, ${isOther ? "exclude that machine with 'potluck rotate --exclude' and " : ''}run 'potluck kit ${run}'`,
-      isLast: events.findLastIndex((other) => other.kit === kit) === at,
+          : `no action is needed if you expected that; otherwise ${remedy}`,
+      isLast: !isOwnKit && events.findLastIndex((other) => other.kit === kit) === at,
     }
   })
 }
