@@ -68,7 +68,7 @@ const denied = `
   name/get name/set name/rm name/ls name/watch name/history name/policy name/policies name/publish name/resolve
   folder/put folder/places folder/grant folder/revoke folder/key folder/recover folder/select folder/pause folder/resume
   folder/create folder/share folder/open folder/set folder/scan folder/merge folder/accept folder/revert folder/purge folder/rm folder/close
-  folder/snapshot folder/snapshot/ls folder/snapshot/rm folder/locks folder/dismiss
+  folder/snapshot folder/snapshot/ls folder/snapshot/rm folder/locks folder/hidden folder/dismiss
   kit/create kit/ls kit/check kit/confirm kit/revoke kit/restore
   key/create key/ls key/keep key/rm link link/ls link/rm activity space settings
   setup risk service/status service/install service/remove alerts/test alerts/dismiss disk/add disk/ls mount/add mount/ls mount/remove disk/remove

@@ -8,6 +8,7 @@ import { formatTime } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { parseRole } from '../../home/parse-role.ts'
 import { inviteFor } from '../../members/problems.ts'
+import { isInteractive } from '../agree.ts'
 import { define, type OnPeer, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { expiresFlag } from '../typed-flags.ts'
@@ -84,6 +85,7 @@ const registerInvite: Register = (parent) =>
           { friend, convert, rendezvous, hub, zone, folders, ...terms },
         )
       const offered = folders || hub || role === 'storage' ? [] : await grantable({ peer, output, signal })
+      if (offered.length > 0 && isInteractive()) await warnOfRoles({ peer, output, signal })
       const chosen = await choosePrivate(offered, 'the new machine', signal)
       const invited = await peer.invite({ signal, hub, zone, ...terms, folders: chosen.length > 0 ? chosen : folders })
       // An earlier release that ignores these options would answer with the cluster secret.
@@ -124,6 +126,11 @@ function foldersFlag(values: readonly string[] | undefined): InviteOptions['fold
 async function grantable({ peer, signal }: OnPeer): Promise<ListedFolder[]> {
   const all = await Array.fromAsync(peer.folders.list({ signal })).catch(() => [])
   return all.filter((folder) => folder.private && !folder.readOnly)
+}
+
+async function warnOfRoles({ peer, output, signal }: OnPeer): Promise<void> {
+  if ((await Array.fromAsync(peer.members({ signal }))).some(({ role }) => role)) return
+  output.warn('an invite that grants a folder turns roles on permanently, which ends earlier invites')
 }
 
 function grantsText({ grants, expires }: Invited): string {

@@ -8,9 +8,11 @@ import { systemClock } from '../../base/clock.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { formatTime, parseTime } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
+import { isInteractive } from '../agree.ts'
 import { openInBrowser } from '../browser.ts'
-import { define, onPeer, type Register } from '../define.ts'
-import type { Output } from '../output.ts'
+import { define, type OnPeer, onPeer, type Register } from '../define.ts'
+import { type Output, oneLine } from '../output.ts'
+import { choosePrivate, sayHidden } from './folder-questions.ts'
 
 export const registerUi: Register = (parent) =>
   define(parent, {
@@ -21,7 +23,7 @@ export const registerUi: Register = (parent) =>
       ['--pair', 'let a phone on the home network use folders; shows a QR code that works once'],
       [
         '--folder <name>',
-        'with --pair: limit it to this folder; can be repeated (default: all that exist now and are not private)',
+        'with --pair: limit it to this folder; can be repeated (default: all that exist now and are not private; a terminal asks about the others)',
         'repeats',
       ],
       ['--read-only', 'with --pair: allow only reading'],
@@ -41,7 +43,11 @@ export const registerUi: Register = (parent) =>
         throw new NodeError('REQUEST_INVALID', '--folder, --read-only, --name and --expires need --pair')
       if (pair) {
         const validMs = expires === undefined ? undefined : parseTime(expires)
-        return await showPairing(output, (await peer.ui({ pair, folders, readOnly, name, validMs, signal })) as Pairing)
+        const chosen = folders ?? (await foldersForDevice({ peer, output, signal }))
+        return await showPairing(
+          output,
+          (await peer.ui({ pair, folders: chosen, readOnly, name, validMs, signal })) as Pairing,
+        )
       }
       const { url } = await peer.ui()
       const proxied = await proxiedLinks(peer)
@@ -54,6 +60,21 @@ export const registerUi: Register = (parent) =>
       if (!isOpened && proxied.length === 0 && process.env.SSH_CONNECTION) output.say(tunnelAdvice(url))
     }),
   })
+
+/** Undefined for the default, which has no private folder. */
+async function foldersForDevice({ peer, output, signal }: OnPeer): Promise<string[] | undefined> {
+  const all = await Array.fromAsync(peer.folders.list({ signal }))
+  const { offered = [], plain = [] } = Object.groupBy(all, (folder) => (folder.private ? 'offered' : 'plain'))
+  await sayHidden({ peer, output, signal })
+  const chosen = await choosePrivate(offered, 'the device', signal)
+  if (chosen.length > 0) return [...plain.map(({ id, name }) => id ?? name), ...chosen]
+  if (offered.length === 0) return undefined
+  if (plain.length === 0 && isInteractive())
+    throw new NodeError('REQUEST_INVALID', 'no device was paired, because all folders are private and none was chosen')
+  const flags = offered.map(({ name }) => `--folder ${shellWord(name)}`).join(' ')
+  output.say(oneLine(`the device gets a private folder only if you choose it: ${flags}`))
+  return undefined
+}
 
 /** A login link for each origin of a reverse proxy. A running peer of an earlier release has no such setting. */
 async function proxiedLinks(peer: Peer): Promise<string[]> {
@@ -87,7 +108,7 @@ async function showPairing(output: Output, pairing: Pairing): Promise<void> {
   const { url, otherUrls, name, folders, readOnly, expires, opens, fingerprint, selfSigned } = pairing
   const scope = folders
     ? `these folders: ${folders.join(', ')}`
-    : 'every folder that is not private, since there is none to choose yet'
+    : 'every folder that is not private, of which there is none yet'
   const validSeconds = Math.max(0, Math.round((Date.parse(expires) - systemClock.nowMs()) / 10_000) * 10)
   const lines = [
     `the device '${name}' will be able to ${readOnly ? 'read' : 'read and change'} ${scope}`,

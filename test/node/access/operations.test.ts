@@ -103,6 +103,7 @@ const rows: Record<string, Row> = {
   'folders.accept': ['members', folder],
   'folders.revert': ['members', folder, 'REQUEST_INVALID'],
   'folders.list': ['listed'],
+  'folders.hidden': ['listed'],
   'folders.status': ['listed', () => [undefined]],
   'folders.close': ['members', ({ own }) => [`${own}-bare`]],
   'folders.set to private': ['admins', ({ own }) => [`${own}-bare`, { private: true }]],
