@@ -13,6 +13,16 @@ const happening = object({
   folder: optional(text()),
   path: optional(text('path in the folder, if the event concerns one file')),
   cid: optional(text()),
+  copy: optional(
+    object(
+      {
+        change: word(['released', 'added', 'removed'], 'this machine released a copy, or added or removed a holder'),
+        reason: text('docs/reference/copies.md lists the reasons, and later releases may add some'),
+        provers: list(text<PeerId>(), 'the machines whose copies were proven at that moment'),
+      },
+      'only in the events that `verbose` adds',
+    ),
+  ),
 })
 export type Happening = TypeOf<typeof happening>
 
@@ -62,7 +72,10 @@ export const overviewOperations = {
     path: 'activity',
     summary: 'List recent events for folders, pins and machines, newest first',
     allows: 'read',
-    options: { most: optional(count('maximum number of events; default: 100', { minimum: 1, maximum: 1000 })) },
+    options: {
+      most: optional(count('maximum number of events; default: 100', { minimum: 1, maximum: 1000 })),
+      verbose: optional(flag('also list the copies that this machine released, and the holders that it changed')),
+    },
     gives: 'many',
     result: happening,
   }),

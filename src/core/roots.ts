@@ -1,6 +1,7 @@
 // When a machine may stop keeping blocks. Garbage collection deletes only blocks that are below no root, so the decision to delete
 // is the release or replacement of a root. Each one has a reason from this file and passes one gate, `GcRoots.change`, which
-// refuses a reason that the root does not permit, and lets locks and custody take over the blocks first.
+// refuses a reason that the root does not permit, and lets locks and custody take over the blocks first. It also
+// logs the release of every copy (copy-log.ts).
 import type { CID } from 'multiformats/cid'
 import type { PeerId } from './peer.ts'
 import type { BlockWriter, Deferrable, PreparedRows } from './ports.ts'
@@ -10,7 +11,7 @@ export type Reason =
   (
     | { kind: 'proven'; root: CID; provers: readonly PeerId[] }
     /** Groups list the same blocks, and either have proven copies or have a root here until they do. */
-    | { kind: 'grouped' }
+    | { kind: 'grouped'; provers?: readonly PeerId[] }
     /** The records show that the pin or folder was removed, and its time in the trash is over or its space is needed. */
     | { kind: 'ended' }
     /** Its period has passed in proven time. */
@@ -88,6 +89,8 @@ export interface RootsChange extends Deferrable {
   edits: readonly RootEdit[]
   /** Applies to the roots that the edits release, replace or reduce to metadata. */
   reason: Reason
+  /** For the log: the CID of the pin that these roots belong to, which the name of a group does not tell. */
+  subject?: string | undefined
   rows?: PreparedRows | undefined
   /** It is flushed, and its last blocks share the transaction unless that is deferred. */
   writer?: Pick<BlockWriter, 'flush'> | undefined

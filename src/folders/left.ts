@@ -15,7 +15,7 @@ import { equalRights, may } from '../core/rights.ts'
 import type { Reason } from '../core/roots.ts'
 import { count, flag, message, row, type TypeOf, text } from '../core/shapes.ts'
 import { times } from '../core/times.ts'
-import { isSubject } from '../pins/safety/verdict.ts'
+import { isSubject, proversOf } from '../pins/safety/verdict.ts'
 import { closedIndex } from './disk/closed-index.ts'
 import { restorableMs } from './ended.ts'
 import { invalid } from './errors.ts'
@@ -142,8 +142,10 @@ export class LeftFolders extends WakeableWorker {
     using set = pins.pool.open(id)
     await set.refresh(options)
     const isGrouped = await set.makesRedundant(options)
-    if (isGrouped && set.covered?.equals(kept)) return { kind: 'grouped' }
-    const [own, states] = [await readState(store, kept, options), await set.states(options)]
+    const states = await set.states(options)
+    const grouped: Reason = { kind: 'grouped', provers: proversOf(states) }
+    if (isGrouped && set.covered?.equals(kept)) return grouped
+    const own = await readState(store, kept, options)
     const { ids = [id] } = (await records.get(name, options)) ?? {}
     const heads = (await Promise.all(ids.map((id) => records.heads(id, options)))).flat()
     for (const { peer, root, isWhole } of heads) {
@@ -154,7 +156,7 @@ export class LeftFolders extends WakeableWorker {
       const its = await readState(session, root, options).catch(() => undefined)
       // A head says what its machine had when it was written.
       if (!its || !includes(its, own)) continue
-      if (isInGroups) return { kind: 'grouped' }
+      if (isInGroups) return grouped
       if (await pins.pool.groups.proves(peer, root, options)) return { kind: 'proven', root, provers: [peer] }
     }
     return undefined

@@ -29,7 +29,7 @@ import { openFormerRights } from './former-rights.ts'
 import { announced, providing } from './roots.ts'
 import { type Vault, VaultOpener } from './vault.ts'
 
-export interface Ports extends ClusterPorts {
+export interface Ports extends ClusterPorts, Pick<PinsDeps, 'copyLog'> {
   dht: Dht
   store: PinsDeps['store'] & { readonly aliases: Aliases }
   envelopes: Envelopes

@@ -155,6 +155,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
         ...space,
         storedBytes: () => store.stats().bytes,
         tables: tablesOf(store),
+        copyLog: store.pins.log,
         lockTable: store.table('locks'),
         formerTable: store.table(formerRightsTable),
       },

@@ -28,7 +28,7 @@ export interface Vault {
 
 type VaultDeps = Omit<ClusterPorts, 'rules'> & { tables: Record<'members' | 'pins', TransactionalTable> } & Pick<
     PinsDeps,
-    'store' | 'readable' | 'linksOf' | 'measure' | 'onLetGo' | 'diskFreeBytes' | 'storedBytes' | 'lockTable'
+    'store' | 'readable' | 'linksOf' | 'measure' | 'onLetGo' | 'diskFreeBytes' | 'storedBytes' | 'lockTable' | 'copyLog'
   > & {
     ledger: Ledger
     circle: Circle

@@ -14,14 +14,14 @@ import type { Reading } from './reading.ts'
 const storageOperations = new Set([
   ...['status', 'doctor', 'config', 'stop', 'ui', 'events', 'gc', 'verify', 'overview.space', 'overview.settings'],
   ...['overview.risk', 'overview.setup', 'alerts.test', 'service.status', 'service.install', 'service.remove'],
-  ...['disks.add', 'disks.list', 'disks.remove', 'folders.locks'],
+  ...['disks.add', 'disks.list', 'disks.remove', 'folders.locks', 'overview.activity'],
   // A machine may have had mounts before it became a storage machine.
   ...['mounts.list', 'mounts.remove'],
   ...['peers', 'connect', 'members', 'machines', 'join', 'joinPreview', 'leave', 'wait', 'setup'],
 ])
 
 /** Status displays ask for these lists, which are empty on a storage machine. */
-const emptyOnStorage = new Set(['folders.list', 'folders.hidden', 'folders.status', 'links.list', 'overview.activity'])
+const emptyOnStorage = new Set(['folders.list', 'folders.hidden', 'folders.status', 'links.list'])
 
 interface GuardDeps {
   home: Home
@@ -84,6 +84,12 @@ function storageRefusal(): CoreError {
 
 async function* streamOf(answer: () => Promise<unknown>): AsyncGenerator<unknown> {
   yield* (await answer()) as AsyncIterable<unknown>
+}
+
+/** Also without a running peer. */
+export async function isStorageHome({ home, online }: GuardDeps): Promise<boolean> {
+  const running = online()
+  return running ? isStorageMachine(running) : await hasStorageKey(home)
 }
 
 function isStorageMachine({ components: { ledger, members }, host }: Online): boolean {

@@ -21,6 +21,7 @@ export interface Context extends PinsDeps {
   readable: BlockStore
   rights: Rights
   named: NamedRoots
+  copyLog: NonNullable<PinsDeps['copyLog']>
   trashMs: number
   holdings: Holdings
   custody: Custody

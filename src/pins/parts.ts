@@ -38,6 +38,7 @@ import { ProvenTime } from './time/proven-time.ts'
 import { Upgrades } from './upgrades.ts'
 
 const protocol = '/potluck/replicas/1.0.0'
+const noLog: Context['copyLog'] = { around: (_events, change) => change() }
 
 /** Each part uses only those before it. */
 export interface Parts extends Context {
@@ -88,7 +89,7 @@ export async function openParts(
   scope.defer(() => passed.store().catch(() => {}))
   scope.defer(() => custody.journal.storePresence().catch(() => {}))
   const shared = { self, readable, onLetGo, time, passed, presence, holdings, room, peers, upgrades, rights, custody }
-  const common = { ...deps, ...shared, locks, named, trashMs, fullAudits: new Turns() }
+  const common = { ...deps, ...shared, copyLog: deps.copyLog ?? noLog, locks, named, trashMs, fullAudits: new Turns() }
   const coordinator: Coordinator = new Coordinator(common, options)
   const holder = new Holder({ ...common, tell: (told) => tellCoordinators(common, coordinator, told) }, options)
   const groups = new Groups({ ...common, coordinator, release: (keys) => reconciler.release(keys) }, options)

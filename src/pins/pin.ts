@@ -144,6 +144,11 @@ export function pinKey(cid: CID): string {
   return pinPrefix + CID.createV1(cid.code, cid.multihash).toString()
 }
 
+/** The CID that a user pinned. Undefined for the groups of a folder, and for those of an unfinished add. */
+export function pinnedCidOf({ cid, group }: Pin): string | undefined {
+  return group ? group.set && group.subject : cid
+}
+
 /** Throws PIN_INVALID. */
 export function cidOfKey(key: string): CID {
   try {

@@ -6,6 +6,7 @@ import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import type { ActivityDeps } from '../core/activities.ts'
+import type { CopyLog } from '../core/copy-log.ts'
 import type { PeerId } from '../core/peer.ts'
 import type {
   AnswerCall,
@@ -103,6 +104,8 @@ export interface PinsDeps extends ActivityDeps {
   readableTable?: Table | undefined
   /** Its locks, which stay when it leaves the cluster. Default: a part of `table`. */
   lockTable?: TransactionalTable | undefined
+  /** Default: changes of holders are not logged. */
+  copyLog?: Pick<CopyLog, 'around'> | undefined
   /** Something here is not needed any more, and may be collected. */
   onLetGo(): void
   clock: Clock

@@ -7,9 +7,11 @@
 import { CID } from 'multiformats/cid'
 import type { Clock } from '../base/clock.ts'
 import { readVarint, varintBytes } from '../base/frames.ts'
+import { CopyLog, releaseOf } from '../core/copy-log.ts'
 import { type Guard, isPermitted, NamedRoots, type Reason, type RootEdit, type RootsChange } from '../core/roots.ts'
 import type { Catalog } from './catalog.ts'
 import { StoreError } from './errors.ts'
+import { CatalogTable } from './table.ts'
 
 export interface Pin {
   cid: CID
@@ -28,6 +30,7 @@ export interface Root extends Omit<Pin, 'addedMs'> {
 }
 
 export class GcRoots extends NamedRoots {
+  readonly log: CopyLog
   readonly #catalog: Catalog
   readonly #clock: Clock
   /** Pins removed since the store was opened. */
@@ -42,6 +45,7 @@ export class GcRoots extends NamedRoots {
     super()
     this.#catalog = deps.catalog
     this.#clock = deps.clock
+    this.log = new CopyLog(new CatalogTable(deps.catalog, 'copy-log'), deps.clock)
   }
 
   /** Durable when it resolves. The blocks must be held by a lease until then. */
@@ -78,7 +82,7 @@ export class GcRoots extends NamedRoots {
   }
 
   /** Throws STORE_FAILED for a reason that a root does not permit, and what a guard throws. Nothing has changed then. */
-  async change({ edits, reason, rows, writer, isDeferred }: RootsChange): Promise<void> {
+  async change({ edits, reason, subject, rows, writer, isDeferred }: RootsChange): Promise<void> {
     const { pins } = this.#catalog
     const present = edits.flatMap((edit) => this.#present(edit) ?? [])
     const leaving = present.filter(({ stays }) => !stays)
@@ -93,6 +97,8 @@ export class GcRoots extends NamedRoots {
     // Changes that no guard delays stay in the order of their calls.
     if (guarding.length > 0) await Promise.all(guarding)
     this.#noteLate(edits)
+    const releases = leaving.flatMap(({ name, hasData }) => (hasData && releaseOf(name, reason)) || [])
+    const logRows = this.log.prepare(releases.map((one) => ({ ...one, subject: subject ?? one.subject })))
     const work = (): void => {
       // A collection may have begun while the writer was syncing files.
       if (writer) this.#noteLate(edits)
@@ -101,9 +107,10 @@ export class GcRoots extends NamedRoots {
         else void pins.remove(keyOf(name))
       }
       rows?.()
+      logRows()
     }
     if (writer) await writer.flush(isDeferred ? {} : { rows: work })
-    if (isDeferred) await this.#catalog.defer(work, edits.length)
+    if (isDeferred) await this.#catalog.defer(work, edits.length + releases.length)
     else if (!writer) await this.#catalog.change(work)
     for (const { name } of leaving) this[typeof name === 'string' ? 'replaced' : 'removed']++
   }
@@ -123,11 +130,15 @@ export class GcRoots extends NamedRoots {
   }
 
   /** The root that an edit meets. `stays`: the edit keeps all that it kept. */
-  #present({ name, root, metadataOnly }: RootEdit): { name: string | CID; root: CID; stays: boolean } | undefined {
+  #present({
+    name,
+    root,
+    metadataOnly,
+  }: RootEdit): { name: string | CID; root: CID; stays: boolean; hasData: boolean } | undefined {
     const value = this.#catalog.pins.get(keyOf(name))
     const before = value && parsePin(value)
     const stays = typeof name === 'string' ? root?.equals(before?.cid) && (!metadataOnly || before?.metadataOnly) : root
-    return before && { name, root: before.cid, stays: Boolean(stays) }
+    return before && { name, root: before.cid, stays: Boolean(stays), hasData: !before.metadataOnly }
   }
 
   /** What was kept under a name since the last call. One root may go from name to name, past whoever goes through `all` meanwhile. */

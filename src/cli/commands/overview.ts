@@ -8,11 +8,21 @@ import { oneLine } from '../output.ts'
 export const registerOverview: Register = (parent) => {
   define(parent, {
     name: 'activity',
-    summary: 'list recent events for folders, pins and machines, newest first',
+    summary:
+      'list recent events for folders, pins and machines, newest first; --verbose adds released copies and changed holders, with the reasons',
     flags: [['--most <count>', 'maximum number of events (default 100)']],
-    examples: ['potluck activity', 'potluck activity --most 10', 'potluck --json activity | jq .text'],
+    examples: [
+      'potluck activity',
+      'potluck activity --most 10',
+      'potluck activity --verbose',
+      'potluck --json activity | jq .text',
+    ],
     action: onPeer(async ({ peer, output, signal }, _args, { most }) => {
-      for await (const happening of peer.overview.activity({ most: countOf(most), signal })) {
+      for await (const happening of peer.overview.activity({
+        most: countOf(most),
+        ...(output.isVerbose && { verbose: true }),
+        signal,
+      })) {
         const text = oneLine(happening.text)
         await output.result(happening, `${momentOf(happening.at)}  ${text}`, `${happening.at}\t${text}`)
       }

@@ -24,6 +24,9 @@ import type { Mounts } from '../mounts/mounts.ts'
 import type { Operations } from '../operations.ts'
 import { type RiskQuestion, riskReport } from '../risk/risk.ts'
 import { zoneNamed } from '../risk/subject.ts'
+import { isStorageHome } from '../role-guard.ts'
+import { copyHappenings, type Subject } from './copy-events.ts'
+import { namedSubjects, unnamedSubject } from './copy-subjects.ts'
 import { FirstRun } from './first-run.ts'
 import { inFolder, type Kept, keptOf, ofMachine, whenKept, whenRemoved } from './happenings.ts'
 import { MachineLog } from './machine-log.ts'
@@ -34,7 +37,7 @@ import { type Sample, SpaceLog } from './space-log.ts'
 export interface OverviewDeps extends Pick<RiskQuestion, 'safety'> {
   home: Home
   mounts: () => Mounts
-  store: Pick<Store, 'table' | 'stats' | 'get' | 'lease' | 'hasLostCatalog' | 'disks'>
+  store: Pick<Store, 'table' | 'stats' | 'get' | 'lease' | 'hasLostCatalog' | 'disks' | 'pins'>
   clock: Clock
   operations: Operations
   /** The settings in force. */
@@ -99,8 +102,8 @@ export class Overview implements PeerOverview, Worker {
       return { step: this.#firstRun.step }
     })
 
-  activity: PeerOverview['activity'] = ({ most = 100, ...options } = {}) =>
-    this.#deps.operations.stream(options, (signal) => this.#happened(most, signal))
+  activity: PeerOverview['activity'] = ({ most = 100, verbose = false, ...options } = {}) =>
+    this.#deps.operations.stream(options, (signal) => this.#happened(most, verbose, signal))
 
   search: PeerOverview['search'] = (words, { most = 200, ...options } = {}) =>
     this.#deps.operations.stream(options, (signal) => first(most, this.#matches(finder(words), signal)))
@@ -156,9 +159,12 @@ export class Overview implements PeerOverview, Worker {
     return { atMs: Math.max(0, Math.round(clock.nowMs())), usedBytes: store.stats().bytes, freeBytes }
   }
 
-  async *#happened(most: number, signal: AbortSignal): AsyncGenerator<Happening> {
+  async *#happened(most: number, isVerbose: boolean, signal: AbortSignal): AsyncGenerator<Happening> {
     const online = this.#deps.online()
     const nameOf = (peer: PeerId) => online?.machines.names.get(peer) ?? peer
+    const ofCopies = (subjectOf: (id: string) => Subject): Happening[] =>
+      copyHappenings(this.#deps.store.pins.log.entries(), { self: online?.components.members.self, nameOf, subjectOf })
+    if (await isStorageHome(this.#deps)) return yield* isVerbose ? ofCopies(unnamedSubject).slice(0, most) : []
     const all = this.#machines.events.map((event) => ofMachine(event, nameOf))
     for (const { options, state } of online?.folders?.all() ?? []) {
       const changes = await changesIn(state.nodes, state.state.top, { most: limits.activityChangesRead })
@@ -168,15 +174,19 @@ export class Overview implements PeerOverview, Worker {
     // A folder says itself what happened in it.
     const isOther = ({ label }: PinInfo) => !folders.has(label ?? '')
     const kept: Kept[] = []
+    const labeled: Pick<PinInfo, 'cid' | 'label'>[] = []
     for await (const pin of this.#pins({ signal })) {
       const one = isOther(pin) && keptOf(pin)
       if (one) kept.push(one)
+      if (isVerbose) labeled.push({ cid: pin.cid, label: pin.label })
     }
     all.push(...whenKept(kept, nameOf))
     for await (const pin of this.#pins({ signal, removed: true })) {
       const one = isOther(pin) && whenRemoved(pin)
       if (one) all.push(one)
+      if (isVerbose) labeled.push({ cid: pin.cid, label: pin.label })
     }
+    if (isVerbose) all.push(...ofCopies(await namedSubjects(online?.folders, labeled, { signal })))
     yield* all.sort((a, b) => (a.at < b.at ? 1 : a.at > b.at ? -1 : 0)).slice(0, most)
   }
 

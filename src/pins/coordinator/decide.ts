@@ -1,5 +1,6 @@
 // Decides the next step for one pin or group: whom to ask, whom to release, and what to write into its record. It changes nothing
 // and sends nothing; coordinator.ts executes the decision. plan.ts chooses the holders.
+import type { CopyEvent } from '../../core/copy-log.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
@@ -7,8 +8,9 @@ import { hasExpiredWish, mayBeRemoved } from '../expiry.ts'
 import type { HoldRequest } from '../messages.ts'
 import { copiesOf, encodePin, isTrash, type Pin } from '../pin.ts'
 import { afterEnds, type Deadline } from '../trash.ts'
-import type { Plan } from './plan.ts'
-import { type ClusterState, planFor, possibleHolders, provenHolders } from './situation.ts'
+import { holderChanges, removalOfAll } from './holder-changes.ts'
+import type { Plan, Standing } from './plan.ts'
+import { type ClusterState, planFor, possibleHolders, provenHolders, standingOf } from './situation.ts'
 import { isConfirmed, isWorthAsking, type Timers, type TrackedPin } from './tracked-pin.ts'
 
 export interface DecisionInput extends ClusterState {
@@ -29,6 +31,8 @@ export interface Decision {
   release?: readonly PeerId[]
   /** The next value of the record, or its removal. */
   write?: Pin | 'remove' | undefined
+  /** The holders that the write adds or removes, and why. */
+  changes?: readonly CopyEvent[] | undefined
   /** A holder waits for its first audit of this revision. */
   needsAudit?: boolean
   forgetsAnswers?: boolean
@@ -52,13 +56,14 @@ export function decide(tracked: TrackedPin, input: DecisionInput): Decision {
 }
 
 /** Every member that may have a copy is released. Then the record loses its holders, and much later it is removed. */
-function decideEnded({ pin, answers, released, isSplit }: TrackedPin, input: DecisionInput): Decision {
+function decideEnded({ key, pin, answers, released, isSplit }: TrackedPin, input: DecisionInput): Decision {
   const { presence, deadline } = input
   const involved = new Set([...pin.holders, ...pin.ended.map(({ by }) => by), ...answers.keys()])
   const left = [...involved].filter((peer) => !released.has(peer) && !presence.isGone(peer))
   if (left.length > 0) return { isSettled: false, release: left.filter((peer) => presence.seesPeer(peer)) }
   const done = { isSettled: true, forgetsAnswers: true }
-  if (pin.holders.length > 0 || isSplit) return { ...done, write: { ...pin, holders: [] } }
+  if (pin.holders.length > 0 || isSplit)
+    return { ...done, write: { ...pin, holders: [] }, changes: removalOfAll({ key, pin }, 'ended') }
   return mayBeRemoved(input, pin, deadline.nowMs) ? { ...done, write: 'remove' } : done
 }
 
@@ -76,11 +81,13 @@ function decideRequested(tracked: TrackedPin, input: DecisionInput): Decision {
   const isNeeded = (peer: PeerId): boolean => [pin.holders, plan.target, toAdd].some((peers) => peers.includes(peer))
   const isSurplus = (peer: PeerId): boolean =>
     !isNeeded(peer) && answers.get(peer)!.state !== 'full' && !released.has(peer) && presence.seesPeer(peer)
+  const standing = (peer: PeerId): Standing => standingOf(input, tracked, peer, { nowMs })
   return {
     isSettled: hasCopies && toAdd.length === 0 && plan.toRemove.length === 0,
     ask: requestsTo(present, tracked, { nowMs, refreshes }),
     release: plan.isHeld ? [...answers.keys()].filter(isSurplus) : [],
     write,
+    changes: write && holderChanges(tracked, write, { plan, standing }),
     needsAudit: present.some((peer) => awaitsAudit(tracked, peer)),
     timers: { unrecordedAtMs, settledAtMs: refreshes ? nowMs : tracked.settledAtMs },
   }

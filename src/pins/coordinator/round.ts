@@ -24,9 +24,10 @@ export interface Outcome {
   isMoving: boolean
 }
 
-export type RoundDeps = Pick<Context, 'records' | 'peers' | 'clock' | 'log'>
+export type RoundDeps = Pick<Context, 'records' | 'peers' | 'clock' | 'log' | 'copyLog'>
 
 type Round = RoundDeps & { outcome: Outcome; signal: AbortSignal }
+type Write = Pick<Decision, 'changes'> & { tracked: TrackedPin; write: NonNullable<Decision['write']>; context: string }
 type Asked = { peer: PeerId; tracked: TrackedPin; request: HoldRequest }
 
 export async function execute(
@@ -40,7 +41,9 @@ export async function execute(
     Array.from(ask, ([peer, request]) => ({ peer, tracked, request })),
   )
   const releases = all.flatMap(([tracked, { release = [] }]) => release.map((peer) => ({ peer, tracked })))
-  const writes = all.flatMap(([tracked, { write }]) => (write ? { tracked, write, context: tracked.context } : []))
+  const writes = all.flatMap(([tracked, { write, changes }]) =>
+    write ? { tracked, write, changes, context: tracked.context } : [],
+  )
   const byPeer = <T extends { peer: PeerId }>(list: T[]): Map<PeerId, T[]> => Map.groupBy(list, ({ peer }) => peer)
   await Promise.all([
     ...Array.from(byPeer(asks), ([peer, list]) => ask(round, peer, list)),
@@ -118,13 +121,13 @@ async function release(round: Round, peer: PeerId, list: { tracked: TrackedPin }
 
 /** A record that has changed since the decision is left as it is. */
 async function write(
-  { records, log, outcome, signal }: Round,
-  { tracked, write, context }: { tracked: TrackedPin; write: NonNullable<Decision['write']>; context: string },
+  { records, copyLog, log, outcome, signal }: Round,
+  { tracked, write, changes = [], context }: Write,
 ): Promise<void> {
   if (tracked.context !== context) return
   try {
     if (write === 'remove') await records.remove(tracked.key, { context, signal })
-    else await records.put(tracked.key, encodePin(write), { context, signal })
+    else await copyLog.around(changes, () => records.put(tracked.key, encodePin(write), { context, signal }))
   } catch (error) {
     log.debug(`${tracked.key} was not written: ${sentenceOf(error)}`)
     outcome.failed.add(tracked.key)

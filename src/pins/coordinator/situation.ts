@@ -97,7 +97,7 @@ export function provenHolders(
   })
 }
 
-function standingOf(
+export function standingOf(
   { presence }: ClusterState,
   tracked: TrackedPin,
   peer: PeerId,

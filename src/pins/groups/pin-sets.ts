@@ -12,6 +12,7 @@ import { counted } from '../../core/units.ts'
 import { hasAllBlocks, walkBlocks } from '../../core/walk.ts'
 import type { Context } from '../context.ts'
 import type { Coordinator } from '../coordinator/coordinator.ts'
+import { removalOfAll } from '../coordinator/holder-changes.ts'
 import { PinsError } from '../errors.ts'
 import { keysOfSet, setOfKey } from '../group-keys.ts'
 import {
@@ -29,7 +30,7 @@ import {
 } from '../pin.ts'
 import { holdersProve } from '../proof.ts'
 import { byHolders } from '../safety/deletion.ts'
-import { type GroupState, holdersOf, isUntracked } from '../safety/verdict.ts'
+import { type GroupState, holdersOf, isUntracked, proversOf } from '../safety/verdict.ts'
 import type { Groups } from './groups.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import type { LocalGroups } from './local-groups.ts'
@@ -154,15 +155,15 @@ export class PinSets extends WakeableWorker {
     if (pin.wishes.length === 0) for (const key of keys) await local.drop(key, { kind: 'ended' })
   }
 
-  /** True if the holders of every group prove their copies now. */
-  async isProven(set: GroupSet, options: Abortable): Promise<boolean> {
+  /** Undefined unless the holders of every group prove their copies now. */
+  async provers(set: GroupSet, options: Abortable): Promise<PeerId[] | undefined> {
     const states = await this.states(set, options)
-    if (!states.every((state) => state.report?.enough && holdersOf(state).length > 0)) return false
+    if (!states.every((state) => state.report?.enough && holdersOf(state).length > 0)) return undefined
     for (const state of states) {
       const hasOthers = holdersOf(state).some((peer) => peer !== this.#deps.self)
-      if (hasOthers && !(await holdersProve(this.#deps, state.pin!, holdersOf(state), options))) return false
+      if (hasOthers && !(await holdersProve(this.#deps, state.pin!, holdersOf(state), options))) return undefined
     }
-    return true
+    return proversOf(states)
   }
 
   /** The record of a pin as its groups here say it, for when the record itself cannot be read. */
@@ -229,7 +230,9 @@ export class PinSets extends WakeableWorker {
     if (pin.holders.length === 0 || !isWanted(pin)) return
     const isEnough = states.every(({ report }) => report?.enough)
     if (!isEnough || !(await groups.areJustified(states.map(byHolders), { signal }))) return void this.#due.add(key)
-    await groups.update(key, (now) => now && { ...now, holders: [], proven: [] }, { signal })
+    await this.#deps.copyLog.around(removalOfAll(driven, 'grouped', proversOf(states)), () =>
+      groups.update(key, (now) => now && { ...now, holders: [], proven: [] }, { signal }),
+    )
   }
 
   /** The pin's record may be lost or deleted, may have been rewritten by an earlier release, or may name a newer set. */

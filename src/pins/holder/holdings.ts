@@ -22,7 +22,7 @@ import type { Custody } from '../custody/custody.ts'
 import { rowsBelow } from '../custody/formats.ts'
 import { groupPrefix, isGroupKey } from '../group-keys.ts'
 import type { Locks } from '../locks/locks.ts'
-import { cidOfKey, decodePin, encodePin, mergePins, type Pin, pinKey, pinPrefix } from '../pin.ts'
+import { cidOfKey, decodePin, encodePin, mergePins, type Pin, pinKey, pinnedCidOf, pinPrefix } from '../pin.ts'
 import type { PinsDeps } from '../ports.ts'
 import type { GuardedCopy } from '../protection.ts'
 
@@ -347,7 +347,7 @@ export class Holdings {
         if (copies.has(key)) return
         const rows = table.prepare([{ delete: prefix + key }])
         const names = this.#replicas.has(key) ? [] : [key + partialSuffix, ...(isGroupKey(key) ? [key] : [])]
-        const change = { edits: releasesOf(names), rows, reason }
+        const change = { edits: releasesOf(names), rows, reason, subject: pinnedCidOf(copy.pin) }
         const isShared = this.#replicas.has(key) || this.#own.has(key)
         await (isGroupKey(key) || isShared ? named.change(change) : roots.remove(cidOfKey(key), change))
       } catch (error) {

@@ -22,7 +22,10 @@ export async function reasonToRelease(
   { signal }: Abortable,
 ): Promise<Reason | undefined> {
   if (pin.wishes.length === 0) return { kind: 'ended' }
-  if (pin.set) return (await deps.pinSets.isProven(pin.set, { signal })) ? { kind: 'grouped' } : undefined
+  if (pin.set) {
+    const provers = await deps.pinSets.provers(pin.set, { signal })
+    return provers && { kind: 'grouped', provers }
+  }
   if (!report?.enough || (pin.group && decodePin(report.pin).cid !== pin.cid)) return undefined
   const [root, provers] = [CID.parse(pin.cid), pin.holders.filter((peer) => peer !== deps.membership.self)]
   const isProven = await holdersProve(deps, pin, provers, { signal })

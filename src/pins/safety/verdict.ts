@@ -20,6 +20,11 @@ export function holdersOf({ report }: Pick<GroupState, 'report'>): PeerId[] {
   return report?.holders.flatMap(({ peer, state }) => (state === 'held' ? [peer] : [])) ?? []
 }
 
+/** The members that have proven any of the parts. */
+export function proversOf(states: readonly GroupState[]): PeerId[] {
+  return [...new Set(states.flatMap(holdersOf))]
+}
+
 /** What the parts tolerate now, and counting the machines that proved their copies before they went away. */
 export function toleratedBy(
   states: readonly Pick<GroupState, 'report'>[],

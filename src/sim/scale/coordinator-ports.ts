@@ -62,7 +62,18 @@ export function coordinatorPorts(
   const presence = new Presence({ membership, table: memoryTable(), clock }, { graceMs: 0 })
   const upgrades = { isOutdated: () => false, outdatedCount: 0, pending: () => [] }
   const passed = { expiredBeforeMs: (periodMs: number) => clock.nowMs() - periodMs }
-  return { passed, membership, records, peers, presence, upgrades, time, clock, log: silentLog }
+  return {
+    copyLog: { around: (_events, change) => change() },
+    passed,
+    membership,
+    records,
+    peers,
+    presence,
+    upgrades,
+    time,
+    clock,
+    log: silentLog,
+  }
 }
 
 /** The answer of a member that holds whatever it is asked to. */

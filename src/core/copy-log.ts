@@ -1,0 +1,134 @@
+// The log of released copies and of changed holders, which `activity --verbose` shows. An entry joins the transaction of the change
+// that it describes. It has IDs and no names, so it tells a storage machine nothing that the records do not.
+import type { CID } from 'multiformats/cid'
+import type { Clock } from '../base/clock.ts'
+import { limits } from './limits.ts'
+import type { PeerId } from './peer.ts'
+import type { PreparedRows, TableOperation, TransactionalTable } from './ports.ts'
+import type { Reason } from './roots.ts'
+import { count, list, maybe, message, row, text } from './shapes.ts'
+
+/** `written`: content that was kept here only until its holders had it. */
+export type CopyKind = 'copy' | 'state' | 'custody' | 'lock' | 'written'
+/** A replaced revision and a cache are no copies. */
+export type ReleaseReason = Exclude<Reason['kind'], 'superseded' | 'cache'>
+export type AdditionReason = 'new' | 'open' | 'server' | 'needed'
+export type RemovalReason = 'left' | 'gone' | 'full' | 'excluded' | 'unfit' | 'displaced' | 'ended' | 'grouped'
+
+type HolderChange =
+  | { event: 'added'; holder: PeerId; reason: AdditionReason }
+  | { event: 'removed'; holder: PeerId; reason: RemovalReason }
+
+export type CopyEvent = (HolderChange | { event: CopyKind; holder?: undefined; reason: ReleaseReason }) & {
+  /** The ID of a folder or of a large pin's set, or the CID of a pin. */
+  subject: string
+  provers: readonly PeerId[]
+}
+
+export type CopyLogEntry = CopyEvent & { sequence: number; atMs: number }
+
+/** Each is overwritten in turn, so that what happens with every save does not push out a rare release. */
+const rings = ['releases', 'holders', 'routine'] as const
+type Ring = (typeof rings)[number]
+
+export const entriesPerRing = 4_096
+
+const peer = text<PeerId>('peer', limits.tableKeyBytesMax)
+const entries = message(
+  row('entry', {
+    sequence: count('sequence'),
+    atMs: count('time'),
+    event: text('event', 40),
+    reason: text('reason', 40),
+    subject: text('subject', Number.POSITIVE_INFINITY),
+    provers: list('provers', peer, Number.POSITIVE_INFINITY),
+    holder: maybe(peer),
+  }),
+  { refuse: (what) => new Error(`the log of copies has ${what}`) },
+)
+
+/** The names of the roots that keep copies. Each pattern captures the subject. */
+const rootNames: readonly [CopyKind, RegExp][] = [
+  ['copy', /^(?:group|pin)\/([^/]+)/],
+  ['state', /^folder\/([^/]+)/],
+  ['custody', /^custody\/\w+\/([^/ ]+)/],
+  ['lock', /^lock\/\w+\/([^/ ]+)/],
+  ['written', /^(?:manifest\/group|folder-written|staged\/\d+\/\d+\/\w+)\/([^/]+)/],
+]
+
+/** Pure. Undefined if the release of this root gives up no copy. */
+export function releaseOf(name: string | CID, reason: Reason): CopyEvent | undefined {
+  if (reason.kind === 'superseded' || reason.kind === 'cache') return undefined
+  const path = typeof name === 'string' ? name.replace(/^vault\//, '') : `pin/${name}`
+  const provers = ('provers' in reason && reason.provers) || []
+  for (const [event, pattern] of rootNames) {
+    const [, subject] = pattern.exec(path) ?? []
+    if (subject) return { event, subject, reason: reason.kind, provers }
+  }
+  return undefined
+}
+
+function ringOf({ event, reason, holder }: CopyEvent): Ring {
+  if (reason === 'new' || (event === 'written' && (reason === 'proven' || reason === 'grouped'))) return 'routine'
+  return holder ? 'holders' : 'releases'
+}
+
+export class CopyLog {
+  readonly #table: TransactionalTable
+  readonly #clock: Clock
+  readonly #lastSequence = new Map<Ring, number>()
+
+  constructor(table: TransactionalTable, clock: Clock) {
+    this.#table = table
+    this.#clock = clock
+  }
+
+  /** For the transaction that makes the change. */
+  prepare(events: readonly CopyEvent[]): PreparedRows {
+    return this.#table.prepare(events.map((event) => this.#rowOf(event)))
+  }
+
+  /** For a change that another component commits. The entries wait for that commit, and are deleted if the change fails. */
+  async around<T>(events: readonly CopyEvent[], change: () => Promise<T>): Promise<T> {
+    const rows = events.map((event) => this.#rowOf(event))
+    this.#defer(rows)
+    try {
+      return await change()
+    } catch (error) {
+      this.#defer(rows.map(({ put }) => ({ delete: put })))
+      throw error
+    }
+  }
+
+  /** Newest first. */
+  entries(): CopyLogEntry[] {
+    return rings.flatMap((ring) => this.#read(ring)).sort((a, b) => b.atMs - a.atMs || b.sequence - a.sequence)
+  }
+
+  /** A disk that refuses the entries must not stop a repair. */
+  #defer(rows: TableOperation[]): void {
+    if (rows.length > 0) this.#table.write(rows, { isDeferred: true }).catch(() => {})
+  }
+
+  #rowOf(event: CopyEvent): { put: string; value: Uint8Array } {
+    const ring = ringOf(event)
+    const last = this.#lastSequence.get(ring) ?? Math.max(-1, ...this.#read(ring).map(({ sequence }) => sequence))
+    const [sequence, atMs] = [last + 1, Math.max(0, Math.round(this.#clock.nowMs()))]
+    this.#lastSequence.set(ring, sequence)
+    return {
+      put: `${ring}/${String(sequence % entriesPerRing).padStart(4, '0')}`,
+      value: entries.encode({ ...event, holder: event.holder, sequence, atMs }),
+    }
+  }
+
+  /** A damaged entry is skipped, since it must not prevent a release. */
+  #read(ring: Ring): CopyLogEntry[] {
+    return [...this.#table.range({ from: `${ring}/`, to: `${ring}0` })].flatMap(([, value]) => {
+      try {
+        return entries.decode(value) as CopyLogEntry
+      } catch {
+        return []
+      }
+    })
+  }
+}
