@@ -7,6 +7,7 @@ export class Activity implements Disposable {
   readonly #quietMs: number
   readonly #dependents = new Set<Activity>()
   readonly #listeners = new Set<() => void>()
+  readonly #pulseListeners = new Set<() => void>()
   #parent: Activity | undefined
   #idleFromMs: number
   #events = 0
@@ -41,6 +42,18 @@ export class Activity implements Disposable {
   onResume(listener: () => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
+  }
+
+  /** Starts the checks that touch neither disk nor network, also in dependent parts. They share one timer, and idleness goes on. */
+  pulse(): void {
+    for (const dependent of this.#dependents) dependent.pulse()
+    for (const listener of this.#pulseListeners) listener()
+  }
+
+  /** The returned function stops the calls. */
+  onPulse(listener: () => void): () => void {
+    this.#pulseListeners.add(listener)
+    return () => this.#pulseListeners.delete(listener)
   }
 
   dependent(): Activity {

@@ -16,6 +16,8 @@ export interface ActivityDeps {
 /** The number of the last batch that began at or before a wall time. Pure. */
 export const batchAt = (wallMs: number): number => Math.floor(wallMs / times.batchEveryMs)
 
+const pulseAt = (wallMs: number): number => Math.floor(wallMs / times.folderPromptMs)
+
 export class Activities implements Worker {
   readonly name = 'scheduling batches of checks'
   /** Concerns everything: sleep, settings, and the first batch of a day. */
@@ -55,6 +57,7 @@ export class Activities implements Worker {
       const isDaily = this.#wallMs % times.folderForgetEveryMs < times.batchEveryMs
       for (const part of isDaily ? [this.machine] : [this.disks, this.cluster]) part.note(times.batchActiveMs)
     }
+    if (pulseAt(this.#wallMs) !== pulseAt(beforeMs)) this.disks.pulse()
     return { next: 'later', delayMs: times.sleepCheckMs / 2, idleMs: times.sleepCheckMs }
   }
 }

@@ -27,6 +27,13 @@ export async function householdOf({ folders = 2, capacities = [1e9, 1e9, 1e9], i
       const disk = new UserDisk(ports, new Map(), { isPlain: true, root: `/${name}` })
       disk.accesses = 0
       count(disk.files, ['nodeAt'], () => disk.accesses++)
+      // The kernel has the attributes of existing files in its cache. test/idle/unseen-writes.test.ts has the case that it does not.
+      const seenAt = disk.files.seenAt.bind(disk.files)
+      disk.files.seenAt = (path) => {
+        const seen = seenAt(path)
+        if (seen?.kind === 'file') disk.accesses--
+        return seen
+      }
       return disk
     })
     for (const disk of machine.disks) disk.attach(ports)

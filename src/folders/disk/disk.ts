@@ -141,7 +141,13 @@ export class Disk implements FolderDisk {
       // The ignore rules may have changed.
       this.#heard()
     })
+    const stopPulses = this.#activity?.onPulse(() => {
+      this.#scanning
+        .checkUnwatched(this.#closing.signal)
+        .catch((error: unknown) => this.#deps.log.debug(`checking ${this.#root.path}: ${sentenceOf(error)}`))
+    })
     return () => {
+      stopPulses?.()
       stopLosses()
       stopChanges()
     }

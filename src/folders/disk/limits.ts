@@ -4,6 +4,8 @@
 export const diskLimits = {
   /** Up to this many files, a folder is scanned every minute whatever that costs. */
   promptFilesMax: 10_000,
+  /** Checks for unseen writes that may read from a device between two scans. Others' reads can be mistaken for theirs. */
+  coldRoundsMax: 3,
   /** The pause after a scan, in multiples of its duration. Threads add CPU time to it, and the sum must stay below 2 % of a core. */
   scanPauseFactor: 100,
   /** A scan that ends within this time runs alone: it recognizes more renames when it sees all changes together. */

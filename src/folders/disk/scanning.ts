@@ -8,6 +8,7 @@ import type { Finding } from './finding.ts'
 import { diskLimits } from './limits.ts'
 import type { Shared } from './parts.ts'
 import { type ScanCost, scanPauseMs, type WatcherCoverage } from './schedule.ts'
+import { UnseenWrites } from './unseen-writes.ts'
 import type { Watching } from './watching.ts'
 
 interface ScanningDeps extends Shared {
@@ -31,9 +32,12 @@ export class Scanning {
   #distrustedUntilMs = Number.NEGATIVE_INFINITY
   #mayWriteEarly = false
   #restarts = 0
+  readonly #unseenWrites: UnseenWrites
+  #isCheckingUnwatched = false
 
   constructor(deps: ScanningDeps) {
     this.#deps = deps
+    this.#unseenWrites = new UnseenWrites({ ...deps, onChanged: (path) => deps.watching.suspect(path) })
   }
 
   /** Writing before the first scan has ended is safe: the writer checks each path itself, and replaces nothing that has changed. */
@@ -63,6 +67,19 @@ export class Scanning {
     this.isScanned = this.#mayWriteEarly = false
   }
 
+  /** While scans pause, looks for what no watcher reports. */
+  async checkUnwatched(signal: AbortSignal): Promise<void> {
+    const { finding, watching } = this.#deps
+    if (!this.reliesOnWatcher || this.#isCheckingUnwatched) return
+    this.#isCheckingUnwatched = true
+    try {
+      await this.#unseenWrites.round({ signal })
+      if (await finding.isUnblocked({ signal })) watching.suspect(undefined)
+    } finally {
+      this.#isCheckingUnwatched = false
+    }
+  }
+
   /** Returns the time until the next pass. */
   async pass(signal: AbortSignal): Promise<number> {
     const { clock, watching, finding, leftOut, damage, turns, onChecked } = this.#deps
@@ -82,6 +99,7 @@ export class Scanning {
       this.#scannedEvents = this.#deps.activity?.parentEvents
       this.last = { atMs: clock.nowMs(), ...(await finding.scan({ signal, makeWay, checksStorage: !this.isScanned })) }
       this.#scannedAtMs = clock.monotonicMs()
+      this.#unseenWrites.afterScan()
       if (isRoutine && finding.reported > reported && watching.events === events)
         this.#distrustedUntilMs = this.#scannedAtMs + times.batchEveryMs
       await turns.run(() => damage.settle())

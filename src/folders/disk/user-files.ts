@@ -108,6 +108,8 @@ export interface UserFiles {
   mountInstanceOf?(device: number): Promise<string | undefined>
   /** For how long the disk of a path has answered no call. */
   silentMs?(path: string): number
+  /** Grows whenever this process reads from a device and not from a cache. */
+  deviceReads?(): number
   /** Those of the files that a program has open for writing or locked, as far as the system tells. */
   inUse(paths: string[]): Promise<ReadonlySet<string>>
   /** Those on which SQLite holds its exclusive lock, as far as the system tells. */
@@ -244,6 +246,7 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
     mountPoints: readMounts,
     mountInstanceOf,
     silentMs,
+    deviceReads: () => process.resourceUsage().fsRead,
     inUse: filesInUse,
     lockedBySqlite: filesLockedBySqlite,
     open: openFile,
