@@ -35,7 +35,7 @@ import { Disks } from './disks/disks.ts'
 import type { DiskHost } from './disks/host.ts'
 import { SpreadFiles } from './disks/spread-files.ts'
 import { SystemDiskHost } from './disks/system-host.ts'
-import type { Entry } from './entry.ts'
+import { type Entry, isSameCopy } from './entry.ts'
 import { notFound, referenceChanged, StoreError, writeError } from './errors.ts'
 import { isPack } from './file-ids.ts'
 import { type Garbage, GarbageEstimate } from './garbage.ts'
@@ -411,7 +411,9 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     if (broken) this.#tellLost(cid)
   }
 
-  #discard(failed: Listed[]): Promise<Listed[]> {
+  #discard(unreadable: Listed[]): Promise<Listed[]> {
+    // A collection or a move to another disk unlists a copy before it deletes its file.
+    const failed = unreadable.filter(({ key, entry }) => isSameCopy(this.#catalog.entry(key), entry))
     if (failed.length > 0) this.onDamage(failed.length)
     const deps = { catalog: this.#catalog, files: this.#files, references: this.references }
     return discard({ ...deps, onLost: (cid) => this.#tellLost(cid) }, failed)
