@@ -1,7 +1,9 @@
 // What a name had at an earlier time, and whether its history really says so. Versions may have been thinned, purged or
 // forgotten, and their times come from clocks that may have been wrong. Pure.
+
 import { times } from '../../core/times.ts'
-import { entriesAt, isSuspect, keyOfDot } from './entries.ts'
+import { emptyRow, entriesAt, isSameContent, isSuspect, keyOfDot } from './entries.ts'
+import { candidatesOf } from './shown.ts'
 import { mayBeThinned } from './thinning.ts'
 import type { Entry, Row, Version } from './types.ts'
 
@@ -58,6 +60,30 @@ export function beforeLastChange({ live, past }: Row): Version[] {
   if (live.length > 0) return past.filter(({ by }) => by && current.has(keyOfDot(by)))
   const deletion = past.find(({ by }) => by && !earlier.has(keyOfDot(by)))?.by
   return deletion ? past.filter(({ by }) => by && keyOfDot(by) === keyOfDot(deletion)) : []
+}
+
+/** Listings show times in seconds. */
+const listedStepMs = 1_000
+
+/**
+ * Of contents that were in conflict, the one that a restore of that single file means: the version that was written at `atMs` or in
+ * the second before, or else the one that had the file's name. An open conflict stays if the file has that content already.
+ */
+export function meantAmong(
+  then: readonly Entry[],
+  present: Row,
+  { atMs, undo }: { atMs?: number | undefined; undo?: boolean | undefined },
+): readonly Entry[] {
+  const [first, second] = candidatesOf(['', { ...emptyRow, live: then }])
+  const isPresent = ({ item }: Pick<Entry, 'item'>): boolean =>
+    present.live.some((one) => isSameContent(one.item, item))
+  if (!first || !second || first.item.type === 'folder') return then
+  // If the file is as it was, its last change removed the conflict copy.
+  if (undo) return isPresent(first) ? then : first.entries
+  const latestMs = Math.max(...then.map((entry) => entry.atMs))
+  const isByTime = atMs !== undefined && atMs >= latestMs && atMs - latestMs <= listedStepMs
+  const meant = isByTime ? then.filter((entry) => entry.atMs === latestMs) : first.entries
+  return then.every(isPresent) && meant.includes(first.entries[0]!) ? then : meant
 }
 
 function isVersion(entry: Entry): entry is Version {

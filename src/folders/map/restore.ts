@@ -18,7 +18,7 @@ import {
 } from './entries.ts'
 import { joinStates } from './join.ts'
 import { formerPath } from './lineage.ts'
-import { beforeLastChange, type Gap, type Past, pastAt } from './past.ts'
+import { beforeLastChange, type Gap, meantAmong, type Past, pastAt } from './past.ts'
 import { changeRows, rowsAt, rowsWithin } from './paths.ts'
 import { type Evidence, verifiedEntriesAt, type Witness } from './tampering.ts'
 import { mayBeThinned } from './thinning.ts'
@@ -85,7 +85,10 @@ export async function restoreState(
     const { entries, gap }: Past = source
       ? { entries: seen.live }
       : completed(targetOf(row, history, { ...how, state, witness, isNamed: path === named }), history, kept, atMs)
-    const then = entries ?? (how.omitsUnknown ? [] : row.live)
+    const isOneFile = entries && path === named && !deletedOnly
+    const then = isOneFile
+      ? meantAmong(entries, row, source ? {} : how)
+      : (entries ?? (how.omitsUnknown ? [] : row.live))
     const [wanted, present] = [then, row.live].map((entries) => new Set(entries.map(({ item }) => contentKey(item))))
     const coming = then.filter(({ item }) => !present!.has(contentKey(item)))
     const isOver = ({ item }: Entry) => !wanted!.has(contentKey(item))
