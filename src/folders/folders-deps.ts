@@ -1,13 +1,15 @@
 // What a set of folders is given when it opens, and what sharing a folder takes.
 // Types only; folders.ts uses them.
+
 import type { Abortable } from '../base/abort.ts'
 import type { Random } from '../base/random.ts'
 import type { Losses, Table } from '../core/ports.ts'
 import type { Pins } from '../pins/pins.ts'
 import type { OpenFolderDeps } from './open-folder.ts'
 import type { Wish } from './open-options.ts'
+import type { StartOverPorts } from './start-over.ts'
 
-export interface FoldersDeps extends OpenFolderDeps {
+export interface FoldersDeps extends OpenFolderDeps, StartOverPorts {
   store: OpenFolderDeps['store'] & Losses
   /** Which folders are open here. */
   table: Table

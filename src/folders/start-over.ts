@@ -12,7 +12,12 @@ import { readState, type StateDeps } from './state.ts'
 import { dropState, keptState, StateRoots } from './state-roots.ts'
 import type { FolderDisk } from './types.ts'
 
-interface Deps extends Pick<StateDeps, 'store'> {
+export interface StartOverPorts {
+  /** Throws FOLDER_PAUSED unless the folder's directory is there. Without the index, a bare mount point would pass for it. */
+  requireDirectory?: ((table: Table, options: OpenFolderOptions) => Promise<void>) | undefined
+}
+
+interface Deps extends Pick<StateDeps, 'store'>, StartOverPorts {
   table: Table
   machine: () => string
   random: Random
@@ -26,12 +31,13 @@ export async function isStateLost({ store }: Deps, id: string): Promise<boolean>
   return failure === 'NOT_FOUND' || failure === 'CORRUPT'
 }
 
-/** Returns the options with which to open it again. `disk`: its directory, if the folder was open. */
+/** Returns the options with which to open it again. `disk`: its directory, if the folder was open. Throws FOLDER_PAUSED. */
 export async function withoutState(
-  { store, table, machine, random, log }: Deps,
+  { store, table, machine, random, log, requireDirectory }: Deps,
   before: OpenFolderOptions,
   disk?: FolderDisk,
 ): Promise<OpenFolderOptions> {
+  await requireDirectory?.(table, before)
   log.warn(
     `the file list of the folder '${before.name}' cannot be used here; it is taken from the other machines again`,
   )

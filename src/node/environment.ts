@@ -5,7 +5,8 @@ import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
 import { describe, futurePath, makeFolders, readFolder, realPath } from '../files/system/disk.ts'
 import { diskEvents } from '../files/system/disk-events.ts'
-import { openDisk } from '../folders/disk/open-disk.ts'
+import { openDisk, requireDirectory } from '../folders/disk/open-disk.ts'
+import type { StartOverPorts } from '../folders/start-over.ts'
 import { bootstrapAddresses } from '../home/bootstrap.ts'
 import type { Config } from '../home/config.ts'
 import { noticeCopy } from '../home/copied.ts'
@@ -57,8 +58,9 @@ async function openOnline(deps: OnlineDeps, config: Config): Promise<Online> {
   if (config.hub) scope.defer(await serveHubPort(host.network, deps.hubPort))
   const begun = (): Set<string> => new Set(Array.from(pieces.halfWritten().values(), ({ path }) => path))
   const disk = { home: home.path, clock, random, log, begun }
-  const ports: OnlinePorts = {
+  const ports: OnlinePorts & StartOverPorts = {
     ...{ ...deps, host, assemble },
+    requireDirectory: (table, options) => requireDirectory({ ...disk, table }, options),
     // Scans pause only where an unmounted disk, or a move of a directory above the folder, is reported.
     openDisk: (parts, state, options) =>
       openDisk({ ...disk, ...parts, state }, { ...options, scansAlways: !deps.environment.diskEvents }),

@@ -34,6 +34,7 @@ interface FoldersPorts extends ActivityDeps {
   onLetGo: () => void
   home: { space(): Promise<DiskSpace> }
   openDisk: OpenDisk
+  requireDirectory?: FoldersDeps['requireDirectory']
   beforeFolderRename?: BeforeFolderRename | undefined
   observer?: Observer | undefined
   clock: Clock
@@ -52,6 +53,7 @@ export async function openFolders(deps: FoldersPorts, components: Components): P
     activities: deps.activities,
     activity: deps.activities?.members,
     openDisk,
+    requireDirectory: deps.requireDirectory,
     clock,
     random,
     log,

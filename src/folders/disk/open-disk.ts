@@ -14,7 +14,7 @@ import { Disk } from './disk.ts'
 import { Memory } from './known.ts'
 import { diskLimits } from './limits.ts'
 import type { DiskDeps } from './parts.ts'
-import { silentText } from './root.ts'
+import { Root, silentText } from './root.ts'
 import { finishCopy } from './tree-copy.ts'
 import { userFiles } from './user-files.ts'
 import { groupsOf } from './walk.ts'
@@ -33,8 +33,19 @@ export async function openDisk(deps: DiskDeps, options: DiskOptions): Promise<Fo
   return await Disk.open({ ...deps, ...parts }, { ...options, path })
 }
 
+/** Throws FOLDER_PAUSED if the directory that a writer's index describes is not at its path now. */
+export async function requireDirectory(
+  deps: Pick<DiskDeps, 'table' | 'clock' | 'random'>,
+  { writer, path }: { writer: string; path: string | undefined },
+): Promise<void> {
+  const memory = new Memory(deps.table, writer)
+  if (path === undefined || !memory.opening || relocationOf(deps.table, writer)) return
+  if (!(await answers(deps, path))) throw new FoldersError('FOLDER_PAUSED', silentText(path), { retryable: true })
+  await new Root({ files: userFiles(deps), memory }, await realPath(path).catch(() => resolve(path))).require()
+}
+
 /** It counts in ticks, so that a busy process does not blame the disk. */
-async function answers({ clock }: DiskDeps, path: string): Promise<boolean> {
+async function answers({ clock }: Pick<DiskDeps, 'clock'>, path: string): Promise<boolean> {
   await readMounts()
   if (silentMs(path) >= diskLimits.openMs) return false
   const answered = describe(path).then(

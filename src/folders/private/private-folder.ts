@@ -34,7 +34,16 @@ export type OpenDisk = (
 export interface PrivateFolderDeps
   extends Pick<
     FoldersDeps,
-    'membership' | 'rights' | 'copies' | 'machine' | 'clock' | 'random' | 'log' | 'headroom' | 'staging'
+    | 'membership'
+    | 'rights'
+    | 'copies'
+    | 'machine'
+    | 'clock'
+    | 'random'
+    | 'log'
+    | 'headroom'
+    | 'staging'
+    | 'requireDirectory'
   > {
   store: Store
   sealed: { store: BlockStore; readable: BlockStore }
