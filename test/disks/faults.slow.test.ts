@@ -1,5 +1,7 @@
 // Disks that fill up, fail or go away under a running peer. None of it may cost another machine a file.
+
 import assert from 'node:assert/strict'
+import { Readable } from 'node:stream'
 import { lab } from './lab.ts'
 import { rootShell } from './sandbox.ts'
 
@@ -30,6 +32,24 @@ lab('faults under a running peer', { concurrency: 16 }, (scenario) => {
     assert.equal(await a.sh('stat -c %a edited d/moved'), '400\n400')
     assert.deepEqual((await b.status()).warnings, [])
   })
+
+  scenario(
+    'a name that only one disk can hold is kept and reported',
+    { on: ['exFAT'] },
+    async ({ a, b, share, synced }) => {
+      const long = '文'.repeat(255)
+      await share('echo 1 > one')
+      await b.sh(`echo 2 > ${long}; echo 3 > three`)
+      await a.reports(/too long for this disk/)
+      await a.has({ one: '1', three: '3' })
+      await assert.rejects(a.machine.api.get(a.name, `${a.path}-copy`), /everything else was written/)
+      assert.equal(await a.sh(`ls ${a.path}-copy`), 'one\nthree')
+      await a.folders.put(a.name, long, Readable.from([Buffer.from('4')]))
+      await b.has({ one: '1', [long]: '4', three: '3' })
+      await a.folders.move(a.name, long, 'short')
+      await synced({ one: '1', short: '4', three: '3' })
+    },
+  )
 
   const failing = { on: ['XFS', 'ext4', 'mergerfs'], ownDisk: '300M', programs: ['xfs_io'] }
   scenario('I/O errors are no deletions', failing, async ({ a, b, disk, share, synced }) => {

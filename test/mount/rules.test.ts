@@ -168,3 +168,15 @@ withFile('the second name of a hard link gets the content, and no later write', 
   await flush(world)
   assert.deepEqual(world.shared, { f: 'first', g: 'both!', h: 'both' })
 })
+
+withFile('a long name from another machine is read and saved over, and no new one is made', async (world) => {
+  const long = '文'.repeat(255)
+  world.folder.set(long, world.folder.get('f'))
+  await world.start()
+  assert.equal((await world.fs.names.stat(long)).type, 'file')
+  await world.write('saved', 'second')
+  await world.fs.names.rename('saved', long)
+  await assert.rejects(world.write('字'.repeat(86), 'new'), { code: 'ENAMETOOLONG' })
+  await flush(world)
+  assert.deepEqual(world.shared, { f: 'first', [long]: 'second' })
+})

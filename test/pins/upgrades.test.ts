@@ -33,3 +33,21 @@ test('no folder is made private beside a member that could not follow', async ()
     message: /newer potluck on b/,
   })
 })
+
+test('long names wait for every member that reads folders, which is asked once for each of its starts', async () => {
+  const members = ['b', 'friend'].map((peer) => ({ peer, state: 'joined', incarnation: 1, level: 4 }))
+  let asked = 0
+  const upgrades = new Upgrades({
+    membership: { self: 'a', members: () => members },
+    presence: { seesPeer: () => true },
+    peers: { ask: async (peer) => ++asked && members.find((member) => member.peer === peer) },
+    rights: { roleOf: (peer) => (peer === 'friend' ? 'storage' : 'admin') },
+    table: new MemoryTable(),
+    clock: new VirtualClock(),
+  })
+  for (let scan = 0; scan < 3; scan++) assert.match((await upgrades.longNamesRefusal()).message, /newer potluck on b:/)
+  assert.deepEqual([asked, upgrades.knownWithoutForm4()], [2, ['b']])
+  Object.assign(members[0], { incarnation: 2, level: poolLevel })
+  assert.deepEqual(upgrades.knownWithoutForm4(), [])
+  assert.equal(await upgrades.longNamesRefusal(), undefined)
+})

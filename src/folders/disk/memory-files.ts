@@ -52,6 +52,7 @@ export class MemoryFiles implements MemoryTree {
   readonly bindMounts = new Set<string>()
   readonly watchers = new Set<(path: string) => void>()
   capacityBytes = Number.POSITIVE_INFINITY
+  nameBytesMax = Number.POSITIVE_INFINITY
   /** Asked for each change: the watcher does not hear of it. */
   losesEvent: () => boolean = () => false
   /** What a sync acknowledges without making it durable. */

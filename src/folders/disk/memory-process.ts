@@ -1,7 +1,7 @@
 // The `UserFiles` port over files in memory, as one process of an ordinary user has it. Every change passes a gate, where a test or a
 // simulation may delay or end that process.
 import type { AddRun } from '../../files/add/add-file.ts'
-import { FilesError } from '../../files/errors.ts'
+import { diskError, FilesError } from '../../files/errors.ts'
 import { readFile } from '../../files/read/read.ts'
 import type { Capabilities } from '../../files/system/capabilities.ts'
 import type { Attributes } from '../../files/system/disk.ts'
@@ -25,6 +25,8 @@ export interface MemoryNode {
 export interface MemoryTree {
   readonly capabilities: Capabilities
   readonly capacityBytes: number
+  /** Only a process is held to it. */
+  readonly nameBytesMax: number
   readonly notes: Map<string, string | undefined>
   /** Paths that a program has open for writing. */
   readonly openFiles: ReadonlySet<string>
@@ -67,8 +69,12 @@ export function processOf(tree: MemoryTree, gate: Gate): UserFiles {
     inherit: async () => [],
     note: async (path, name) => tree.notes.get(`${path}\0${name}`),
     setNote: async (path, name, text) => void tree.notes.set(`${path}\0${name}`, text),
-    look: async (path) => tree.seenAt(path),
-    lookAll: async (paths) => paths.map((path) => tree.seenAt(path)),
+    look: async (path) => {
+      const refusal = nameRefusal(tree, path)
+      if (refusal) throw refusal
+      return tree.seenAt(path)
+    },
+    lookAll: async (paths) => paths.map((path) => nameRefusal(tree, path) ?? tree.seenAt(path)),
     list: async (folder) => {
       need(tree, folder, 'folder')
       return { names: tree.namesIn(folder), misnamed: [] }
@@ -226,7 +232,18 @@ function need(tree: MemoryTree, path: string, kind?: MemoryNode['kind']): Memory
   return node
 }
 
+/** As on Linux, a missing directory above the name hides that it is too long. */
+function nameRefusal(tree: MemoryTree, path: string): Error | undefined {
+  if (Buffer.byteLength(path) <= tree.nameBytesMax) return undefined
+  const names = path.split('/')
+  const at = names.findIndex((name) => Buffer.byteLength(name) > tree.nameBytesMax)
+  if (at < 0 || !tree.nodeAt(names.slice(0, at).join('/'))) return undefined
+  return diskError(Object.assign(new Error('name too long'), { code: 'ENAMETOOLONG' }), 'use', path)
+}
+
 function requireWritable(tree: MemoryTree, path: string): void {
+  const refusal = nameRefusal(tree, path)
+  if (refusal) throw refusal
   if (!(need(tree, folderOf(path), 'folder').mode & 0o200) && tree.capabilities.modes)
     throw new FilesError('PERMISSION', `the directory of '${path}' is read-only`)
 }

@@ -79,7 +79,7 @@ export function encodeTicket({ addresses: all, networkKey, zone, further, cluste
     further: further?.length ? further : undefined,
     networkKey: isRelayed ? networkKey : undefined,
   })
-  return `potluck2-${Buffer.concat([body, checksumOf(body)]).toString('base64url')}`
+  return `potluck2-${textOfBody(body)}`
 }
 
 function addressesToShow(all: readonly string[]): string[] {
@@ -99,7 +99,15 @@ export function encodeInvite({ key, generation, addresses, zone, further = [] }:
     ...(zone && { zone }),
     ...(further.length > 0 && { further }),
   })
-  return `${prefixes[key.kind]}1-${Buffer.concat([body, checksumOf(body)]).toString('base64url')}`
+  decodeBody(key.kind, body)
+  return `${prefixes[key.kind]}1-${textOfBody(body)}`
+}
+
+function textOfBody(body: Uint8Array): string {
+  const text = Buffer.concat([body, checksumOf(body)]).toString('base64url')
+  if (text.length > limits.inviteCharactersMax)
+    throw invalid("this machine's addresses are too long for an invite line")
+  return text
 }
 
 const prefixes = { member: 'potluck', hub: 'potluckhub' }
