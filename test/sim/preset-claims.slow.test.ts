@@ -8,6 +8,7 @@ testPreset('claims', { seeds: [1, 2, 5, 6, 9, 132, 403, 444, 447], peers: 3, ste
   "the restore works if 'risk' said so",
   "the restore works if 'status' said so",
   "the restore works if 'kit check' said so",
+  'one invite gives a second laptop the folder',
   'following the advice ends a finding',
   'a household without findings has no problem and no risk',
   'an acknowledged snapshot keeps its files',

@@ -8,7 +8,7 @@ import { type Log, silentLog } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
 import { Scope } from '../../base/scope.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Channel, Table } from '../../core/ports.ts'
+import type { Channel, Signer, Table } from '../../core/ports.ts'
 import { NodeError } from '../../home/errors.ts'
 import { parseAddress, peerOfAddress, relayOfAddress } from '../../net/addresses.ts'
 import { knock, knockThrough } from '../../net/door/knock.ts'
@@ -47,15 +47,24 @@ export async function redeem(
   ticket: Ticket,
   { identity, ...options }: Abortable & { identity: Uint8Array },
 ): Promise<Redeemed | undefined> {
-  const [signer, { token }] = [new Ed25519Signer(identity), ticket]
-  const signature = signer.sign(redemptionBytes(issuerOf(ticket), token))
   await using scope = new Scope()
   const channel = await reachIssuer(deps, ticket, scope, options)
+  return await redeemOver(channel, ticket, { ...options, clock: deps.clock, signer: new Ed25519Signer(identity) })
+}
+
+/** The same, once the issuer is reached. */
+export async function redeemOver(
+  channel: Channel,
+  ticket: Ticket,
+  { clock, signer, ...options }: Abortable & { clock: Clock; signer: Signer },
+): Promise<Redeemed | undefined> {
+  const { token } = ticket
+  const signature = signer.sign(redemptionBytes(issuerOf(ticket), token))
   const ask = async (signal: AbortSignal): Promise<Uint8Array | undefined> => {
     await channel.write([frameOf([redeemRequests.encode({ token, peer: signer.self, signature })])], { signal })
     return await new ByteReader((each) => channel.read(each)).frame(ticketLimits.answerBytesMax, { signal })
   }
-  const bytes = await withDeadline(deps.clock, ticketLimits.redeemMs, 'the answer', ask, options).catch((error) => {
+  const bytes = await withDeadline(clock, ticketLimits.redeemMs, 'the answer', ask, options).catch((error) => {
     options.signal?.throwIfAborted()
     throw unreached([error])
   })

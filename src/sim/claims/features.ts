@@ -15,6 +15,7 @@ const options = {
   sleepers: ['sleepers', undefined],
   friend: ['friend stays', 'friend away', 'friend full', 'friend quits'],
   paper: ['kit', 'printed key', 'no paper'],
+  second: ['second laptop', undefined, undefined],
 } as const
 
 export type Features = { [K in keyof typeof options]: (typeof options)[K][number] }

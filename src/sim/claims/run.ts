@@ -1,5 +1,6 @@
 // The course of a run with claims. Users work under faults, and at random moments a machine is asked whether a loss would be survived;
 // the first yes is tested. Without one, all is healed and the advice of `status` is followed until no finding is left.
+
 import type { FindingInfo } from '../../api/findings.ts'
 import { storeTimes } from '../../store/limits.ts'
 import { addDisks, loseDisk } from '../peer/data-disks.ts'
@@ -8,6 +9,7 @@ import type { World } from '../peer/world.ts'
 import { pick } from '../random.ts'
 import { pairsOf } from './features.ts'
 import { checkerOf, claimKinds, isClaimed, testClaim } from './loss.ts'
+import { addSecondLaptop, inviteChecker } from './second-laptop.ts'
 import { type ClaimsWorkload, folder } from './workload.ts'
 
 const checkers = {
@@ -35,7 +37,7 @@ export class ClaimsRun {
     this.#world = world
     this.#claims = claims
     this.#work = work
-    for (const name of [...claimKinds.map(checkerOf), ...Object.values(checkers), ...pairsOf()])
+    for (const name of [...claimKinds.map(checkerOf), ...Object.values(checkers), inviteChecker, ...pairsOf()])
       world.judged.add(name, 0)
   }
 
@@ -45,6 +47,7 @@ export class ClaimsRun {
     for (const peer of this.#claims.features.disks === 'several disks' ? cluster.peers : [])
       await this.#ask(addDisks(this.#world, peer))
     await this.#work(third)
+    if (this.#claims.features.second) await addSecondLaptop(this.#world, this.#claims)
     await this.#trouble()
     for (let part = 0; part < 2; part++) {
       await this.#work(third)
@@ -96,7 +99,8 @@ export class ClaimsRun {
       cluster.sleep(laptop)
       cluster.time.schedule(60_000 * random.unit(), () => cluster.wake(laptop))
     }
-    const running = cluster.running()
+    // The second laptop has no added disks.
+    const running = cluster.running().filter((peer) => peer !== this.#claims.second?.peer)
     if (features.disks !== 'several disks' || running.length === 0) return
     this.#hasLostDisk = true
     loseDisk(this.#world, pick(random, running))

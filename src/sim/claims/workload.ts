@@ -1,11 +1,13 @@
-// A laptop, a NAS and a friend with one folder, and what their users have been promised. Each user writes only their own paths, one
+// One or two laptops, a NAS and a friend with one folder, and what their users have been promised. Each user writes only their own paths, one
 // operation at a time, so the expected content needs no model of conflicts.
+
 import { Block, codecs } from '../../core/block.ts'
 import type { Config } from '../../home/config.ts'
 import { commitChanges } from '../../operations/mounts/commit.ts'
 import { lookUp } from '../../operations/mounts/tree.ts'
 import { putObject } from '../buckets/client.ts'
 import { Doors } from '../kits/doors.ts'
+import type { Ticket } from '../peer/environment.ts'
 import { hasDirectory, Machines } from '../peer/machines.ts'
 import { type FolderSpec, type Peer, type PeerProgram, programOf, type Role, selected } from '../peer/program.ts'
 import { dayMs, type Stage } from '../peer/stage.ts'
@@ -35,6 +37,8 @@ export class ClaimsWorkload implements Workload {
   readonly incomplete = new Set<string>()
   /** What a person has on paper, the newest last. */
   readonly papers: { kind: 'kit' | 'key'; key: string }[] = []
+  /** The second laptop, once it is admitted. */
+  second: { peer: Peer; ticket: Ticket } | undefined
   readonly #files = new Map<Peer, Expected>()
   readonly #busy = new Set<PeerProgram>()
   #count = 0
@@ -56,7 +60,7 @@ export class ClaimsWorkload implements Workload {
 
   get house(): Peer[] {
     const { peers } = this.stage.cluster
-    return peers.slice(0, peers.indexOf(this.friend))
+    return [...peers.slice(0, peers.indexOf(this.friend)), ...(this.second ? [this.second.peer] : [])]
   }
 
   get isIdle(): boolean {
@@ -64,7 +68,8 @@ export class ClaimsWorkload implements Workload {
   }
 
   settingsOf(peer: Peer): Partial<Config> {
-    const presence = !this.features.sleepers ? '' : peer === this.laptop ? 'sometimes' : 'always'
+    const isLaptop = peer === this.laptop || peer === this.second?.peer
+    const presence = !this.features.sleepers ? '' : isLaptop ? 'sometimes' : 'always'
     return { copies: 3, 'repair.grace': 40_000, presence }
   }
 

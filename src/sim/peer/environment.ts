@@ -20,7 +20,7 @@ import type { Doors } from '../kits/doors.ts'
 import { simulatedEnvelopes } from '../proofs.ts'
 import { meetInviters } from '../records/peer.ts'
 
-/** What a storage machine got for its ticket. */
+/** What a machine got for its ticket. */
 export interface Ticket {
   secrets: Secrets
   statements: readonly Uint8Array[]
@@ -70,7 +70,7 @@ export async function startLocalPeer(ports: MachinePorts, options: LocalPeerOpti
   const home = new SimulatedHome(ports)
   const kept = await home.readSecret('cluster.key')
   const host = hostOf(
-    ticket ? withoutSecret(ports) : ports,
+    ticket?.secrets.current.kind === 'storage' ? withoutSecret(ports) : ports,
     kept ? decodeSecrets(kept) : (ticket?.secrets ?? firstSecrets),
     doors,
   )

@@ -116,7 +116,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
     const program = await PeerProgram.start(ports, {
       ...(this.pins && { watch: this.pins.spoil, groupBytes: wholePinBytes }),
       ...{
-        ticket,
+        ticket: claims?.second?.peer === peer ? claims.second.ticket : ticket,
         ...(this.#world.locks && { copies: limits.copiesMax }),
         bug: bug && bugNamed(bug),
         settings: (household ?? claims)?.settingsOf(peer),
