@@ -22,6 +22,7 @@ export const problemKinds = [
   'mount',
   'key',
   'orphans',
+  'certificate',
 ] as const
 export type ProblemKind = (typeof problemKinds)[number]
 

@@ -17,7 +17,7 @@ const remedy = object({
         'printKit',
         'keepKey',
       ],
-      ...['replaceKey', 'addAgain', 'restoreHome', 'rejoin', 'repair', 'decide', 'inspect'],
+      ...['replaceKey', 'addAgain', 'restoreVersion', 'restoreHome', 'rejoin', 'repair', 'decide', 'inspect'],
     ] as const,
     'docs/reference/monitoring.md describes each; later releases may add actions',
   ),

@@ -130,6 +130,7 @@ export const peerStatus = object({
   ),
   members: optional(count('cluster members, including this peer and excluding those that left')),
   membersAlive: optional(count()),
+  membersAway: optional(list(text<PeerId>(), 'the members that do not count as alive')),
   leaving: optional(flag('a leave has begun and has not finished')),
   records: optional(count('records that this peer keeps as an owner')),
   hints: optional(count('writes held for owners that were offline')),

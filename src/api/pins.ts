@@ -24,6 +24,12 @@ export const lostFields = {
   versions: count('earlier versions of which the same is true'),
   paths: list(text(), 'the first of these files'),
   away: list(text<PeerId>(), 'machines that are away and may still have them'),
+  earlier: optional(
+    list(
+      object({ path: text(), at: text('ISO 8601; a time at which the file had that version') }),
+      'for those of `paths` that have one, the newest earlier version that can be read',
+    ),
+  ),
 }
 const lostFiles = object(lostFields)
 export type LostFiles = TypeOf<typeof lostFiles>

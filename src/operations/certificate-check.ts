@@ -1,4 +1,4 @@
-// What `doctor` says about the configured TLS certificate. Clients refuse an expired one, so scheduled backups would stop.
+// What `doctor` and the alerts say about the configured TLS certificate. Clients refuse an expired one, so scheduled backups would stop.
 import type { CheckResult } from '../api/peer.ts'
 import { sentenceOf } from '../base/errors.ts'
 import { readCertificate, type TlsSettings } from '../home/certificate.ts'

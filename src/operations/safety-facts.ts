@@ -55,7 +55,6 @@ export async function safetyFacts(
       hasOnlyStorage,
       awaitsKeys: folders?.conversions.obstacleOf(id)?.waitingFor === 'access',
       isPrivate: isPrivateId(id),
-      isUnknown: verdict.state === 'unknown',
       lostVersions: verdict.lost?.versions,
       isSparse: keeps !== 'all',
       hasDirectory: keeps !== 'nothing',

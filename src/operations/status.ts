@@ -98,6 +98,7 @@ async function statusOf(
     ...(components.members.member(host.network.self)?.state === 'leaving' && { leaving: true }),
     members: members.length,
     membersAlive: members.filter(({ liveness }) => liveness === 'alive').length,
+    membersAway: members.flatMap(({ peer, liveness }) => (liveness === 'alive' ? [] : peer)),
     records: keys,
     hints,
     partitionsToHandOver,
@@ -129,7 +130,7 @@ export async function* checkup(own: OwnFacts, options: Abortable): AsyncGenerato
     if (mount.state !== 'failed' && !mount.stagedWhy) yield well('mount', mountLine(mount))
   if (!facts?.isOffline) yield* monitor.alerts.checks()
   const certificate = await certificateCheck(config, clock.nowMs())
-  if (certificate) yield certificate
+  if (certificate?.ok) yield certificate
   const rendezvous =
     online &&
     rendezvousCheck({ ...rendezvousFacts(online), setting: config.rendezvous, isOffline: facts?.isOffline === true })
@@ -168,6 +169,11 @@ async function factsOf(online: Online, monitor: Monitor, options: Abortable): Pr
   const { host, components, loops, hubs } = online
   const { unreached, refusing, clocksAheadMs, connections } = host.status()
   const { members } = components
+  const former = [
+    ...members.formerPeers(),
+    ...members.members().flatMap(({ peer, state }) => (state === 'left' ? peer : [])),
+  ]
+  const isExpected = (address: string): boolean => !former.some((peer) => address.endsWith(`/p2p/${peer}`))
   return {
     ...(await monitor.safety(online, options)),
     reach: host.reach(),
@@ -177,8 +183,8 @@ async function factsOf(online: Online, monitor: Monitor, options: Abortable): Pr
     membership: members.status(),
     isOpen: host.secrets() === undefined,
     connections,
-    unreached,
-    refusing,
+    unreached: unreached.filter(isExpected),
+    refusing: refusing.filter(isExpected),
     workers: [...loops, ...(components.vault()?.loops ?? [])].map((loop) => loop.status()),
     announcedLateMs: host.dht.size() === 0 ? 0 : components.announcer.lateMs(),
     hubs: await hubs.check(options),

@@ -215,6 +215,7 @@ test('content that has one copy for a day is reported, and a private folder is n
   using house = await householdOf(['always', 'sometimes'])
   const [nas, laptop] = house
   await share(nas, { private: true })
+  await nas.ask((peer) => peer.folders.key(poolFolder.name))
   await house.run(10 * secondMs)
   laptop.sleep()
   await house.run(30 * secondMs)

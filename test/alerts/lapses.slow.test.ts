@@ -66,6 +66,17 @@ test('an admin who forgets the friend has asked for that', async () => {
   assert.deepEqual(await problemsOf(nas, 'copies'), [])
 })
 
+test('doctor does not ask for the inviter once that is forgotten', async () => {
+  await using cluster = await clusterOf([{ name: 'laptop' }, { name: 'nas' }])
+  const [laptop, nas] = cluster
+  const check = async () => (await Array.fromAsync(nas.peer.doctor())).find(({ check }) => check === 'bootstrap')
+  await laptop.stop()
+  await eventually('the laptop is away', async () => (await memberAt(nas, laptop.id)).liveness === 'dead')
+  await eventually('it is missed', async () => /not answer/.test((await check()).message))
+  await nas.peer.forget(laptop.id)
+  assert.partialDeepStrictEqual(await check(), { ok: true, message: 'connected to 0 peers' })
+})
+
 test('a key that ends with its machine is reported, and works again only if an admin keeps it', async () => {
   await using cluster = await clusterOf([{ name: 'desktop' }, { name: 'nas' }])
   const [desktop, nas] = cluster

@@ -13,6 +13,7 @@ const online: Status = {
   name: 'laptop',
   members: 3,
   membersAlive: 2,
+  membersAway: ['nas'],
   replicas: { ...replicas, bytesToHandOver: 0 },
   safety: { check: 'copies', ok: true, message: 'every folder and pin has its copies' },
   reachability: { kind: 'direct', addresses: [], relays: [], mapped: false, why: 'others reach this machine directly' },
@@ -21,7 +22,7 @@ const online: Status = {
 test('a healthy member is told in five lines, the answer first', () => {
   assert.deepEqual(shortText(online).split('\n'), [
     'safe: every folder and pin has its copies',
-    '2 of 3 machines are here',
+    '2 of 3 machines are here; nas is away',
     'laptop keeps 2.0 KiB for others, of the 1 MiB that it offers',
     'others reach this machine directly',
     "more: 'potluck doctor', 'potluck status --verbose'",

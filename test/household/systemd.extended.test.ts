@@ -79,7 +79,7 @@ async function setUp(world) {
   )
   await nas.user(`potluck config rendezvous ${nodes}`)
   assert.match(await friend.user(`potluck setup --invite ${world.ticket}`), /second home/)
-  await shows(laptop, 'it asks for a kit', ({ safety }) => /potluck kit create/.test(safety.message))
+  await shows(laptop, 'it asks for a kit', ({ safety }) => /potluck kit create/.test(safety.mend))
   world.kit = JSON.parse(await laptop.user('potluck --json --quiet kit create')).key
 
   await shows(laptop, 'all is safe', isSafe)

@@ -68,13 +68,27 @@ test('the advice for a single copy depends on which machines could store another
 })
 
 test('copies that absent machines track are reported as uncounted, not as missing', () => {
-  const folders: FolderCopies[] = [{ name: 'notes', copies: 0, is: 'blocked', isUnknown: true }]
-  for (const machines of [1, 3])
+  const folders = foldersOf('unknown', 0, 'notes')
+  for (const facts of [{}, { isStorerAway: true }, { isStorerAway: true, machines: 1 }]) {
+    assert.match(said({ folders, ...facts }), /^soon the copies of the folder notes cannot be counted/)
+    assert.equal(safetyOf({ ...well, folders, ...facts }).unknown, true)
+  }
+  assert.match(said({ folders, machines: 1 }), /^ILL the folder notes is on this machine alone/)
+  assert.match(said({ folders, waiting: { ...well.waiting, isPartial: true } }), /^ILL so many machines are away/)
+})
+
+test('a missing key is the verdict whatever else is pending, and names every folder', () => {
+  const protections = ['docs', 'photos', undefined].map((folder) => ({
+    cause: 'keyUnprinted',
+    loss: 'machine',
+    folder,
+  }))
+  const offline = { isOffline: true, folders: foldersOf('alone', 1, 'docs') }
+  for (const facts of [{}, offline, { folders: foldersOf('copying', 1, 'docs') }])
     assert.match(
-      said({ folders, machines, isStorerAway: true }),
-      /^ILL the copies of the folder notes cannot be counted/,
+      said({ ...facts, protections }),
+      /^ILL docs, photos and 1 other private folder would be lost with this machine/,
     )
-  assert.match(said({ folders }), /^ILL the folder notes has fewer copies/)
 })
 
 const cidOf = (text: string) => Block.of(codecs.raw, Buffer.from(text)).cid
@@ -161,8 +175,10 @@ test('what does not get into a folder is said, however many copies the rest has'
   assert.match(withDisk({ state: 'paused' }), /but photos is paused here/)
   assert.match(
     withDisk({ problems: [{ path: 'a', why: 'no permission' }] }),
-    /but some files in photos cannot be shared/,
+    /^ILL some files in photos cannot be shared/,
   )
+  assert.match(withDisk({ problems: [{ path: 'lost+found', why: 'no permission' }] }), /^safe .*, but some files/)
+  assert.match(withDisk({ localChanges: [{ path: 'a', change: 'deleted' }] }), /^safe .*, but local changes/)
 })
 
 test('it counts what has one copy and is not open here', () => {

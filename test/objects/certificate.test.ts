@@ -12,10 +12,11 @@ import { silentLog } from '../../src/base/log.ts'
 import { selfSigned } from '../../src/http/devices/self-signed.ts'
 import { openExposed } from '../../src/http/exposed.ts'
 import { certificateCheck } from '../../src/operations/certificate-check.ts'
+import { Cluster } from '../twins/cluster.ts'
 import { until } from '../twins/until.ts'
 
 const issuedMs = Date.parse('2026-01-02')
-const issue = () => selfSigned({ hosts: ['127.0.0.1'], serial: randomBytes(16), nowMs: issuedMs })
+const issue = (nowMs = issuedMs) => selfSigned({ hosts: ['127.0.0.1'], serial: randomBytes(16), nowMs })
 
 function filesIn({ path }, pem) {
   const settings = { 'tls.cert': join(path, 'cert.pem'), 'tls.key': join(path, 'key.pem'), insecure: false }
@@ -45,6 +46,17 @@ test('a listener takes a renewed certificate, and keeps the old one until the ke
   assert.ok(await serves(listener, old))
   writeFileSync(settings['tls.key'], renewed)
   await until('the new certificate is served', () => serves(listener, renewed))
+})
+
+test('a certificate that is about to expire is a problem until it is renewed', async () => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'potluck-tls-'))
+  const settings = filesIn(directory, issue(Date.now() - 800 * 86_400_000))
+  await using cluster = new Cluster()
+  const { peer } = await cluster.start('nas', settings)
+  assert.partialDeepStrictEqual((await peer.status()).problems, [{ kind: 'certificate' }])
+  assert.equal((await Array.fromAsync(peer.doctor())).filter(({ check }) => check === 'certificate').length, 1)
+  filesIn(directory, issue(Date.now()))
+  assert.deepEqual((await peer.status()).problems, [])
 })
 
 test('doctor names a certificate that is unusable or about to expire', async () => {

@@ -42,6 +42,18 @@ test('with proven copies, wait and risk find something exactly if status is not 
   )
 })
 
+test('status is not ok if risk finds a loss, unless that is about to end by itself', () => {
+  fc.assert(
+    fc.property(ofDisk, blocking, (disk, more) => {
+      const facts = factsOf(disk, more)
+      const risks = withListed([], findingsOf(facts), here)
+      if (risks.some(({ severity, kind }) => severity === 'loss' && kind !== 'staged'))
+        assert.equal(safetyOf(facts).ok, false)
+    }),
+    { numRuns: 500 },
+  )
+})
+
 test('files that cannot be read are a risk whichever machine is asked about, and are named once', () => {
   const risks = (away, detailed = []) => {
     const facts = factsOf(undefined, { lost: [{ name: 'photos', files: 1, paths: ['a'], away }] })

@@ -70,7 +70,7 @@ export function shortText(status: Status): string {
   const machines =
     members === 1
       ? 'this is the only machine in its cluster'
-      : `${membersAlive} of ${members} machines ${membersAlive === 1 ? 'is' : 'are'} here`
+      : `${membersAlive} of ${members} machines ${membersAlive === 1 ? 'is' : 'are'} here${awayText(status)}`
   const given =
     replicas &&
     `keeps ${formatSize(replicas.heldBytes)} for others, of the ${givenSize(replicas.capacity)} that it offers`
@@ -92,10 +92,15 @@ export function shortText(status: Status): string {
   ].join('\n')
 }
 
-/** A good verdict asks for the kit itself, unless it has other exceptions to name. */
-function kitLines({ safety, findings = [] }: Status): string[] {
+function awayText({ membersAway: away = [] }: Status): string {
+  const more = away.length > 3 ? ` and ${away.length - 3} more` : ''
+  return away.length > 0 ? `; ${away.slice(0, 3).join(', ')}${more} ${away.length === 1 ? 'is' : 'are'} away` : ''
+}
+
+/** Unless the verdict or a problem asks for the kit already. */
+function kitLines({ problems = [], findings = [] }: Status): string[] {
   const kit = findings.find(({ remedy }) => remedy?.action === 'printKit')
-  const isSaid = safety?.ok && findings.every(({ level, subject }) => level !== 'note' || subject === 'key')
+  const isSaid = kit === findings[0] || problems.some(({ mend }) => mend === kit?.mend)
   return kit && !isSaid ? [oneLine(`${kit.message}; ${kit.mend}`)] : []
 }
 
@@ -111,7 +116,7 @@ function offSiteLines({ offSite, findings }: Pick<Status, 'offSite' | 'findings'
 }
 
 function verdictWord({ ok, copying, unknown }: CheckResult): string {
-  if (!ok) return 'NOT SAFE'
+  if (!ok) return unknown ? 'NOT KNOWN' : 'NOT SAFE'
   return unknown ? 'not known yet' : copying ? 'not yet safe' : 'safe'
 }
 

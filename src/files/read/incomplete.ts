@@ -19,7 +19,7 @@ const nodesAtOnce = 32
 
 export async function* incompleteFiles<T extends { cid: CID }>(
   deps: IncompleteDeps,
-  files: AsyncIterable<T>,
+  files: AsyncIterable<T> | Iterable<T>,
   options: Abortable = {},
 ): AsyncGenerator<T> {
   let batch: T[] = []

@@ -8,6 +8,7 @@ import { limits } from '../../core/limits.ts'
 import { incompleteFiles } from '../../files/read/incomplete.ts'
 import type { Losses } from '../../pins/folder-set.ts'
 import { keptIn } from '../map/contents.ts'
+import { rowsAt } from '../map/paths.ts'
 import type { SharedState } from '../state.ts'
 
 export async function searchLostFiles(
@@ -22,5 +23,29 @@ export async function searchLostFiles(
     lost[isCurrent ? 'files' : 'versions']++
     if (isCurrent && paths.length < limits.lostPathsNamed) paths.push(path)
   }
-  return lost.files + lost.versions > 0 ? { ...lost, paths: paths.sort() } : undefined
+  if (lost.files + lost.versions === 0) return undefined
+  const earlier = await earlierVersions(state, paths.sort(), losses, options)
+  return { ...lost, paths, ...(earlier.length > 0 && { earlier }) }
+}
+
+/** For each path that has one, the newest earlier version that can be read. */
+async function earlierVersions(
+  { nodes, state, reader }: SharedState,
+  paths: readonly string[],
+  losses: Losses,
+  options: Abortable,
+): Promise<NonNullable<LostFiles['earlier']>> {
+  const rows = await rowsAt(nodes, state.top, paths)
+  const versions = [...rows].flatMap(([path, row]) =>
+    (row?.past ?? []).flatMap(({ item, atMs }) => (item.type === 'file' ? { cid: item.cid, path, atMs } : [])),
+  )
+  const lost = new Set(await Array.fromAsync(incompleteFiles({ ...losses, reader }, versions, options)))
+  const readable = Map.groupBy(
+    versions.filter((version) => !lost.has(version)),
+    ({ path }) => path,
+  )
+  return Array.from(readable, ([path, all]) => ({
+    path,
+    at: new Date(Math.max(...all.map(({ atMs }) => atMs))).toISOString(),
+  }))
 }

@@ -29,10 +29,18 @@ export const causes = {
   pinsSingle: ['unsafe', 'pins', 'machine'],
   offSiteEnded: ['unsafe', 'files', 'zone'],
   stuck: ['unsafe', 'changes', 'machine'],
+  offSite: ['unsafe', 'files', 'zone'],
+  keyUnprinted: ['unsafe', 'key', 'zone'],
+  kitOutdated: ['unsafe', 'key', 'zone'],
+  lock: ['unsafe', 'locks', 'none'],
+  held: ['unsafe', 'changes', 'machine'],
+  unshareable: ['unsafe', 'changes', 'machine'],
+  localChanges: ['unsafe', 'changes', 'machine'],
+  stranded: ['unsafe', 'changes', 'machine'],
+  hidden: ['unchecked', 'pins', 'machine'],
   offline: ['unknown', 'files', 'machine'],
   asleep: ['unknown', 'files', 'none'],
-  offSite: ['unsafe', 'files', 'zone'],
-  hidden: ['unchecked', 'pins', 'machine'],
+  uncounted: ['unknown', 'files', 'machine'],
   doubt: ['unknown', 'files', 'machine'],
   staged: ['pending', 'changes', 'machine'],
   sleepers: ['pending', 'files', 'machine'],
@@ -44,20 +52,21 @@ export const causes = {
   revoked: ['note', 'changes', 'machine'],
   versions: ['note', 'versions', 'none'],
   paused: ['note', 'changes', 'machine'],
-  held: ['note', 'changes', 'machine'],
-  unshareable: ['note', 'changes', 'machine'],
-  localChanges: ['note', 'changes', 'machine'],
-  stranded: ['note', 'changes', 'machine'],
   ignored: ['note', 'changes', 'machine'],
   recent: ['note', 'changes', 'machine'],
-  lock: ['note', 'locks', 'none'],
   keyEnded: ['note', 'key', 'none'],
-  kitOutdated: ['note', 'key', 'zone'],
-  keyUnprinted: ['note', 'key', 'zone'],
 } as const satisfies Record<string, Traits>
 export type Cause = keyof typeof causes
 
-export type CopiesCause = 'onlyStorage' | 'sparse' | 'onlyMachine' | 'blocked' | 'single' | 'copying' | 'awaited'
+export type CopiesCause =
+  | 'uncounted'
+  | 'onlyStorage'
+  | 'sparse'
+  | 'onlyMachine'
+  | 'blocked'
+  | 'single'
+  | 'copying'
+  | 'awaited'
 
 /** Files on a disk that are not in the folder. `paths` may be only the first of them. */
 export interface UnsharedFiles {
@@ -77,6 +86,13 @@ export interface Lapse {
   how: 'left' | 'noSpace' | 'moved'
 }
 
+/** Nobody could open a private folder after a loss. The folder is named only if it is open here. */
+interface MissingKey {
+  loss: 'machine' | 'zone'
+  /** A machine that reads the folder, if this one does not. */
+  reader?: { peer: PeerId; name: string } | undefined
+}
+
 type Details = Record<CopiesCause, { folder: string; copies: FolderCopies }> &
   Record<'revoked' | 'versions', { folder: string }> &
   Record<'held' | 'unshareable', UnsharedFiles> &
@@ -84,10 +100,10 @@ type Details = Record<CopiesCause, { folder: string; copies: FolderCopies }> &
   Record<'unopened' | 'failing', { folder: string; why: string }> &
   Record<'stuck' | 'staged' | 'stranded' | 'ignored', { folder: string; mount: MountInfo }> &
   Record<'offSite' | 'offSitePending', { lack: OffSiteLack }> &
-  Record<'kitOutdated' | 'keyUnprinted', { folder: string; loss: 'machine' | 'zone' }> & {
+  Record<'kitOutdated' | 'keyUnprinted', MissingKey> & {
     excluded: { trouble: Trouble }
     paused: { folder: string; why: string | undefined }
-    localChanges: { folder: string; changes: readonly LocalChange[] }
+    localChanges: { folder: string; changes: readonly LocalChange[]; isStranded: boolean }
     recent: { folder: string; files: number }
     pinsSingle: { count: number }
     offSiteEnded: { lapse: Lapse }
@@ -105,6 +121,7 @@ export type Finding<C extends Cause = Cause> = {
   [K in C]: { cause: K } & Common & (K extends keyof Details ? Details[K] : unknown)
 }[C]
 
-export function levelOf({ cause, isExcused }: Finding): FindingInfo['level'] {
-  return isExcused ? 'pending' : causes[cause][0]
+export function levelOf(finding: Finding): FindingInfo['level'] {
+  if ('isStranded' in finding && !finding.isStranded) return 'note'
+  return finding.isExcused ? 'pending' : causes[finding.cause][0]
 }

@@ -9,16 +9,14 @@ export interface FolderCopies {
   copies: number
   /**
    * `awaited`: what is new has one copy, until a machine is back that has the folder open. `alone`: nobody is expected to make a second.
-   * `blocked`: members are full, failing or silent. `lost`: some files cannot be had.
+   * `blocked`: members are full, failing or silent. `lost`: some files cannot be had. `unknown`: no machine that is here reports on its copies.
    */
-  is: 'safe' | 'copying' | 'awaited' | 'alone' | 'blocked' | 'lost'
+  is: 'safe' | 'copying' | 'awaited' | 'alone' | 'blocked' | 'lost' | 'unknown'
   why?: string | undefined
   cause?: Replication['cause']
   isPrivate?: boolean
   /** Another machine has made it private, and this one cannot share its changes before it has the keys. */
   awaitsKeys?: boolean
-  /** It is `blocked` only because no machine that is here tracks its copies. */
-  isUnknown?: boolean
   lost?: LostFiles | undefined
   /** Earlier versions that no machine that is here has. */
   lostVersions?: number | undefined
@@ -39,8 +37,8 @@ export function copiesOfFolder(
 ): FolderCopies {
   const { state, cause, why, lost, copiesWithAway: copies } = replication
   if (state === 'unavailable') return { name, copies, is: 'lost', lost }
-  if (state === 'safe' || state === 'copying') return { name, copies, is: state, ...(why !== undefined && { why }) }
-  if (state === 'unknown' || cause === 'room' || cause === 'failing')
-    return { name, copies, is: 'blocked', why, ...(cause && { cause }) }
+  if (state === 'safe' || state === 'copying' || state === 'unknown')
+    return { name, copies, is: state, ...(why !== undefined && { why }) }
+  if (cause === 'room' || cause === 'failing') return { name, copies, is: 'blocked', why, cause }
   return { name, copies, is: copies > 1 ? 'safe' : isExpected ? 'awaited' : 'alone' }
 }

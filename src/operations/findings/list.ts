@@ -3,13 +3,18 @@
 import type { LostFiles } from '../../api/pins.ts'
 import { isTemporary } from '../off-site.ts'
 import type { SafetyFacts } from '../safety.ts'
-import { type Cause, type CopiesCause, causes, type Finding } from './causes.ts'
+import { type Cause, type CopiesCause, causes, type Finding, levelOf } from './causes.ts'
 import type { FolderCopies } from './folder-copies.ts'
 import { diskFindings, mountFindings, unopenedFindings } from './unshared.ts'
 
 const order = Object.keys(causes) as Cause[]
-const rankOf = ({ cause, isExcused }: Finding): number =>
-  isExcused ? order.indexOf('sleepers') + 0.5 : order.indexOf(cause)
+
+/** A finding that is milder than its cause usually is stands among those of its level. */
+function rankOf(finding: Finding): number {
+  const level = levelOf(finding)
+  if (level === causes[finding.cause][0]) return order.indexOf(finding.cause)
+  return order.indexOf(level === 'note' ? 'paused' : 'sleepers') + 0.5
+}
 
 /** The most urgent first. */
 export function findingsOf(facts: SafetyFacts): Finding[] {
@@ -33,7 +38,6 @@ function* ofMachine({ exclusion, hasMetNobody, hasLostCatalog, machines, waiting
   if (hasMetNobody) yield { cause: 'unmet' }
   // Other members know what they keep, so their evidence decides.
   if (hasLostCatalog && machines < 2) yield { cause: 'catalog' }
-  if (waiting?.isPartial) yield { cause: 'hidden' }
   if (waiting?.doubt) yield { cause: 'doubt', doubt: waiting.doubt, unreached: waiting.unreached }
 }
 
@@ -53,6 +57,7 @@ function* ofCopies(facts: SafetyFacts): Generator<Finding> {
   const isAwaited = isShort && canBeCopied && awaitsSleepers(facts)
   if (awaitsNetwork) yield { cause: 'offline' }
   else if (isAwaited) yield { cause: 'sleepers' }
+  if (waiting?.isPartial) yield { cause: 'hidden', ...(awaitsNetwork && { isExcused: true }) }
   for (const one of found) yield isUnsafe(one) && (awaitsNetwork || isAwaited) ? { ...one, isExcused: true } : one
   if (isAlone && (waiting?.isCopying || folders.some(({ is, why }) => is === 'copying' && !why)))
     yield { cause: 'unconnected' }
@@ -62,10 +67,11 @@ function ofFolder(copies: FolderCopies, { machines, isStorerAway }: SafetyFacts)
   const { name: folder, is, isSparse, hasOnlyStorage } = copies
   const isSingle = copies.copies < 2
   const conditions: [CopiesCause, boolean | undefined][] = [
+    ['uncounted', is === 'unknown' && (isStorerAway || isSparse || (machines > 1 && !hasOnlyStorage))],
     ['onlyStorage', hasOnlyStorage && isSingle],
     ['sparse', isSparse && (is === 'alone' || is === 'awaited')],
     ['onlyMachine', machines < 2 && isSingle && !(is === 'blocked' && (isStorerAway || isSparse))],
-    ['blocked', is === 'blocked'],
+    ['blocked', is === 'blocked' || is === 'unknown'],
     ['single', is === 'alone'],
     ['copying', is === 'copying'],
     ['awaited', is === 'awaited'],

@@ -16,10 +16,6 @@ const makeRoom: Advice = {
   action: 'giveSpace',
   text: `'potluck members' shows how full each machine is; if 'potluck doctor' there finds no disk missing or full, run 'potluck config capacity SIZE' there, or ${invite}`,
 }
-const printKit: Advice = {
-  action: 'printKit',
-  text: "print a recovery kit with 'potluck kit create', and keep it outside your home",
-}
 
 export const restoreHome: Advice = {
   action: 'restoreHome',
@@ -57,8 +53,8 @@ const remedies: { [C in Cause]?: (finding: Finding<C>, facts: SafetyFacts) => Ad
   onlyMachine: forSingle,
   single: forSingle,
   awaited: () => start,
-  blocked: ({ copies: { isUnknown, cause } }, { isStorerAway }) =>
-    isUnknown && isStorerAway ? start : cause === 'room' ? makeRoom : { action: 'inspect', text: whoIsAway },
+  uncounted: (_, { isStorerAway }) => (isStorerAway ? start : undefined),
+  blocked: ({ copies: { cause } }) => (cause === 'room' ? makeRoom : { action: 'inspect', text: whoIsAway }),
   pinsShort: (_, { isStorage, isOnlyPrivateShort, waiting }) => {
     const advice: Advice = waiting?.reasons.some(({ cause }) => cause === 'room')
       ? makeRoom
@@ -77,14 +73,18 @@ const remedies: { [C in Cause]?: (finding: Finding<C>, facts: SafetyFacts) => Ad
   hidden: () => start,
   held: ({ folder }) => ({ action: 'decide', text: heldAdvice(folder) }),
   unshareable: ({ folder }) => ({ action: 'repair', text: unshareableAdvice(folder) }),
+  localChanges: ({ folder }) => ({
+    action: 'decide',
+    text: `this machine only receives that folder; 'potluck folder status ${shellWord(folder)}' lists them, and 'potluck folder revert ${shellWord(folder)}' moves them out of it`,
+  }),
   lock: () => findLockedBlocks,
   keyEnded: ({ key: { id, mayBeKept } }) => {
     const replace = `give the program that uses it a new one from 'potluck key create NAME', and run 'potluck key rm ${id}'`
     const keep = `if no stranger can have learned its secret, run 'potluck key keep ${id}'; otherwise ${replace}`
     return { action: mayBeKept ? 'keepKey' : 'replaceKey', text: `on an admin, ${mayBeKept ? keep : replace}` }
   },
-  kitOutdated: () => printKit,
-  keyUnprinted: () => printKit,
+  kitOutdated: forMissingKey,
+  keyUnprinted: forMissingKey,
 }
 
 export function adviceFor<C extends Cause>(finding: Finding<C>, facts: SafetyFacts): Advice | undefined {
@@ -100,15 +100,30 @@ export function unshareableAdvice(folder: string): string {
   return `'potluck folder status ${shellWord(folder)}' lists them and says why; fix that, or name them in .potluckignore if they need no copy`
 }
 
+function forMissingKey({ reader }: Finding<'kitOutdated' | 'keyUnprinted'>): Advice {
+  const text = "print a recovery kit with 'potluck kit create', and keep it outside your home"
+  return reader
+    ? { action: 'printKit', peers: [reader.peer], text: `on ${reader.name}, ${text}` }
+    : { action: 'printKit', text }
+}
+
 function forLost(
-  { lost: { away } }: Finding<'unreadable' | 'asleep'>,
+  { folder, lost: { away, files, earlier = [] } }: Finding<'unreadable' | 'asleep'>,
   { isAlone, hasNoPresence }: SafetyFacts,
 ): Advice {
   const hint =
     isAlone && hasNoPresence ? "; if this machine is often offline, run 'potluck config presence sometimes'" : ''
   const rest = `; everything else can be read${hint}`
-  return away.length > 0
-    ? { action: 'start', peers: away, text: `start ${away.join(', ')}, which may have them${rest}` }
+  const [first] = earlier
+  const restore =
+    first &&
+    `'potluck folder restore ${shellWord(folder)} ${shellWord(first.path)} --at ${first.at}' brings back an earlier version${files > 1 ? ' of one, and this status then names the next' : ''}`
+  if (away.length > 0) {
+    const otherwise = restore ? `; if that is impossible, ${restore}` : ''
+    return { action: 'start', peers: away, text: `start ${away.join(', ')}, which may have them${otherwise}${rest}` }
+  }
+  return restore
+    ? { action: 'restoreVersion', text: `unless a backup or a missing disk has the newest, ${restore}${rest}` }
     : { action: 'addAgain', text: `add them again from a backup, unless a missing disk has them${rest}` }
 }
 

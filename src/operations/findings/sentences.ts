@@ -49,10 +49,10 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
     `the folder ${folder} has ${copies === 0 ? 'no proven copy' : 'only one proven copy'}${hasDirectory === false ? '' : ': the files on this machine do not count, because an edit destroys them'}`,
   onlyMachine: ({ folder }, context) =>
     `${context.findings.length > 0 ? allFolders(context.facts) : `the folder ${folder} is`} ${alone}${othersAlone(context)}`,
-  blocked: ({ folder, copies: { why, isUnknown } }, { facts }) =>
-    isUnknown && facts.isStorerAway
-      ? `the copies of the folder ${folder} cannot be counted while other machines are away`
-      : `the folder ${folder} has fewer copies than wanted, and no more are made for now (${why})`,
+  uncounted: ({ folder }, { facts }) =>
+    `the copies of the folder ${folder} cannot be counted ${facts.isStorerAway ? 'while other machines are away' : 'until the machines have exchanged its records'}`,
+  blocked: ({ folder, copies: { why } }) =>
+    `the folder ${folder} has fewer copies than wanted, and no more are made for now (${why})`,
   single: (finding, context) => `${withAlike(finding, context)} ${alone}${othersAlone(context)}`,
   pinsShort: (_, context) =>
     afterAwaited(context) +
@@ -106,9 +106,10 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   recent: ({ folder }) => `the latest changes in ${folder} have no copies yet`,
   lock: () => incompleteLockText,
   keyEnded: ({ key }) => `the access key ${key.name} has stopped working: ${endings[key.why]}`,
-  kitOutdated: ({ folder, loss }) =>
-    `no kit for ${folder} has the present address of a holder that would survive ${lossText(loss)}`,
-  keyUnprinted: ({ folder, loss }) => `no printed key would open ${folder} after ${lossText(loss)}`,
+  kitOutdated: (finding, context) =>
+    `no kit for ${keylessFolders(finding, context)} has the present address of a holder that would survive the loss of ${lostPlace(finding)}`,
+  keyUnprinted: (finding, context) =>
+    `${keylessFolders(finding, context)} would be lost with ${lostPlace(finding)}: the other copies are encrypted, and no recovery kit or key was printed`,
 }
 
 export function sentenceOfFinding<C extends Cause>(finding: Finding<C>, context: Context): string {
@@ -142,7 +143,20 @@ export function waitingText({ pins, reasons }: Shortage, noun = 'pin'): string {
   return `${which} fewer copies than wanted, and no more are made for now (${why.join(' · ')})`
 }
 
-const lossText = (loss: 'machine' | 'zone'): string => `the loss of this ${loss === 'zone' ? 'house' : 'machine'}`
+type KeyFinding = Finding<'kitOutdated' | 'keyUnprinted'>
+
+const lostPlace = ({ loss, reader }: KeyFinding): string =>
+  loss === 'zone' ? 'this house' : (reader?.name ?? 'this machine')
+
+/** All that the same loss would make unreadable: `docs, photos and 2 other private folders`. */
+function keylessFolders(finding: KeyFinding, context: Context): string {
+  const all = alike(finding, context).filter((one) => finding.loss === 'zone' || lostPlace(one) === lostPlace(finding))
+  const names = all.flatMap(({ folder }) => folder ?? []).slice(0, 3)
+  if (all.length > names.length)
+    names.push(counted(all.length - names.length, `${names.length > 0 ? 'other ' : ''}private folder`))
+  return [names.slice(0, -1).join(', '), names.at(-1)].filter(Boolean).join(' and ')
+}
+
 const newIn = (names: readonly string[]): string => `what is new in ${names.slice(0, 3).join(', ')}`
 
 function alike<F extends Finding>(finding: F, { findings }: Context): F[] {

@@ -35,7 +35,13 @@ export function diskFindings(folder: string, disk: NonNullable<FolderCopies['dis
     const details = { files: problems.length, paths: pathsOf(problems), why: problems[0].why }
     found.push({ cause: 'unshareable', folder, ...details, isStranded: problems.some(leavesFileBehind) })
   }
-  if (changes.length > 0) found.push({ cause: 'localChanges', folder, changes })
+  if (changes.length > 0)
+    found.push({
+      cause: 'localChanges',
+      folder,
+      changes,
+      isStranded: changes.some(({ change }) => change !== 'deleted'),
+    })
   if (pending) found.push({ cause: 'recent', folder, files: pending })
   return found
 }

@@ -4,7 +4,7 @@ import type { FindingInfo } from '../../api/findings.ts'
 import type { CheckResult } from '../../api/peer.ts'
 import type { Problem } from '../problems/problem.ts'
 import type { SafetyFacts } from '../safety.ts'
-import { causes, type Finding, levelOf } from './causes.ts'
+import { causes, levelOf } from './causes.ts'
 import { findingsOf } from './list.ts'
 import { adviceFor } from './remedies.ts'
 import { type Context, safeText, sentenceOfFinding } from './sentences.ts'
@@ -46,14 +46,13 @@ export function findingInfos(facts: SafetyFacts): FindingInfo[] {
   })
 }
 
-/** The exceptions to a good verdict: the first of each folder, and of the paper for all folders. */
+/** The exceptions to a good verdict: the first of each folder. */
 function notesText(context: Context): string {
-  const isOfPaper = ({ cause }: Finding): boolean => cause === 'keyUnprinted' || cause === 'kitOutdated'
   const notes = context.findings.filter((one) => levelOf(one) === 'note')
-  const groups = Map.groupBy(notes, (one) => isOfPaper(one) || (one.folder ?? one))
+  const groups = Map.groupBy(notes, (one) => one.folder ?? one)
   const shown = Array.from(groups.values(), ([first]) => first!).slice(0, notesMost)
   if (shown.length === 0) return ''
-  const isOfFolder = shown.some((one) => one.folder !== undefined && !isOfPaper(one)) && !context.facts.isStorage
-  const more = isOfFolder ? ": see 'potluck folder status'" : shown.some(isOfPaper) ? ": run 'potluck kit create'" : ''
+  const isOfFolder = shown.some((one) => one.folder !== undefined) && !context.facts.isStorage
+  const more = isOfFolder ? ": see 'potluck folder status'" : ''
   return `, but ${shown.map((one) => sentenceOfFinding(one, context)).join(', and ')}${more}`
 }

@@ -117,7 +117,7 @@ const views: { [C in Cause]: View<C> } = {
   ...{ onlyStorage: ofProofs, sparse: ofProofs, onlyMachine: ofProofs, blocked: ofProofs, single: ofProofs },
   ...{ copying: ofProofs, awaited: ofProofs, pinsShort: ofProofs, pinsSingle: ofProofs, pinsCopying: ofProofs },
   ...{ offline: ofProofs, sleepers: ofProofs, unconnected: ofProofs, hidden: ofProofs, versions: ofProofs },
-  ...{ offSite: ofProofs, offSitePending: ofProofs, offSiteEnded: ofProofs },
+  ...{ offSite: ofProofs, offSitePending: ofProofs, offSiteEnded: ofProofs, uncounted: ofProofs },
   // `risk` asks kits/papers.ts about the loss in question, as these findings do.
   ...{ kitOutdated: {}, keyUnprinted: {} },
   // No loss of a machine changes it.

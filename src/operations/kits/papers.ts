@@ -10,6 +10,8 @@ import { flag, list, type Message, message, peerId, row, text } from '../../core
 import { decoded } from '../../folders/definitions.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Online } from '../../node/online.ts'
+import { prefixOfSet } from '../../pins/group-keys.ts'
+import { isWanted, pinOf } from '../../pins/pin.ts'
 import { kitsOpening } from '../../rights/kits.ts'
 import { levelIn } from '../../rights/state.ts'
 import type { Finding } from '../findings/causes.ts'
@@ -78,20 +80,39 @@ export async function wayBack(
   return { severity: 'loss', paper: all.length > 0 ? 'outdated' : 'unprinted' }
 }
 
-/** The private folders that are open here, and that nobody could open after the loss of this machine or its house. */
-export async function paperFindings(online: Peer & Pick<Online, 'folders'>, { signal }: Abortable): Promise<Finding[]> {
+/** The private folders that nobody could open after the loss of their only reader, or of this house. */
+export async function paperFindings(
+  online: Peer & Pick<Online, 'folders' | 'machines'>,
+  { signal }: Abortable,
+): Promise<Finding[]> {
   const { ledger, members } = online.components
-  const lost = lostWithThis(online)
-  // Without a survivor the lack of copies comes first.
-  if (members.members().every(({ peer, state }) => state === 'left' || lost.includes(peer))) return []
-  const [sole, soleHere] = [ledger.soleReaderOf(...lost), ledger.soleReaderOf(members.self)]
-  const findings: Finding[] = []
-  for (const { id, name: folder } of online.folders?.all().map(({ options }) => options) ?? []) {
-    const { paper } = sole.includes(id) ? await wayBack(online, id, { targets: new Set(lost), signal }) : {}
-    if (paper === 'outdated')
-      findings.push({ cause: 'kitOutdated', folder, loss: lost.length > 1 ? 'zone' : 'machine' })
-    if (paper === 'unprinted')
-      findings.push({ cause: 'keyUnprinted', folder, loss: soleHere.includes(id) ? 'machine' : 'zone' })
+  const present = members.members().flatMap(({ peer, state }) => (state === 'left' ? [] : peer))
+  const house = lostWithThis(online)
+  const findings: Finding<'kitOutdated' | 'keyUnprinted'>[] = []
+  for (const id of ledger.state.folders.keys()) {
+    const readers = present.filter((peer) => levelIn(ledger.state, id, peer) !== 'none')
+    const lost = readers.every((peer) => house.includes(peer)) ? house : readers.slice(0, 1)
+    // Without a survivor the lack of copies comes first.
+    if (readers.length === 0 || lost.length >= present.length || !ledger.soleReaderOf(...lost).includes(id)) continue
+    const { paper, severity } = await wayBack(online, id, { targets: new Set(lost), signal })
+    const peer = readers.includes(members.self) ? undefined : readers[0]
+    // A reader may know other addresses of a holder than this machine does.
+    if (severity !== 'loss' || (paper === 'outdated' && peer)) continue
+    const folder = online.folders?.all().find(({ options }) => options.id === id)?.options.name
+    if (folder === undefined && !(await isKept(online, id, { signal }))) continue
+    const reader = peer && { peer, name: online.machines.names.get(peer) ?? peer }
+    const [cause, { length }] =
+      paper === 'outdated' ? (['kitOutdated', lost] as const) : (['keyUnprinted', readers] as const)
+    findings.push({ cause, folder, reader, loss: length > 1 ? 'zone' : 'machine' })
   }
-  return findings
+  return findings.sort((a, b) => Number(a.loss === 'zone') - Number(b.loss === 'zone'))
+}
+
+/** The ledger also lists folders that were removed. */
+async function isKept({ components }: Peer, id: string, { signal }: Abortable): Promise<boolean> {
+  const groups = await components
+    .vault()
+    ?.records.list(prefixOfSet(id), { signal })
+    .catch(() => signal?.throwIfAborted())
+  return groups?.entries.flatMap((record) => pinOf(record) ?? []).some(isWanted) === true
 }

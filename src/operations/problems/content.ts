@@ -23,6 +23,8 @@ export interface Patience {
   /** For how long a machine may be gone. */
   allowedMs(peer: PeerId): number
   lostMs: number
+  /** For how long a private folder may be without a printed key, as it is while a household is being set up. */
+  keylessMs: number
 }
 
 type Found = Pick<Lack, 'problem' | 'allowedMs'>
@@ -44,7 +46,7 @@ export function lacksAfter(before: readonly Lack[], passedMs: number): Lack[] {
 export function lacksWith(before: readonly Lack[], facts: SafetyFacts, patience: Patience): Lack[] {
   const { waiting, folders, isOffline, hasMetNobody } = facts
   const found = isOffline || hasMetNobody ? [] : foundIn(facts, patience)
-  const isComplete = !isOffline && !waiting?.doubt && !waiting?.isPartial && !folders.some(({ isUnknown }) => isUnknown)
+  const isComplete = !isOffline && !waiting?.doubt && !waiting?.isPartial && !folders.some(({ is }) => is === 'unknown')
   const isOver = ({ problem }: Lack): boolean =>
     isComplete ||
     (problem.id.startsWith('content/') && folders.some(({ name, is }) => name === problem.folder && is === 'safe'))
@@ -68,6 +70,7 @@ function foundIn(facts: SafetyFacts, patience: Patience): Found[] {
     ...short.map((problem) => ({ problem, allowedMs: problemLimits.lackingMs })),
     ...findings.flatMap((one) => ('lost' in one && one.lost.files > 0 ? unreadable(one, facts, patience) : [])),
     ...findings.flatMap((one) => ended(one, facts) ?? []).map((problem) => ({ problem, allowedMs: 0 })),
+    ...keyless(findings, facts).map((problem) => ({ problem, allowedMs: patience.keylessMs })),
   ]
   return [...new Map(all.map((one) => [one.problem.id, one])).values()]
 }
@@ -103,8 +106,10 @@ function lacking(finding: Finding, facts: SafetyFacts): Problem | undefined {
     }
   }
   if (!('copies' in finding) || 'lost' in finding) return undefined
-  const { name, is, copies, why, isUnknown } = finding.copies
-  if (is === 'safe' || is === 'lost' || isUnknown || (is === 'copying' && copies > 1)) return undefined
+  const { name, is, copies, why } = finding.copies
+  // The absence of the machines that count its copies is a problem of its own.
+  if (is === 'unknown' && facts.isStorerAway) return undefined
+  if (is === 'safe' || is === 'lost' || (is === 'copying' && copies > 1)) return undefined
   const what = summary(`the folder ${name}`) + (why === undefined ? '' : ` (${why})`)
   return {
     id: `content/${name}`,
@@ -118,6 +123,15 @@ function offSiteProblem({ what: details, mend }: Trouble): Problem {
   return { id: 'off-site', kind: 'copies', what: `${what}; ${details}`, mend, outside: { what, mend: seeStatus } }
 }
 
+/** One problem for all folders, since one kit opens them all. */
+function keyless(findings: readonly Finding[], facts: SafetyFacts): Problem[] {
+  const finding = findings.find(({ cause }) => cause === 'keyUnprinted')
+  if (!finding) return []
+  const [what, { mend }] = [sentenceOfFinding(finding, { facts, findings }), troubleOf(finding, facts)]
+  const outside = { what: 'a private folder has no printed recovery kit or key', mend }
+  return [{ id: 'kit-missing', kind: 'kit', what, mend, outside, finding }]
+}
+
 /** A protection that has ended is a problem at once. */
 function ended(finding: Finding, facts: SafetyFacts): Problem | undefined {
   const trouble = (): Trouble => troubleOf(finding, facts)
@@ -126,5 +140,5 @@ function ended(finding: Finding, facts: SafetyFacts): Problem | undefined {
   if (finding.cause === 'keyEnded') return { id: `key/${finding.key.id}`, kind: 'key', ...trouble() }
   if (finding.cause !== 'kitOutdated') return undefined
   const what = 'no recovery kit has the present address of a holder that would survive'
-  return { id: 'kit-addresses', kind: 'kit', ...trouble(), outside: { ...trouble(), what } }
+  return { id: 'kit-addresses', kind: 'kit', ...trouble(), outside: { ...trouble(), what }, finding }
 }

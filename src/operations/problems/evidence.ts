@@ -11,6 +11,7 @@ import { missingAdmission } from '../../node/access/give-role.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
 import { upgradeTrouble } from '../../pins/upgrades.ts'
 import { isPrivateId } from '../../rights/statement.ts'
+import { certificateCheck } from '../certificate-check.ts'
 import { outdatedSecret } from '../doctor.ts'
 import { diskFindings } from '../findings/unshared.ts'
 import { lockedHere } from '../folders/locked.ts'
@@ -70,6 +71,7 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
     kits: pins && online && kitProblems(online),
     failedDisks: store.disks.lastStatuses().filter(({ state }) => state !== 'ok'),
     capacity: pins && { heldBytes: store.heldBytes ?? pins.summary().heldBytes, bytes: settings.capacity },
+    certificate: await certificateCheck(settings, clock.nowMs()),
     hasLostCatalog: store.hasLostCatalog,
   }
 }
@@ -128,7 +130,7 @@ async function folderEvidence(
   const { id, name, isPaused } = folder.options
   const disk = folder.disk.status()
   const { state, why, failure, held } = disk
-  const stranded = diskFindings(name, disk).find((one) => 'isStranded' in one && one.isStranded)
+  const stranded = diskFindings(name, disk).find((one) => 'paths' in one && one.isStranded)
   return {
     ...{ id, name, failure, isPrivate: folder.isPrivate },
     pause: state === 'paused' && !isPaused && folder.access !== 'none' ? why : undefined,

@@ -1,5 +1,6 @@
 // The one list of problems, from which status, doctor, the page, the metrics and the alerts are made. Pure.
 // To add a kind, add its facts to `Evidence` (evidence.ts gathers them) and a function to `rows`.
+import type { CheckResult } from '../../api/peer.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { limits } from '../../core/limits.ts'
 import type { Member, Trouble } from '../../core/member.ts'
@@ -44,6 +45,7 @@ export interface Evidence {
   /** Blocks that were found damaged or missing lately. */
   rotten: number
   hasLostCatalog: boolean
+  certificate?: CheckResult | undefined
   /** IDs in the last list. A disk at the threshold must not enter and leave it by turns. */
   listed: ReadonlySet<string>
 }
@@ -93,6 +95,7 @@ const rows: readonly ((evidence: Evidence) => Problem[])[] = [
   ({ folders, self }) => folders.flatMap((folder) => [...ofFolder(folder, self), ...strandedFiles(folder, self)]),
   ({ mounts = [] }) => [...mounts],
   ({ kits = [] }) => [...kits],
+  badCertificate,
   orphanedCopies,
   fullDisks,
   fullCapacity,
@@ -218,7 +221,7 @@ function damage({ rotten, hasLostCatalog, hasIncompleteLocks, self: peer }: Evid
           } as const,
         ]
       : []),
-    ...(hasIncompleteLocks ? [{ id: 'locks', kind: 'lost', peer, ...locks } as const] : []),
+    ...(hasIncompleteLocks ? [{ id: 'locks', kind: 'lost', peer, ...locks, finding: { cause: 'lock' } } as const] : []),
     ...(rotten > 0 ? [{ id: 'rot', kind: 'rot', peer, ...rot } as const] : []),
   ]
 }
@@ -268,8 +271,19 @@ function strandedFiles(folder: FolderEvidence, peer: PeerId | undefined): Proble
   const summary = (it: string): string => `some files in ${it} have no copy, because they ${why}`
   const details = { what: summary(`the folder ${folder.name}`), mend: advice(folder.name) }
   return [
-    { id: `stranded/${folder.id}`, kind: 'copies', peer, ...inFolder(folder, details, summary, { isHarmless: true }) },
+    {
+      id: `stranded/${folder.id}`,
+      kind: 'copies',
+      peer,
+      finding: { cause: folder.stranded, folder: folder.name },
+      ...inFolder(folder, details, summary, { isHarmless: true }),
+    },
   ]
+}
+
+function badCertificate({ certificate, self: peer }: Evidence): Problem[] {
+  const { message: what, mend } = certificate ?? {}
+  return what && mend ? [{ id: 'certificate', kind: 'certificate', peer, what, mend }] : []
 }
 
 function orphanedCopies({ orphans = [], self: peer }: Evidence): Problem[] {

@@ -169,7 +169,11 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     }
     const confirmed = (): string => this.#lacks.map((lack) => lack.isConfirmed && lack.problem.id).join()
     const before = confirmed()
-    const patience = { allowedMs: mayBeGoneMs, lostMs: soon(problemLimits.lostMs, config()) }
+    const patience = {
+      allowedMs: mayBeGoneMs,
+      lostMs: soon(problemLimits.lostMs, config()),
+      keylessMs: config()['alerts.after'],
+    }
     this.#lacks = lacksWith(this.#lacks, facts, patience)
     if (confirmed() !== before) this.wake()
     return facts

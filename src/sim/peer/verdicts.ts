@@ -6,6 +6,7 @@ import { Breaks } from '../../base/breaks.ts'
 import { keptIn } from '../../folders/map/contents.ts'
 import { converted } from '../conversion/workload.ts'
 import type { Judged } from '../judged.ts'
+import { copiesClaimOf } from './copies-claim.ts'
 import { Dags } from './dags.ts'
 import { isLean } from './machines.ts'
 import { type Peer, programOf } from './program.ts'
@@ -34,17 +35,17 @@ export async function checkVerdicts(world: World, judged: Judged): Promise<void>
   const able = ledger.members().filter(({ name }) => !rights || !isLean(rights.machines.get(name).role))
   const lacksZone = zonesOf([...able, ...world.storage.keys()]) < Math.min(2, zonesOf(ledger.members()))
   const check = async (peer: Peer, at: number): Promise<void> => {
-    const { ok, copying, message } = (await programOf(peer).peer.status()).safety!
+    const { isSafe, message } = copiesClaimOf(await programOf(peer).peer.status())
     const exposed = contents[at]!.find(({ current, wanted }) => current < Math.min(2, wanted))
     const said = `${peer.name} says '${message}'`
-    if (ok && !copying)
+    if (isSafe)
       judged.check(
         'what status calls safe is safe',
         !exposed,
         `${said}, and ${exposed?.name} has ${exposed?.current} copies`,
       )
     if (!isReplicated || lacksZone || shape.isTight) return
-    judged.check('status calls safe what is safe', ok && !copying, said)
+    judged.check('status calls safe what is safe', isSafe, said)
     await checkWaitEnds(world, peer, judged)
   }
   await Promise.all(ledger.members().map(check))

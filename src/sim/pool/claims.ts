@@ -1,11 +1,13 @@
 // Asks for the status of the folder or of a pin and compares the copies that it claims with the disks. A claim that holds
 // becomes a promise: its blocks may disappear only if faults destroy that many copies.
+
 import type { CID } from 'multiformats/cid'
 import type { PinInfo, Replication } from '../../api/pins.ts'
 import { codeOf } from '../../base/errors.ts'
 import { keyOfBlock } from '../../core/block.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { seconds } from '../history.ts'
+import { copiesClaimOf } from '../peer/copies-claim.ts'
 import type { Dags, FileEntry } from '../peer/dags.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import type { Stage } from '../peer/stage.ts'
@@ -84,8 +86,8 @@ export class Claims {
   ofVerdict(peer: Peer, folder: OpenFolder): Promise<void> {
     const program = programOf(peer)
     return this.ofCurrent(peer, folder, async () => {
-      const { ok, copying, message } = (await program.peer.status()).safety!
-      const isSafe = ok && !copying && program.folderOf(folder.options) === folder
+      const { isSafe: isClaimed, message } = copiesClaimOf(await program.peer.status())
+      const isSafe = isClaimed && program.folderOf(folder.options) === folder
       this.#deps.judged.add(ofVerdicts, Number(isSafe))
       return { said: `status: ${message}`, copies: isSafe ? 2 : 0 }
     })

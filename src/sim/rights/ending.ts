@@ -6,6 +6,7 @@ import { type FolderKey, sealedCid } from '../../core/sealed.ts'
 import { includes } from '../../folders/map/join.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { Judged } from '../judged.ts'
+import { copiesClaimOf } from '../peer/copies-claim.ts'
 import { Dags, type FileEntry } from '../peer/dags.ts'
 import { hasDirectory } from '../peer/machines.ts'
 import { type Peer, programOf } from '../peer/program.ts'
@@ -120,10 +121,10 @@ export class RightsEnding {
       const claim = `${peer.name} says '${replication.state}' with ${replication.copies} copies`
       const truth = `${weakest.cid} is on [${weakest.holders.map(({ name }) => name)}]`
       this.#check('copies', replication.copies <= weakest.holders.length, () => `${claim}, and ${truth}`)
-      const { ok, copying, message } = (await programOf(peer).peer.status()).safety!
+      const { isSafe, message } = copiesClaimOf(await programOf(peer).peer.status())
       this.#check(
         'verdict',
-        !ok || copying || weakest.holders.length > 1,
+        !isSafe || weakest.holders.length > 1,
         () => `${peer.name} says '${message}', and ${truth}`,
       )
       this.#check(
