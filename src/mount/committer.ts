@@ -1,13 +1,15 @@
 // Shares the changes of a mount: after a moment of quiet it has the peer store the closed files, and commits all in one change.
 // Those that a rule excludes become local files instead. What fails stays staged and is tried again, without delaying the rest.
+
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import { eachOf } from '../base/parallel.ts'
 import { Turns } from '../base/turns.ts'
+import { databaseOf } from '../folders/disk/sqlite-journals.ts'
 import { isRulesPath } from '../folders/ignore/protection.ts'
 import { changesOf, committable, isReady, lacksContent, type Taken, take } from './batch.ts'
 import type { ContentReader } from './content-reader.ts'
-import type { Databases } from './databases.ts'
+import { type Databases, isLogWithPages } from './databases.ts'
 import { rebased } from './extents.ts'
 import { dropRepeated, isFragment, setFragmentsAside } from './fragments.ts'
 import { contentOf, isBeingWritten, type Place } from './inode.ts'
@@ -168,7 +170,11 @@ export class Committer {
       try {
         await local.write(one.path, one.now!, one.content!)
         one.local = 'written'
-        if (isFragment(one.path)) rules.stranded.add(one.path)
+        const hasCommits =
+          isLogWithPages(one.path, one.content!) &&
+          !rules.ignores(one.path, false) &&
+          !rules.ignores(databaseOf(one.path)!, false)
+        if (isFragment(one.path) || hasCommits) rules.stranded.add(one.path)
       } catch (error) {
         why ??= `'${one.path}': ${sentenceOf(error)}`
       }

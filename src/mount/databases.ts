@@ -1,5 +1,6 @@
 // SQLite databases in a mount. As in a shared directory, journals never travel: a journal is valid only beside the exact file that it
 // was written for. A database keeps its version while it has one, and is shared as one file with the commits of its log.
+
 import type { Clock } from '../base/clock.ts'
 import { Lru } from '../base/lru.ts'
 import {
@@ -15,6 +16,7 @@ import {
 } from '../folders/disk/sqlite-journals.ts'
 import { indexWal, walHeaderBytes } from '../folders/disk/sqlite-wal.ts'
 import type { ContentReader } from './content-reader.ts'
+import type { EntryCache } from './entry-cache.ts'
 import { overwrite, within } from './extents.ts'
 import { type Content, type Inode, type Place, setInode } from './inode.ts'
 import type { Journal } from './journal.ts'
@@ -25,6 +27,7 @@ import type { Staging } from './staging.ts'
 
 interface DatabasesDeps {
   clock: Clock
+  entries: EntryCache
   overlay: Overlay
   journal: Journal
   staging: Staging
@@ -45,6 +48,22 @@ export class Databases {
   opened(path: string): void {
     const database = this.#databaseAt(path)
     if (database?.inode?.writers) this.#pin(database, true)
+  }
+
+  /**
+   * Pins the databases of the logs that an earlier process has staged: release 0.3.0 did not. If another machine has changed the
+   * database or its shared log since, the pages do not fit, and the log stays local.
+   */
+  async pinInherited(): Promise<void> {
+    const { overlay, entries } = this.#deps
+    for (const { path, inode, before } of [...overlay.changed]) {
+      if (inode?.type !== 'file' || !isLogWithPages(path, inode.content)) continue
+      using holds = new DisposableStack()
+      const database = await overlay.hold(databaseOf(path)!, holds)
+      if (database.inode?.type !== 'file' || !hasDatabaseSize(database.inode.content)) continue
+      const isUntouched = ((await entries.lookup(path))?.tag ?? null) === before
+      if (isUntouched && database.inode.mtimeMs <= inode.mtimeMs) this.#pin(database, true)
+    }
   }
 
   /** True for a database that has journals, and for those. */
@@ -148,6 +167,11 @@ export class Databases {
   #examined(content: Content): Examined {
     return { sizeBytes: content.sizeBytes, header: () => this.#deps.contents.bytes(content, 0, 16) }
   }
+}
+
+/** Such a log may have commits that its database lacks. */
+export function isLogWithPages(path: string, { sizeBytes }: Pick<Content, 'sizeBytes'>): boolean {
+  return path === `${databaseOf(path)}-wal` && sizeBytes > walHeaderBytes
 }
 
 /** The kernel has not seen this change, so the file counts as untouched. */

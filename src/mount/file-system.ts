@@ -71,6 +71,8 @@ export async function openFileSystem(deps: FileSystemDeps, directory: string): P
     if (!isPinned || !now?.content.stored || now.origin?.path !== path) place.changes++
     overlay.settle(place)
   }
+  // A log whose database cannot be looked up stays local, and is reported.
+  await databases.pinInherited().catch(() => {})
   // A full disk must not keep the folder from being read. The first write reports it.
   await journal.compact().catch(() => {})
   if (records.length > 0 || local.mayExist || !removed.isEmpty) committer.schedule()

@@ -31,7 +31,7 @@ interface RulesDeps {
 }
 
 export class Rules {
-  /** Local files that no rule excludes: fragments, and those that a read-only mount cannot share. */
+  /** Local files that no rule excludes: fragments, unmerged logs, and those that a read-only mount cannot share. */
   readonly stranded = new Set<string>()
   readonly #deps: RulesDeps
   #text = ''

@@ -84,6 +84,24 @@ for (const restarts of [false, true])
     assert.equal(copy.prepare('select v from t').get().v, 'logged')
   })
 
+for (const isReplaced of [false, true])
+  withFile(
+    `a staged log of an unchanged database is merged or reported, replaced since: ${isReplaced}`,
+    async (world) => {
+      const place = join(world.root, 'app.db')
+      using database = new DatabaseSync(place)
+      database.exec("pragma page_size=512; pragma journal_mode=wal; create table t(v); insert into t values ('logged')")
+      await world.write('app.db', readFileSync(place))
+      await flush(world)
+      await world.write('app.db-wal', readFileSync(`${place}-wal`), { syncs: true })
+      if (isReplaced) world.folder.get('app.db').mtimeMs += 60_000
+      await world.start()
+      const { paths, local } = await flush(world)
+      assert.deepEqual([paths, local?.stranded], [0, isReplaced ? ['app.db-wal'] : undefined])
+      assert.equal(world.shared['app.db'].includes('logged'), !isReplaced)
+    },
+  )
+
 async function failWrite(world, handle, offset) {
   const full = world.mock.method(world.fs.staging, 'take', () => false)
   await assert.rejects(world.clock.until(world.fs.files.write(handle, Buffer.from('nd'), offset)), { code: 'ENOSPC' })

@@ -74,7 +74,9 @@ export function strandedIn({ name, path, stranded = [] }: MountInfo): string {
   return `in the mount of ${name} at ${path}, incomplete or unshared files have no copy: ${named}${stranded.length > 3 ? ' and more' : ''}`
 }
 
-export function strandedAdvice({ readOnly, state, localIn }: MountInfo): string {
+export function strandedAdvice({ readOnly, state, localIn, stranded }: MountInfo): string {
+  if (!readOnly && state === 'mounted' && stranded?.every((path) => path.endsWith('-wal')))
+    return 'a SQLite log may have commits that its database lacks: open and close the database if they belong together, or else move the log away'
   return readOnly || state !== 'mounted'
     ? `move them out of ${localIn}, or mount the folder for writing`
     : 'a file with "incomplete" in its name is what a failed write has left: delete it, or rename it to share it'
