@@ -1,7 +1,9 @@
 // Operations on private folders: who reads them, and their recovery.
 // Those that hand out access want a token that allows to manage the peer.
+
 import type { PeerId } from '../core/peer.ts'
 import { byName } from './folder-files.ts'
+import { leftOutFiles } from './folder-restore.ts'
 import { operation, positional } from './operation.ts'
 import {
   count,
@@ -36,8 +38,9 @@ const changed = object({ name: text(), peerId: text<PeerId>(), changed: flag('fa
 export const recoveredFields = {
   name: text(),
   path: text(),
-  files: count(),
+  files: count('those that are in the directory'),
   size: count('bytes'),
+  leftOut: optional(leftOutFiles),
   changed: optional(text('ISO 8601: the last change in what was recovered')),
   unwritten: optional(text('why recovered files are not in the directory yet; the peer keeps trying')),
   lostFiles: count('files that the holder could not give completely'),

@@ -14,11 +14,18 @@ const gap = object({
   restored: flag('true if the nearest version is restored, false if the file is left as it is'),
 })
 
+export const leftOutFiles = object(
+  { files: count(), listed: list(object({ path: text(), why: text() }), 'at most 10,000') },
+  'files of the folder that were not written to its directory here',
+)
+export type LeftOutFiles = TypeOf<typeof leftOutFiles>
+
 const restored = object({
   name: text(),
   path: text('location of the restored content; a REF if the folder has no directory here'),
   files: count('number of files restored or removed'),
   note: optional(text('why it is not on this disk yet')),
+  leftOut: optional(leftOutFiles),
   lockedAt: optional(text('ISO 8601: it comes from a locked state or snapshot of this time that this machine keeps')),
   changes: optional(
     list(object({ path: text(), change: word(['added', 'changed', 'deleted']) }), 'of a dry run; at most 10,000'),

@@ -282,6 +282,8 @@ export interface FolderDisk extends AsyncDisposable {
   scan(options?: Abortable & { rehash?: boolean }): Promise<void>
   /** Resolves when every file of the state is on the disk or has failed to get there, or when the disk cannot be used. */
   untilWritten?(options?: Abortable): Promise<void>
+  /** Why a selected file of the state is not in the directory; undefined if it is. */
+  whyUnwritten?(path: string): string | undefined
   /** Shares held files as they are on this disk. Returns how many there were. */
   accept?(options?: Choice): Promise<number>
   /** Undoes held files, and the local changes of a receive-only disk. */

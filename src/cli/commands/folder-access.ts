@@ -1,13 +1,15 @@
 // `potluck folder grant`, `revoke`, `key` and `recover`: who reads a private folder, and how it comes back when all readers are
 // lost.
+
 import { resolve } from 'node:path'
 import type { FolderInfo } from '../../api/folders.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { FilesError } from '../../files/errors.ts'
 import { NodeError } from '../../home/errors.ts'
-import { lossReasons } from '../../operations/folders/recovered-text.ts'
+import { leftOutTexts, lossReasons } from '../../operations/folders/recovered-text.ts'
 import { define, onPeer, type Register } from '../define.ts'
+import { oneLine } from '../output.ts'
 import { pastFlag } from '../typed-flags.ts'
 
 export const keyAdvice = (name: string): string =>
@@ -97,6 +99,7 @@ const registerRecover: Register = (folder) =>
         `${got.name}  ${got.path}  ${counted(got.files, 'file')}, ${formatSize(got.size)}${changed}`,
       )
       output.say(`it is a new private folder of this machine's cluster, with a new key; ${keyAdvice(got.name)}`)
+      for (const text of leftOutTexts(got)) output.say(oneLine(text))
       const unwritten = `not all files are in ${got.path} yet: ${got.unwritten}. The peer has them and keeps trying; see 'potluck folder status'`
       const lost = lossReasons({ ...got, unwritten: undefined })
       if (got.unwritten !== undefined && lost.length === 0) throw new FilesError('DISK_FAILED', unwritten)

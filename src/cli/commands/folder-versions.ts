@@ -11,6 +11,7 @@ import { shellWord } from '../../base/shell-word.ts'
 import { times } from '../../core/times.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
+import { leftOutTexts } from '../../operations/folders/recovered-text.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { pointInHistory } from './history-flags.ts'
@@ -147,7 +148,7 @@ const gapTexts = {
 }
 const pathsShown = 20
 
-function notesOn({ note, lockedAt, gaps, unavailable, kept }: RestoredFolder): string[] {
+function notesOn({ note, lockedAt, gaps, unavailable, kept, leftOut }: RestoredFolder): string[] {
   const lacking = (unavailable?.paths ?? []).map((path) => `${oneLine(path)}: no machine that is here has that version`)
   const uncertain = (gaps?.listed ?? []).map(
     ({ path, why, restored }) =>
@@ -161,6 +162,7 @@ function notesOn({ note, lockedAt, gaps, unavailable, kept }: RestoredFolder): s
   return [
     ...shown,
     ...(more > 0 ? [`and ${counted(more, 'more file')}; --json lists them`] : []),
+    ...leftOutTexts({ leftOut }).map(oneLine),
     ...(lockedAt ? [`it comes from what was locked on this machine at ${shownTime(Date.parse(lockedAt))}`] : []),
     ...(note ? [note] : []),
   ]

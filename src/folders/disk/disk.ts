@@ -279,6 +279,8 @@ export class Disk implements FolderDisk {
     return !this.#baseline.status.isPending && (await this.#root.require().then(Boolean, () => false))
   }
 
+  readonly whyUnwritten = (path: string): string | undefined => this.#writing.whyUnwritten(path)
+
   readonly has = (path: string): Promise<boolean> => this.#root.has(path)
 
   wasRemoved(): Promise<boolean> {

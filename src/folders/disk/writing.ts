@@ -87,6 +87,15 @@ export class Writing implements AsyncDisposable {
     return this.#underWay.keys().some(isEarly) || this.#postponed.values().some(({ untilMs }) => untilMs === 0)
   }
 
+  whyUnwritten(path: string): string | undefined {
+    const { memory, leftOut } = this.#deps
+    if (!leftOut.selected.has(path)) return undefined
+    if (leftOut.ignores(path, false)) return 'an ignore rule excludes it'
+    const known = memory.get(path)
+    if (!known || memory.wanted(path)) return this.#postponed.get(path)?.why ?? 'it is not written yet'
+    return known.losses?.includes('journal') ? 'the journal of a database is never written to a directory' : undefined
+  }
+
   get underWay(): number {
     return this.#underWay.size
   }

@@ -28,7 +28,7 @@ import { noteKey } from '../kits/papers.ts'
 import { requireFlag, requireTime } from './arguments.ts'
 import type { FolderFilesDeps } from './files.ts'
 import { outdatedReasons, writtenOut } from './recovered.ts'
-import { lossReasons, recoveredText } from './recovered-text.ts'
+import { leftOutTexts, lossReasons, recoveredText } from './recovered-text.ts'
 
 export interface AccessDeps extends Pick<FolderFilesDeps, 'operations' | 'needFolders'> {
   needOnline: () => Online
@@ -171,6 +171,6 @@ async function recover(
     : 'Try another holder'
   throw new FoldersError(
     'RECOVERY_INCOMPLETE',
-    `only an older state of '${got.name}' was recovered (${recoveredText(got)}): ${[...reasons, ...lossReasons(got)].join('; ')}. ${advice}. Recovering into the same directory again adds what is missing`,
+    `only an older state of '${got.name}' was recovered (${recoveredText(got)}): ${[...reasons, ...lossReasons(got), ...leftOutTexts(got)].join('; ')}. ${advice}. Recovering into the same directory again adds what is missing`,
   )
 }

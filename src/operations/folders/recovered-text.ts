@@ -4,7 +4,7 @@ import type { RecoveredFolder } from '../../api/folder-access.ts'
 
 const pathsNamed = 20
 
-function namesText(paths: readonly string[], files: number): string {
+export function namesText(paths: readonly string[], files: number): string {
   const named = paths.slice(0, pathsNamed).map((path) => JSON.stringify(path))
   return named.length === 0
     ? ''
@@ -29,10 +29,23 @@ export function lossReasons({
 }
 
 /** `12 files in /data/photos, last changed 2026-05-01 10:30 UTC`. */
-export function recoveredText({ files, path, changed, lostFiles, unwritten }: RecoveredFolder): string {
+export function recoveredText({ files, path, changed }: RecoveredFolder): string {
   const when = changed ? `, last changed ${changed.slice(0, 16).replace('T', ' ')} UTC` : ''
-  const part = lostFiles > 0 || unwritten !== undefined ? 'a part of ' : ''
-  return `${part}${counted(files, 'file')} in ${path}${when}`
+  return `${counted(files, 'file')} in ${path}${when}`
+}
+
+/** One sentence for each of the first reasons. */
+export function leftOutTexts({ leftOut }: Pick<RecoveredFolder, 'leftOut'>): string[] {
+  const groups = [...Map.groupBy(leftOut?.listed ?? [], ({ why }) => why)].slice(0, pathsNamed)
+  const rest = groups.reduce((count, [, some]) => count - some.length, leftOut?.files ?? 0)
+  const texts = groups.map(
+    ([why, some]) =>
+      `${counted(some.length, 'file')} left out${namesText(
+        some.map(({ path }) => path),
+        some.length,
+      )}: ${why}`,
+  )
+  return rest > 0 ? [...texts, `${counted(rest, 'more file')} left out`] : texts
 }
 
 const counted = (number: number, noun: string): string => `${number} ${noun}${number === 1 ? '' : 's'}`

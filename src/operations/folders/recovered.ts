@@ -1,5 +1,6 @@
 // Waits until a recovered folder is in its directory, and says what it lacks.
 // A recovery key and a kit both end here.
+
 import type { RecoveredFolder } from '../../api/folder-access.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
@@ -8,6 +9,7 @@ import { times } from '../../core/times.ts'
 import { timeOf } from '../../core/units.ts'
 import { lockedText, type Recovered } from '../../folders/private/recovery.ts'
 import { searchLostFiles } from '../../folders/replication/lost-files.ts'
+import { countWritten } from './left-out.ts'
 
 export async function writtenOut(
   { folder, altered, substituted }: Recovered,
@@ -26,9 +28,10 @@ export async function writtenOut(
   }
   const { why, failure, missing } = disk.status()
   const unwritten = why ?? failure ?? (missing.files > (lost?.files ?? 0) ? missing.why : undefined)
-  const { files = 0, bytes: size = 0, latestMs } = state.state.top ?? {}
+  const { latestMs } = state.state.top ?? {}
+  const written = await countWritten(folder, { clock, lost: new Set(lost?.paths), signal })
   return {
-    ...{ name: options.name, path: options.path!, files, size, altered },
+    ...{ name: options.name, path: options.path!, ...written, altered },
     ...(latestMs !== undefined && { changed: timeOf(latestMs) }),
     ...(unwritten !== undefined && { unwritten }),
     ...(substituted.length > 0 && {

@@ -26,6 +26,7 @@ import type { Directory, Dot, Entry, Version } from '../../folders/map/types.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { undoing } from '../../folders/snapshots/extent.ts'
 import { writable } from './files.ts'
+import { countWritten } from './left-out.ts'
 
 export interface RestoreRequest extends ChangeOptions, Pick<RestoreOptions, 'deletedOnly' | 'undo'> {
   names: string[]
@@ -52,31 +53,39 @@ export async function restoreInPlace(
     const { report } = await plan(handle.folder, names, atMs, how)
     return { ...placeOf(handle.folder, names), ...report, ...keptOf(how) }
   }
-  const { folder, report } = await folders.write(typed, signal, async (folder) => {
+  const { folder, since, report } = await folders.write(typed, signal, async (folder) => {
     const { state } = writable(folder)
     const how = await optionsOf(folders, folder, request)
     const { report, skipped } = await plan(folder, names, atMs, how)
     if (skipped.size > 0 && !skipUnavailable) throw unavailable([...skipped])
+    const since = state.state.top
     const files = await state.restore(names, atMs, {
       ...how,
       allows: (step) => !skipped.has(step.path) && (how.allows?.(step) ?? true),
     })
     await folder.kept.reports.current({ signal, isFresh: true })
-    return { folder, report: { ...report, ...keptOf(how), changes: undefined, files } }
+    return { folder, since, report: { ...report, ...keptOf(how), changes: undefined, files } }
   })
   const { changes: _, ...restored } = { ...placeOf(folder, names), ...report }
+  const untilWritten = async ({ disk }: OpenFolder): Promise<void> => {
+    const written = async (signal: AbortSignal): Promise<void> => await disk.untilWritten?.({ signal })
+    await withDeadline(clock, folderLimits.restoreWrittenMs, 'writing', written, { signal }).catch(() => {})
+  }
   if (names.length === 0 && (await folder.disk.wasRemoved?.())) {
     const { path, mode, only, lean } = folder.options
     // Opened anew, it knows nothing of what lay there, and takes nothing for deleted. Nobody may interrupt it half-way.
     await folders.close(typed)
-    await folders.join({ name: typed, path, mode, only, lean })
-    return { ...restored, files: folder.state.state.top?.files ?? 0 }
+    const reopened = await folders.join({ name: typed, path, mode, only, lean })
+    await untilWritten(reopened)
+    const { size: _, ...written } = await countWritten(reopened, { clock, signal })
+    return { ...restored, ...written }
   }
-  const written = async (signal: AbortSignal): Promise<void> => await folder.disk.untilWritten?.({ signal })
-  await withDeadline(clock, folderLimits.restoreWrittenMs, 'writing', written, { signal }).catch(() => {})
+  await untilWritten(folder)
   const { why: paused, failure } = folder.disk.status()
   const why = paused ?? failure
-  return why === undefined ? restored : { ...restored, note: `nothing is written here for now: ${why}` }
+  if (why !== undefined) return { ...restored, note: `nothing is written here for now: ${why}` }
+  const { leftOut } = await countWritten(folder, { clock, since, signal })
+  return { ...restored, ...(leftOut && { leftOut }) }
 }
 
 function keptOf({ kept = [] }: { kept?: string[] }): Pick<Report, 'kept'> {

@@ -148,15 +148,21 @@ function multiaddrOf(address) {
 }
 
 /** @param {Recovered} result */
-export function RecoveryResult({ path, files, size, lostFiles, lostVersions, unwritten }) {
+export function RecoveryResult({ path, files, size, lostFiles, lostVersions, unwritten, leftOut }) {
   const isIncomplete = lostFiles + lostVersions > 0
   return html`
     <p class=${`banner ${isIncomplete || unwritten ? 'care' : ''}`}>
-      Recovered ${counted(files - lostFiles, 'file')}${lostFiles === 0 && ` (${sizeText(size)})`} into ${path}.
+      Recovered ${counted(files, 'file')} (${sizeText(size)}) into ${path}.
       ${isIncomplete && ` That machine could not supply ${counted(lostFiles, 'file')} and ${counted(lostVersions, 'earlier version')}; another holder may have them.`}
       ${unwritten && ` Some files are not on the disk yet. ${sentence(unwritten)}`}
       ${' '}The folder has a new recovery key.
     </p>
+    ${
+      leftOut &&
+      html`<details><summary>${counted(leftOut.files, 'file')} left out</summary>
+      ${leftOut.listed.map((one) => html`<p class="quiet wraps"><bdi>${one.path}</bdi>: ${one.why}</p>`)}
+    </details>`
+    }
   `
 }
 
