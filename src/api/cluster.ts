@@ -1,9 +1,11 @@
 // Operations on who belongs to the cluster, and who is connected. All but `join` need a running peer; those that change who
 // may read the cluster's content want a token that allows to manage it.
+
 import type { Liveness, MemberState } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import { type Role, roles } from '../core/rights.ts'
 import { addresses } from './content.ts'
+import { finding } from './findings.ts'
 import { converted } from './folder-conversion.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
 import {
@@ -150,6 +152,7 @@ const who = object({ peerId: text<PeerId>() })
 const left = object({
   peerId: text<PeerId>(),
   short: optional(count('pins and folders for which too few members are left to hold all wanted copies')),
+  unshared: optional(list(finding, 'changes that could not be handed off, and stay on this machine only')),
 })
 export type Left = TypeOf<typeof left>
 

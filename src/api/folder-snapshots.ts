@@ -1,5 +1,6 @@
 // Operations on the snapshots of a folder, and what its status says about them and about mass changes.
 // Restoring and comparing are options of `folder/restore` and `folder/diff`.
+import { finding } from './findings.ts'
 import { byName } from './folder-files.ts'
 import { operation, positional } from './operation.ts'
 import { count, flag, list, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
@@ -19,6 +20,7 @@ const snapshot = object({
   cid: text('CID of its content'),
   lockedUntil: optional(text('ISO 8601: nobody can remove it before then')),
   lostFiles: optional(count('its files that cannot be read from any machine that is here')),
+  unshared: optional(list(finding, 'when it is taken: the changes on this machine that it could not include')),
   local,
 })
 export type SnapshotInfo = TypeOf<typeof snapshot>

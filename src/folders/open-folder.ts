@@ -2,6 +2,7 @@
 // the CID of its state in a record of its own; the others fetch what differs and join it with theirs.
 
 import type { CID } from 'multiformats/cid'
+import type { FindingInfo } from '../api/findings.ts'
 import { withDeadline } from '../base/abort.ts'
 import type { Activity } from '../base/activity.ts'
 import type { Clock } from '../base/clock.ts'
@@ -43,6 +44,8 @@ import { keptState } from './state-roots.ts'
 import type { DiskOptions, FolderDisk, FolderState } from './types.ts'
 import { isDiskWriter, Writers } from './writers.ts'
 
+export type BeforeSnapshot = (folder: OpenFolder, signal: AbortSignal) => Promise<FindingInfo[]>
+
 export interface OpenFolderDeps
   extends ActivityDeps,
     Omit<StateDeps, 'sources' | 'isSafe'>,
@@ -55,6 +58,7 @@ export interface OpenFolderDeps
   /** What this machine may do with the folders; default: write. It does not change while they are open. */
   access?: 'write' | 'read' | 'none'
   headroom?: Headroom
+  beforeSnapshot?: BeforeSnapshot | undefined
   /** Called when the folder has another state, or its disk has stopped or gone on. */
   onNews?: () => void
   random: Random
@@ -261,6 +265,11 @@ export class OpenFolder implements AsyncDisposable {
   /** Merges the newest states that can be reached, also beside a directory. */
   mergeHeads(signal: AbortSignal): Promise<MergeGaps> {
     return this.#subscriber.catchUpFully(signal)
+  }
+
+  /** Takes in the pending changes of its directory and its mounts, and returns those that a snapshot would lack. */
+  async beforeSnapshot(signal: AbortSignal): Promise<FindingInfo[]> {
+    return (await this.#deps.beforeSnapshot?.(this, signal)) ?? []
   }
 
   /** Merges what the others have published, and publishes it. False if this machine has no state in groups although others do. */

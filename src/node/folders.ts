@@ -1,5 +1,6 @@
 // Wires the folders of a member to its records, exchange, pins, store and disks.
 // It decides nothing; the operations on folders are in src/operations/folders.
+
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
@@ -12,6 +13,7 @@ import { AllFolders } from '../folders/all-folders.ts'
 import { Conversions } from '../folders/conversion/conversions.ts'
 import { Folders } from '../folders/folders.ts'
 import type { FoldersDeps } from '../folders/folders-deps.ts'
+import type { BeforeSnapshot } from '../folders/open-folder.ts'
 import type { OpenDisk } from '../folders/private/private-folder.ts'
 import { PrivateFolders } from '../folders/private/private-folders.ts'
 import { FolderRecords } from '../folders/records.ts'
@@ -36,6 +38,7 @@ interface FoldersPorts extends ActivityDeps {
   openDisk: OpenDisk
   requireDirectory?: FoldersDeps['requireDirectory']
   beforeFolderRename?: BeforeFolderRename | undefined
+  beforeSnapshot?: BeforeSnapshot | undefined
   observer?: Observer | undefined
   clock: Clock
   random: Random
@@ -59,6 +62,7 @@ export async function openFolders(deps: FoldersPorts, components: Components): P
     log,
     copies: () => settings().copies,
     machine: () => settings().name,
+    beforeSnapshot: deps.beforeSnapshot,
     onNews: () => observer?.folderChanged(),
   }
   const { members, records, exchange, pins, circles, ledger, keys, sealed, openVault } = components

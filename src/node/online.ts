@@ -17,6 +17,7 @@ import type { DiskEvents } from '../files/system/disk-events.ts'
 import type { WrittenPieces } from '../files/write/written-pieces.ts'
 import type { AllFolders } from '../folders/all-folders.ts'
 import type { ObjectFolders } from '../folders/objects/object-folders.ts'
+import type { BeforeSnapshot } from '../folders/open-folder.ts'
 import type { OpenDisk } from '../folders/private/private-folder.ts'
 import type { Config } from '../home/config.ts'
 import type { Home } from '../home/home.ts'
@@ -63,6 +64,7 @@ export interface OnlineDeps extends ActivityDeps {
   hubPort: HubPort
   environment: Environment
   beforeFolderRename?: BeforeFolderRename
+  beforeSnapshot?: BeforeSnapshot
   plainLinks?: () => PlainLink[]
   isExposed?: IsExposed
   observer?: Observer
@@ -176,7 +178,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const shared = { ...deps, ...space, components, settings: () => inForce }
   const { objects, calls, loops: objectLoops = [] } = folders ? await openObjects({ ...shared, folders }, scope) : {}
   staging = calls
-  scope.defer(offerRecovery(host, components, () => inForce['lock.rescue']))
+  scope.defer(offerRecovery(host, components, folders?.private, () => inForce['lock.rescue']))
   const table = store.table(clusterTables.members)
   scope.defer(host.onOwnCopy((place) => components.members.meetCopy(place)))
   const { workers, ...secrets } = await openClusterSecrets({ ...deps, components, table }, config, scope)

@@ -1,5 +1,6 @@
 // Connects the recovery of private folders with the door, through which a machine without a cluster key reaches a holder. The
 // door is open for it only while some folder has a recovery key, or there is a kit.
+
 import type { Abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
@@ -7,6 +8,7 @@ import type { Random } from '../base/random.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Channel } from '../core/ports.ts'
 import type { Envelopes } from '../core/rights.ts'
+import type { PrivateFolders } from '../folders/private/private-folders.ts'
 import { type RecoveryKey, seedOf } from '../folders/private/recovery-key.ts'
 import { serveKit, serveRecovery } from '../folders/private/recovery-server.ts'
 import { kitService, recoveryService } from '../folders/private/recovery-stream.ts'
@@ -24,7 +26,8 @@ export function recoveryIdentityOf(key: RecoveryKey): PeerId {
 /** Returns the way to stop. */
 export function offerRecovery(
   { door }: Pick<Host, 'door'>,
-  { ledger, formerLedgers, members, openVault }: Components,
+  { ledger, formerLedgers, members, openVault, records }: Components,
+  folders: PrivateFolders | undefined,
   rescues: () => boolean,
 ): () => void {
   const ledgers = [ledger, ...formerLedgers]
@@ -51,6 +54,8 @@ export function offerRecovery(
             ...(await openVault()),
             ledger,
             formerLedgers,
+            folders,
+            votes: records.votes,
             isMember: isMember(),
             isLettingGo: isLettingGo(),
             rescues: rescues(),

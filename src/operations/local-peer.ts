@@ -45,6 +45,7 @@ import { registerKeys } from '../node/objects.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { add } from './adding.ts'
 import { peerService } from './autostart/autostart.ts'
+import { beforeSnapshot, passOn } from './barrier.ts'
 import { importContent, rootOf, writeContent } from './content.ts'
 import { Devices, wantsPairing } from './devices/devices.ts'
 import { peerDisks } from './disks.ts'
@@ -164,7 +165,8 @@ export class LocalPeer implements Peer {
       )
     this.alerts = { test: this.#monitor.alerts.test, dismiss }
     const isExposed = (zone: string, options: Abortable): Promise<boolean> => this.overview.isExposed(zone, options)
-    this.#belonging = new Belonging({ ...deps, observer: this.#monitor, isExposed }, config)
+    const hooks = { observer: this.#monitor, beforeSnapshot: beforeSnapshot.bind(undefined, parts), isExposed }
+    this.#belonging = new Belonging({ ...deps, ...hooks }, config)
     this.opening = openingOf(deps, this.#belonging)
     const linked = { reading: this.reading, opening: this.opening, peer: this.#belonging }
     this.links = new Links({ ...parts, ...linked, requireRoom: (sizeBytes) => this.uploads.requireRoom(sizeBytes) })
@@ -178,10 +180,7 @@ export class LocalPeer implements Peer {
     this.wait = peerWait({ ...parts, ...settings, ...trash, findings })
     this.#startedMs = deps.clock.monotonicMs()
     this.page = new PageLinks(deps)
-    this.#live = new Live(
-      deps,
-      looksAt(this, deps.clock, () => this.#online),
-    )
+    this.#live = new Live(deps, looksAt(this, deps.clock, settings.online))
     guardOperations(this, { home: deps.home, online: () => this.#online })
     this.#scope.use(opened)
     this.#scope.use(this.#belonging)
@@ -344,9 +343,10 @@ export class LocalPeer implements Peer {
   }
 
   leave(options: LongOptions = {}): Promise<Left> {
-    return this.#operations.run(options, (signal) => {
+    return this.#operations.run(options, async (signal) => {
+      const unshared = await passOn({ ...this.#deps, mounts: () => this.mounts }, this.#online?.folders, { signal })
       this.mounts.requireNone()
-      return this.#belonging.leave({ ...options, signal })
+      return { ...(await this.#belonging.leave({ ...options, signal })), ...(unshared.length > 0 && { unshared }) }
     })
   }
 

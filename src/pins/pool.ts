@@ -144,10 +144,19 @@ export class Pool {
     for (const key of local.keys(prefixOfSet(set))) await local.drop(key, reason)
   }
 
-  /** The groups of an encrypted set, whether each is completely here, and the keys that those here need. It fetches no block. */
+  /** The label of the last block of an encrypted manifest that is here. */
+  async lastLabel(manifest: CID, options: Abortable): Promise<Uint8Array | undefined> {
+    const contents = await readManifest(this.#deps.readable, manifest, options).catch(() => undefined)
+    return contents?.live.at(-1)?.label
+  }
+
+  /**
+   * The groups of an encrypted set, whether each is completely here, and the keys that those here need. It fetches no block.
+   * `confirm` gets the blocks of each group before the catalog is believed.
+   */
   async survey(
     id: string,
-    options: Abortable,
+    { confirm, ...options }: Abortable & { confirm?: ((blocks: CID[]) => Promise<void>) | undefined },
   ): Promise<{
     groups: { manifest: string; isHeld: boolean }[]
     keyIds: string[]
@@ -161,6 +170,7 @@ export class Pool {
     for (const pin of all.filter(isWanted)) {
       const contents = await readManifest(readable, CID.parse(pin.cid), options).catch(() => undefined)
       options.signal?.throwIfAborted()
+      await confirm?.(contents?.live.map(({ cid }) => cid) ?? [])
       for (const { label } of contents?.live ?? []) keyIds.add((label && keyIdIn(label)) ?? '')
       hasGaps ||= contents?.missing.some(({ cid }) => !readable.has(cid)) ?? false
       found.push({ manifest: pin.cid, isHeld: contents?.live.every(({ cid }) => readable.has(cid)) ?? false })
@@ -170,12 +180,12 @@ export class Pool {
 
   /**
    * Passes on every block of a set that some member can give, and returns how many live ones none can. `isLast`: in its group.
-   * `lockedMs`: it is a locked state, which arrived then.
+   * `lockedMs`: it is a locked state, which arrived then. `staged`: further manifests.
    */
   async readAll(
     id: string,
     take: (bytes: Uint8Array, isLast: boolean, lockedMs?: number) => Promise<void>,
-    options: Abortable,
+    { staged = [], ...options }: Abortable & { staged?: readonly CID[] | undefined },
   ): Promise<number> {
     const { groups, named, readable, fetcher, random } = this.#deps
     // A record may name a newer manifest than any survivor has, so those that are held here count too.
@@ -183,7 +193,7 @@ export class Pool {
     const held = named.names(prefixOfSet(id)).map((name) => String(named.kept(name)))
     const sent = new BlockIndex(random)
     let absentCount = 0
-    for (const root of Array.from(new Set([...recorded, ...held]), (text) => CID.parse(text))) {
+    for (const root of Array.from(new Set([...recorded, ...held, ...staged.map(String)]), (text) => CID.parse(text))) {
       await using session = fetcher.session(root, undefined, { ...options, hints: groups.reachable() })
       // Reading comes first, because it reveals a corrupt block. The session would wait for one that no member has.
       const get = (cid: CID) =>
@@ -192,7 +202,7 @@ export class Pool {
           return await session.get(cid, options)
         })
       const contents = await readManifest({ get }, root, options).catch(() => void options.signal?.throwIfAborted())
-      const last = contents?.live.at(-1)?.cid
+      const last = staged.some((one) => one.equals(root)) ? undefined : contents?.live.at(-1)?.cid
       const all = [...(contents?.live ?? []), ...(contents?.retired ?? [])].map(({ cid }) => cid)
       const blocks = all.filter((cid) => !sent.has(cid) || cid === last)
       const absent = new Set((await groups.probe(blocks, options)).absent)

@@ -165,6 +165,8 @@ export interface Votes {
   hasMajority(key: string): boolean
   /** This replica's record. `hasAllAcknowledged`: it is one of two voters, and lacks no acknowledged strict write. */
   readAlone(key: string): Found & { hasAllAcknowledged: boolean }
+  /** This replica's record with this member's last vote, as a recovery on it alone would find it. */
+  readVoted(key: string): Found
   /** Replaces the votes for writes that have lost, so that no recovery applies one. Throws QUORUM_UNAVAILABLE unless all owners answer. */
   eraseOutvoted(key: string, options: Abortable): Promise<void>
   /** Moves the vote after a change of presence. Returns the members that this waits for, perhaps none; undefined when it is over. */

@@ -1,5 +1,7 @@
 // What `risk` and the drill predict about a fire, beside what the restore then does.
+
 import assert from 'node:assert/strict'
+import { rmSync, statSync } from 'node:fs'
 import test from 'node:test'
 import { refusal } from '../private/readers.ts'
 import { bytesOf, Cluster, eventually, MiB, meet, proven, settle } from '../twins/cluster.ts'
@@ -96,4 +98,17 @@ test('a friend does not count as a lost voter, not even after it is forgotten', 
     }
     assert.equal((await nas.peer.recover()).needed, false)
   }
+})
+
+test('a drill notices block files that are gone, and so starts their repair', async () => {
+  await using cluster = new Cluster()
+  const { nas, friend } = await household(cluster, { photo: bytesOf(4 * MiB, 1) })
+  const { key } = await nas.peer.kits.create()
+  await nas.stop()
+  const fresh = await cluster.start('fresh')
+  await fresh.peer.kits.check(key)
+  rmSync(friend.blockFiles().find((path) => statSync(path).size >= MiB))
+  await assert.rejects(fresh.peer.kits.check(key), refusal('RECOVERY_INCOMPLETE', /do not have all of it/))
+  await nas.start()
+  await eventually('the copy is repaired', () => fresh.peer.kits.check(key).catch(() => false))
 })

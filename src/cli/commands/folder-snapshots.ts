@@ -36,6 +36,8 @@ export const registerFolderSnapshots: Register = (folder) => {
       const lockMs = flags.lock === undefined ? undefined : futureFlag(output, '--lock', String(flags.lock))
       const taken = await peer.folders.snapshot(name, label, { lockMs, signal })
       await output.result(taken, snapshotLine(taken))
+      for (const { message } of taken.unshared ?? [])
+        output.say(`warning: the snapshot lacks some changes: ${oneLine(message)}`)
       output.say(`to go back to it: potluck folder restore ${shellWord(name)} --snapshot ${shellWord(taken.label)}`)
     }),
   })

@@ -9,7 +9,7 @@ import { disclosureOf, isRendezvous, nodesIn } from '../../core/rendezvous.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { expandPath } from '../../home/local-path.ts'
-import { recoveredText, trashText } from '../../operations/folders/recovered-text.ts'
+import { leftOutTexts, recoveredText, trashText } from '../../operations/folders/recovered-text.ts'
 import { silentAddresses } from '../../operations/kits/silent.ts'
 import { agrees } from '../agree.ts'
 import { define, type OnPeer, onPeer, type Register } from '../define.ts'
@@ -81,7 +81,7 @@ const registerCheck: Register = (kit) =>
     name: 'check',
     args: '<key...>',
     summary:
-      'ask the holders whether a kit would restore everything without this machine and its house; changes nothing',
+      'ask the holders whether a kit would restore everything without this machine and its house; restores nothing',
     flags: [fromFlag],
     examples: ['potluck kit check potluckkit1-…', 'potluck kit check potluckkit1-… --from nas.example.org'],
     action: onPeer(async ({ peer, output, signal }, words, { from }) => {
@@ -140,6 +140,7 @@ const registerRestore: Register = (kit) =>
       )
       const lines = got.folders.map((one) => `${one.name}  ${formatSize(one.size)}, ${recoveredText(one)}`)
       await output.result(got, lines.join('\n') || 'the kit has no folders')
+      for (const one of got.folders) for (const text of leftOutTexts(one)) output.say(oneLine(`${one.name}: ${text}`))
       sayRest(output, got)
       if (got.folders.length > 0)
         output.say(

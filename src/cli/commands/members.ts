@@ -7,6 +7,7 @@ import { formatSize, formatTime, givenSize } from '../../core/units.ts'
 import { parseRole } from '../../home/parse-role.ts'
 import { spanText } from '../../operations/problems/problem.ts'
 import { define, onPeer, type Register } from '../define.ts'
+import { oneLine } from '../output.ts'
 import { sayRotated } from './rotation-text.ts'
 
 const accessKeysEnded =
@@ -39,6 +40,8 @@ export const registerMembers: Register = (parent) => {
       const left = await peer.leave({ signal, onProgress: output.progress })
       await output.result(left, 'left: all that this peer kept for others is with them')
       output.say(accessKeysEnded)
+      for (const { message } of left.unshared ?? [])
+        output.say(`warning: some changes stay on this machine only: ${oneLine(message)}`)
       if (left.short)
         output.say(
           `too few members remain for all wanted copies of ${left.short === 1 ? '1 pin or folder' : `${left.short} pins and folders`}; run 'potluck invite' on one of them to add a machine`,

@@ -15,4 +15,6 @@ export const privateLimits = {
   rejectedMs: 60_000,
   /** A recovery gives up a holder that sends nothing for this long. The holder may be fetching blocks from others. */
   holderSilenceMs: 5 * 60_000,
+  /** Blocks that a holder looks for in a drill between two signs of life. At 100 seeks a second they take 20 s. */
+  drillBlocks: 2_048,
 } as const

@@ -1,7 +1,10 @@
 // A private folder's settings and heads, as holders send them to a recovery. It notes what the visitor's keys do not open, since
 // that means that the holders have something newer. Pure.
+
 import type { CID } from 'multiformats/cid'
+import { codecs } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
+import { plainCid } from '../../core/sealed.ts'
 import { times } from '../../core/times.ts'
 import type { KeyRing } from '../../rights/keys.ts'
 import { decoded, definitions } from '../definitions.ts'
@@ -16,6 +19,8 @@ export class RecoveredRecords {
   /** Every state that a writer has published, also in a head that another holder knows to be replaced. */
   readonly states: CID[] = []
   readonly #open: (sealed: Uint8Array) => Uint8Array | undefined
+  readonly #digestIn: (label: Uint8Array) => Uint8Array | undefined
+  readonly #ungrouped = new Map<PeerId, readonly Uint8Array[]>()
   readonly #heads = new Map<PeerId, Head>()
   #definitions: Uint8Array[] = []
   #retentions: Uint8Array[] = []
@@ -23,6 +28,17 @@ export class RecoveredRecords {
 
   constructor(ring: KeyRing, id: string) {
     this.#open = (sealed) => ring.open(id, sealed)
+    this.#digestIn = (label) => ring.keyFor(id, label)?.digestIn(label)
+  }
+
+  /** The states that holders have stored and no head names. `root` is undefined if the visitor's keys do not open it. */
+  get ungrouped(): { machine: string; root: CID | undefined }[] {
+    return [...this.#ungrouped].flatMap(([peer, labels]) =>
+      labels.map(this.#digestIn).map((digest) => ({
+        machine: this.#heads.get(peer)?.machine ?? peer,
+        root: digest && plainCid(digest, codecs.dagCbor),
+      })),
+    )
   }
 
   /** The newest of each writer. */
@@ -57,6 +73,7 @@ export class RecoveredRecords {
       this.hasLockedSettings ||= opened.length < values.length
       return opened
     }
+    if (frame.ungrouped) this.#ungrouped.set(frame.ungrouped.peer, frame.ungrouped.labels)
     this.isDefined ||= frame.definitions.length > 0
     this.isRemoved ||= frame.isRemoved
     if (this.#definitions.length === 0) this.#definitions = open(frame.definitions)

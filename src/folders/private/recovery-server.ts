@@ -1,21 +1,25 @@
 // Sends a private folder's ciphertext to a visitor that has proven one of its recovery keys, or a kit. It needs no key itself, so a
 // storage machine can do it alone. Blocks that it lacks are fetched from other members, if any are left.
+import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { ByteReader, varintBytes } from '../../base/frames.ts'
+import { chunksOf } from '../../base/parallel.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Channel } from '../../core/ports.ts'
 import { keyIdIn, labelBytes } from '../../core/sealed.ts'
-import type { Pins } from '../../pins/pins.ts'
 import type { Records } from '../../records/records.ts'
 import type { Found } from '../../records/types.ts'
 import { foldersOpenedBy, kitIdOf } from '../../rights/kits.ts'
 import type { Ledger } from '../../rights/ledger.ts'
 import { isAuthorIn } from '../../rights/state.ts'
 import { folderIdOf } from '../../rights/statement.ts'
+import { privateLimits } from './limits.ts'
+import type { PrivateFolders } from './private-folders.ts'
 import { kitRequestBytesMax, kitRequests, type RecoveryFrame, recoveryFrames } from './recovery-stream.ts'
+import { Ungrouped, type UngroupedDeps } from './ungrouped.ts'
 
-export interface RecoveryServerDeps {
-  ledger: Ledger
+export interface RecoveryServerDeps extends Omit<UngroupedDeps, 'folders'> {
+  folders: PrivateFolders | undefined
   /** Of the clusters that this machine was in, the newest first. */
   formerLedgers: readonly Ledger[]
   /** False outside the ledger's cluster. It then has no records and hears of no revocation, so it serves only locked data. */
@@ -23,7 +27,6 @@ export interface RecoveryServerDeps {
   /** A storage machine that gives no space, or leaves. It still serves what it has, but no drill may count on that. */
   isLettingGo?: boolean
   records: Records
-  pins: Pins
   /** The setting `lock.rescue`. Only this machine's user can tell whether the owner or a thief has revoked a key. */
   rescues: boolean
 }
@@ -69,7 +72,7 @@ export async function serveRecovery(all: RecoveryServerDeps, channel: Channel, a
 export async function serveKit(all: RecoveryServerDeps, channel: Channel, accept: () => void): Promise<void> {
   const options = { signal: channel.gone }
   const request = await new ByteReader((options) => channel.read(options)).frame(kitRequestBytesMax, options)
-  const { kit: kitId, folder } = kitRequests.decode(request ?? new Uint8Array(0))
+  const { kit: kitId, folder, isDrill } = kitRequests.decode(request ?? new Uint8Array(0))
   // The ID decides, since another member can name the same key in a kit of its own, and revoke that.
   const kitIn = ({ state }: Ledger) =>
     state.kits.entries().find(([id, { key }]) => key === channel.peer && kitIdOf(id) === kitId)?.[1]
@@ -79,56 +82,86 @@ export async function serveKit(all: RecoveryServerDeps, channel: Channel, accept
   const ids = kit?.isRevoked ? rescuedBy(deps) : servedBy(deps)
   if (!kit || ((kit.isRevoked || !isMember) && ids.length === 0))
     return await send(channel, { kind: 'refused', isRevoked: kit?.isRevoked === true })
-  const statements = ledger.all()
+  const statements = [...ledger.all()]
   const opened = foldersOpenedBy(statements, channel.peer).intersection(new Set(ids))
   if (folder !== undefined && !opened.has(folder)) return await send(channel, { kind: 'refused', isRevoked: false })
   accept()
   if (folder !== undefined) return await sendFolder(deps, channel, folder)
   for (const { bytes } of statements) await send(channel, { kind: 'statement', statement: bytes })
+  const confirm = async (blocks: readonly CID[]): Promise<void> => {
+    for (const some of chunksOf(blocks, privateLimits.drillBlocks)) {
+      await deps.folders?.deps.store.confirm(some, options)
+      // A repeated statement changes nothing, and keeps the visitor from timing out.
+      await send(channel, { kind: 'statement', statement: statements[0]!.bytes })
+    }
+  }
   for (const id of ids) {
-    if (opened.has(id)) await sendRecords(deps, channel, id, options)
+    const ungrouped = opened.has(id) ? await sendRecords(deps, channel, id, options) : undefined
+    if (ungrouped) await sendLabels(deps, channel, await ungrouped.labels(ungrouped.state, options))
     const held = isMember
-      ? await pins.pool.survey(id, options)
+      ? await pins.pool.survey(id, { ...options, confirm: isDrill && opened.has(id) ? confirm : undefined })
       : { groups: [], keyIds: [], hasTrash: false, hasGaps: false }
     if (deps.isLettingGo) for (const group of held.groups) group.isHeld = false
     await send(channel, { kind: 'holding', folder: id, hasLocks: lockedIn(deps).includes(id), ...held })
   }
+  // Labeling may have made a key.
+  const known = new Set(statements)
+  for (const one of ledger.all()) if (!known.has(one)) await send(channel, { kind: 'statement', statement: one.bytes })
   await send(channel, { kind: 'end', absent: 0 })
+}
+
+/** Adds the IDs of the keys to `sent`. */
+async function sendKeys({ ledger }: RecoveryServerDeps, channel: Channel, id: string, sent: Set<string | undefined>) {
+  for (const { content } of ledger.all()) {
+    if (content.kind !== 'keys' || content.folder !== id) continue
+    const own = content.envelopes.find(({ to }) => to === channel.peer)
+    if (!own) continue
+    for (const keyId of content.ids) sent.add(keyId)
+    await send(channel, { kind: 'envelope', sealed: own.sealed })
+  }
+}
+
+const noRecords = { kind: 'records', definitions: [], retentions: [], reads: [], isRemoved: false } as const
+
+function sendLabels({ folders }: RecoveryServerDeps, channel: Channel, labels: Uint8Array[]): Promise<void> {
+  return send(channel, { ...noRecords, ungrouped: { peer: folders!.deps.membership.self, labels } })
 }
 
 async function sendFolder(deps: RecoveryServerDeps, channel: Channel, id: string): Promise<void> {
   const options = { signal: channel.gone }
   const keyIds = new Set<string | undefined>()
-  for (const statement of deps.ledger.all()) {
-    const { content, bytes } = statement
-    if (content.kind === 'share' && folderIdOf(statement) === id)
-      await send(channel, { kind: 'folder', statement: bytes })
-    if (content.kind !== 'keys' || content.folder !== id) continue
-    const own = content.envelopes.find(({ to }) => to === channel.peer)
-    if (!own) continue
-    for (const keyId of content.ids) keyIds.add(keyId)
-    await send(channel, { kind: 'envelope', sealed: own.sealed })
-  }
-  await sendRecords(deps, channel, id, options)
+  const share = deps.ledger.all().find((one) => one.content.kind === 'share' && folderIdOf(one) === id)!
+  await send(channel, { kind: 'folder', statement: share.bytes })
+  await sendKeys(deps, channel, id, keyIds)
+  const ungrouped = await sendRecords(deps, channel, id, options)
   // Of a block that the visitor cannot open it gets the label, from which it learns that something is missing.
-  const sendBlock = (bytes: Uint8Array, isLast: boolean, lockedMs?: number): Promise<void> =>
-    send(channel, {
-      kind: 'block',
-      sealed: keyIds.has(keyIdIn(bytes)) ? bytes : bytes.subarray(0, labelBytes),
-      isLast,
-      lockedMs,
-    })
+  const sendBlock = (bytes: Uint8Array, isLast = false, lockedMs?: number): Promise<void> => {
+    ungrouped?.noteSent(bytes)
+    const sealed = keyIds.has(keyIdIn(bytes)) ? bytes : bytes.subarray(0, labelBytes)
+    return send(channel, { kind: 'block', sealed, isLast, lockedMs })
+  }
   const { pool } = deps.pins
-  if (deps.isMember) return await send(channel, { kind: 'end', absent: await pool.readAll(id, sendBlock, options) })
+  if (ungrouped) {
+    const absent = await pool.readAll(id, sendBlock, { ...options, staged: ungrouped.manifests })
+    const { state } = ungrouped
+    const labels = await ungrouped.labels(state, options)
+    if (state) {
+      // After a revocation, the current key may have been made just now.
+      await sendKeys(deps, channel, id, keyIds)
+      await ungrouped.sendRest(state, sendBlock, options)
+    }
+    await sendLabels(deps, channel, labels)
+    return await send(channel, { kind: 'end', absent })
+  }
   await pool.readLocked(id, sendBlock, options)
   // The visitor must not take this for all of the live folder.
   await send(channel, { kind: 'end', absent: 1 })
 }
 
+/** Returns what this machine has beyond the heads; undefined if it serves only locked data. */
 async function sendRecords(deps: RecoveryServerDeps, channel: Channel, id: string, options: Abortable) {
-  const { records, ledger, isMember } = deps
-  if (!isMember)
-    return await send(channel, { kind: 'records', definitions: [], retentions: [], reads: [], isRemoved: false })
+  const { records, ledger, isMember, folders } = deps
+  if (!isMember || !folders) return void (await send(channel, { ...noRecords, ungrouped: undefined }))
   const valuesOf = ({ siblings }: Found, author?: PeerId): Uint8Array[] =>
     siblings.flatMap((one) => (one.value && one.author === (author ?? one.author) ? [one.value] : []))
   const read = async (key: string): Promise<Uint8Array[]> => valuesOf(await records.get(key, options))
@@ -139,12 +172,16 @@ async function sendRecords(deps: RecoveryServerDeps, channel: Channel, id: strin
     retentions: await read(`folder-retention/${id}`),
     reads: await read(`folder-reads/${id}`),
     isRemoved: definition.siblings.length > 0 && valuesOf(definition).length === 0,
+    ungrouped: undefined,
   })
   // A listing has the writers take their checkpoints.
   await records.list(`folder-head/${id}/`, options).catch(() => options.signal?.throwIfAborted())
+  const heads: { peer: PeerId; sealed: Uint8Array }[] = []
   for (const peer of ledger.state.folders.get(id)!.readers.keys()) {
     if (!isAuthorIn(ledger.state, id, peer)) continue
     for (const sealed of valuesOf(await records.get(`folder-head/${id}/${peer}`, options), peer))
-      await send(channel, { kind: 'head', head: { peer, sealed } })
+      heads.push({ peer, sealed })
   }
+  for (const head of heads) await send(channel, { kind: 'head', head })
+  return new Ungrouped({ ...deps, folders }, id, heads)
 }

@@ -1,10 +1,12 @@
 // What a holder sends to whoever shows a recovery key: one stream of frames with a folder's ciphertext. That visitor asks for
 // nothing. One with a kit names the folder, or asks for a survey of all.
+
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { ByteReader } from '../../base/frames.ts'
 import { limits } from '../../core/limits.ts'
 import type { Channel } from '../../core/ports.ts'
+import { labelBytes } from '../../core/sealed.ts'
 import { bytes, count, flag, list, maybe, message, peerId, row, rows, type TypeOf, text } from '../../core/shapes.ts'
 import { ledgerLimits } from '../../rights/limits.ts'
 import { invalid } from '../errors.ts'
@@ -15,10 +17,14 @@ export const kitService = '/potluck/kit/1'
 
 const folderId = text('folder', limits.folderWriterCharactersMax)
 export const kitRequestBytesMax = 1_024
-export const kitRequests = message(row('request', { kit: text('ID', 16), folder: maybe(folderId) }), {
-  bytesMax: kitRequestBytesMax,
-  refuse: invalid,
-})
+/** `isDrill`: the holder looks for the blocks on its disk. Releases up to 0.4.0 answer from their catalog. */
+export const kitRequests = message(
+  row('request', { kit: text('ID', 16), folder: maybe(folderId), isDrill: maybe(flag) }),
+  {
+    bytesMax: kitRequestBytesMax,
+    refuse: invalid,
+  },
+)
 
 const sealedRecord = bytes('record', limits.recordValueBytesMax)
 const sealedRecords = list('list of records', sealedRecord, limits.recordSiblingsHeldMax)
@@ -31,7 +37,19 @@ const frame = rows('frame', 'kind', {
   /** Keys, sealed for the recovery key. */
   envelope: { sealed: bytes('envelope', ledgerLimits.statementBytesMax) },
   /** Its definition and settings, and the heads of its writers. Release 0.2.0 sends only the first two lists. */
-  records: { definitions: sealedRecords, retentions: sealedRecords, reads: maybe(sealedRecords), isRemoved: flag },
+  records: {
+    definitions: sealedRecords,
+    retentions: sealedRecords,
+    reads: maybe(sealedRecords),
+    isRemoved: flag,
+    /** The labels of the states that this holder has stored, and that no head names. It replaces that holder's earlier list. */
+    ungrouped: maybe(
+      row('states', {
+        peer: peerId,
+        labels: list('list of labels', bytes('label', labelBytes), limits.membersMax + 1),
+      }),
+    ),
+  },
   head: { head: row('head', { peer: peerId, sealed: sealedRecord }) },
   /** `isLast`: the last of its group, which is a state if the group has one. `lockedMs`: a locked state that arrived then. */
   block: { sealed: bytes('block', limits.blockBytesMax), isLast: flag, lockedMs: maybe(count('time')) },

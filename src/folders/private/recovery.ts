@@ -106,12 +106,12 @@ export async function recoverFolder(
   const chosen = { ...wish, mode: 'both', signal } as const
   const fill = async (target: PrivateFolder): Promise<Recovered> => {
     using lease = target.store.lease('recover a folder')
-    const { roots, ...outcome } = await new Download(folders, source, target).run(lease)
+    const { roots, ungrouped, ...outcome } = await new Download(folders, source, target).run(lease)
     const open = target.folders.get(target.name)
     const folder = open ?? (await begin(folders, source, target, roots[0], chosen))
-    for (const root of roots.slice(open ? 0 : 1)) await folder.state.join(root, { signal })
+    for (const root of [...roots.slice(open ? 0 : 1), ...ungrouped]) await folder.state.join(root, { signal })
     const { table, clock } = folders.private.deps
-    const given = await joinOf(target.store, lease, roots, { signal })
+    const given = await joinOf(target.store, lease, [...roots, ...ungrouped], { signal })
     const substituted = await substituteEarlier({ folder, table: privateTable(table, target.id), clock, signal }, given)
     return { folder, substituted, ...outcome }
   }
@@ -176,10 +176,13 @@ class Download {
     this.#store = store
   }
 
-  /** Asks one holder after another until nothing is missing. `roots` has the state with the most writes first. */
-  async run(lease: Lease): Promise<Omit<Recovered, 'folder' | 'substituted'> & { roots: CID[] }> {
+  /**
+   * Asks one holder after another until nothing is missing. `roots` has the state with the most writes first. The `ungrouped` states
+   * must be merged, since a commit comes without its directories.
+   */
+  async run(lease: Lease): Promise<Omit<Recovered, 'folder' | 'substituted'> & { roots: CID[]; ungrouped: CID[] }> {
     const { holders, records, signal } = this.#source
-    let result: { found: Found[]; behind: string[] } | undefined
+    let result: { found: Found[]; ungrouped: Found[]; behind: string[] } | undefined
     let failure: unknown
     for (const holder of holders) {
       const alteredBefore = this.#altered
@@ -192,24 +195,31 @@ class Download {
       }
       if (this.#source.atMs !== undefined) {
         const roots = (await this.#statesAt(this.#source.atMs)).map(({ root }) => root)
-        if (roots.length > 0) return { roots, behind: [], altered: this.#altered, isLocked: false }
+        if (roots.length > 0) return { roots, ungrouped: [], behind: [], altered: this.#altered, isLocked: false }
         failure = this.#nothingLocked()
         continue
       }
-      const found = await this.#states()
-      result = { found, behind: await this.#behind(found) }
+      const ungrouped = await this.#complete(records.ungrouped.flatMap(({ root }) => root ?? []))
+      const found = [...(await this.#states()), ...ungrouped]
+      result = { found, ungrouped, behind: await this.#behind(found) }
       if (found.length > 0 && result.behind.length + this.#absent === 0 && this.#altered === alteredBefore) break
     }
     if (!result) throw failure
     if (result.found.length === 0 && this.#lockedStates.length > 0) throw this.#nothingLocked()
     // A head is published again without any change, so one that does not open proves nothing by itself.
-    const isLocked = this.#locked > 0 || records.hasLockedSettings || (records.hasLockedHead && this.#absent > 0)
+    const isLocked =
+      this.#locked > 0 ||
+      records.ungrouped.some(({ root }) => !root) ||
+      records.hasLockedSettings ||
+      (records.hasLockedHead && this.#absent > 0)
     const isEmpty = records.isDefined && !records.hasFiles && this.#doneBytes + this.#absent + this.#altered === 0
     if (result.found.length === 0 && isLocked)
       throw new FoldersError('RECOVERY_INCOMPLETE', `nothing was recovered: ${lockedText}`)
     if (result.found.length === 0 && !isEmpty)
       throw invalid('no complete list of files; try the address of another holder. Nothing was found')
-    return { roots: result.found.map(({ root }) => root), behind: result.behind, altered: this.#altered, isLocked }
+    const ungrouped = result.ungrouped.map(({ root }) => root)
+    const roots = result.found.flatMap(({ root }) => (ungrouped.includes(root) ? [] : root))
+    return { roots, ungrouped, behind: result.behind, altered: this.#altered, isLocked }
   }
 
   async #receive(next: NextFrame, lease: Lease): Promise<void> {
@@ -298,19 +308,21 @@ class Download {
   }
 
   async #behind(found: readonly Found[]): Promise<string[]> {
-    const { heads, hasLockedHead } = this.#source.records
+    const { heads, hasLockedHead, ungrouped } = this.#source.records
     const latestMs = Math.max(...heads.map(({ atMs }) => atMs))
-    const machines: string[] = []
+    const hasWrites = ([writer, count]: [string, number]): boolean =>
+      found.some((one) => (one.state.vector.get(writer) ?? 0) >= count)
+    const machines = new Set<string>()
     for (const { grouped, machine, atMs } of heads) {
       if (!grouped) continue
       const state = await this.#stateAt(grouped)
-      const hasWrites = ([writer, count]: [string, number]): boolean =>
-        found.some((one) => (one.state.vector.get(writer) ?? 0) >= count)
       // The state of a machine that has long been away leaves the groups once the others have merged it.
       const isReplaced = this.#absent === 0 && (atMs < latestMs || hasLockedHead)
-      if (!(state ? [...state.vector].every(hasWrites) : isReplaced)) machines.push(machine)
+      if (!(state ? [...state.vector].every(hasWrites) : isReplaced)) machines.add(machine)
     }
-    return machines
+    for (const { root, machine } of ungrouped)
+      if (root && !(await this.#stateAt(root))?.vector.entries().every(hasWrites)) machines.add(machine)
+    return [...machines]
   }
 
   async #stateAt(root: CID): Promise<State | undefined> {

@@ -33,5 +33,6 @@ export interface SnapshotsFolder {
     secureContent(signal: AbortSignal): Promise<void>
     status(options: Abortable): Promise<Pick<Replication, 'lost'>>
   }
+  beforeSnapshot(signal: AbortSignal): Promise<{ message: string }[]>
   mergeHeads(signal: AbortSignal): Promise<MergeGaps>
 }

@@ -1,5 +1,6 @@
 // The background work on a folder's snapshots: applying removals, taking scheduled snapshots, and removing automatic ones that
 // have expired. Only an admin removes shared ones, by the ages that it has measured itself.
+import { sentenceOf } from '../../base/errors.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import { times } from '../../core/times.ts'
 import { idOf } from '../map/snapshots.ts'
@@ -60,7 +61,7 @@ export class SnapshotUpkeep extends WakeableWorker {
 
   /** Returns when to go on, if a snapshot is still due. */
   async #takeDue(signal: AbortSignal): Promise<number | undefined> {
-    const { clock, membership } = this.#deps
+    const { clock, membership, log } = this.#deps
     const { access, others, disk } = this.#folder
     const isDue = access === 'write' && this.#snapshots.isDue
     this.#dueSinceMs = isDue ? (this.#dueSinceMs ?? clock.monotonicMs()) : undefined
@@ -71,6 +72,13 @@ export class SnapshotUpkeep extends WakeableWorker {
     const { scanning } = await this.#folder.mergeHeads(signal)
     const isImporting = scanning.length > 0 || disk.status().state === 'scanning'
     if (isImporting && -waitMs < times.folderForgetEveryMs) return times.folderHeadsEveryMs
+    // A scan that keeps failing must not cost the period its snapshot.
+    const unshared = await this.#folder
+      .beforeSnapshot(signal)
+      .catch((error: unknown) => [{ message: sentenceOf(error) }])
+    signal.throwIfAborted()
+    for (const { message } of this.#snapshots.isDue ? unshared : [])
+      log.warn(`a scheduled snapshot lacks some changes: ${message}`)
     await this.#snapshots.takeDue({ signal })
     this.#dueSinceMs = undefined
     return undefined

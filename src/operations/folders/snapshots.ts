@@ -2,13 +2,13 @@
 // src/folders/snapshots decides what they change, and who may run them.
 
 import type { CID } from 'multiformats/cid'
+import type { FindingInfo } from '../../api/findings.ts'
 import type { MassChange, SnapshotInfo } from '../../api/folder-snapshots.ts'
 import type { FolderInfo } from '../../api/folders.ts'
 import type { PeerFolders } from '../../api/operations.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
 import type { Clock } from '../../base/clock.ts'
-import { codeOf } from '../../base/errors.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { timeOf } from '../../core/units.ts'
 import { incompleteFiles } from '../../files/read/incomplete.ts'
@@ -51,8 +51,8 @@ export function folderSnapshots({
       operations.run(options, async (signal) => {
         parseLabel(label)
         const lockedUntilMs = lockMs === undefined ? undefined : Number(lockMs)
+        const unshared = await catchUp(needFolders(), name, signal)
         const { folder, taken } = await needFolders().write(name, signal, async (folder) => {
-          await catchUp(folder, signal)
           return { folder, taken: await folder.kept.snapshots.take(label, { lockedUntilMs, signal }) }
         })
         const announced = (signal: AbortSignal): Promise<void> => folder.replication.untilGrouped(signal)
@@ -62,7 +62,11 @@ export function folderSnapshots({
         const hasLean = folder.others.some(({ keeps }) => keeps === 'files')
         const mayLack = hasLean && (await folder.replication.status({ signal })).state !== 'safe'
         const lostFiles = mayLack ? await lostFilesIn(folder, taken, { clock, signal }) : 0
-        return { ...shownSnapshot(taken), ...(lostFiles > 0 && { lostFiles }) }
+        return {
+          ...shownSnapshot(taken),
+          ...(unshared.length > 0 && { unshared }),
+          ...(lostFiles > 0 && { lostFiles }),
+        }
       }),
     snapshots: (name, options = {}) =>
       operations.stream(options, async function* (signal) {
@@ -104,14 +108,12 @@ async function lostFilesIn(
   return count
 }
 
-/** A snapshot includes what was saved just before, here and on the machines that can be reached. */
-async function catchUp(folder: OpenFolder, signal: AbortSignal): Promise<void> {
-  if (folder.options.path === undefined) return
-  await folder.mergeHeads(signal)
-  await folder.disk.scan({ signal }).catch((error: unknown) => {
-    // The folder has a state to keep while its disk is away.
-    if (codeOf(error) !== 'FOLDER_PAUSED') throw error
-  })
+/** A snapshot includes what was saved just before, here and on the machines that can be reached. Returns what it would lack. */
+async function catchUp(folders: AllFolders, name: string, signal: AbortSignal): Promise<FindingInfo[]> {
+  const folder = await folders.attach(name, signal)
+  folder.requireRunning()
+  if (folder.options.path !== undefined) await folder.mergeHeads(signal)
+  return await folder.beforeSnapshot(signal)
 }
 
 /** Throws REQUEST_INVALID. */
@@ -134,9 +136,9 @@ export async function scheduleIfAsked(
   { keepMonthly, keepYearly, signal }: Schedule & { signal: AbortSignal },
 ): Promise<Schedule> {
   if ((keepMonthly ?? keepYearly) === undefined) return {}
+  await catchUp(folders, name, signal)
   return await folders.write(name, signal, async (folder) => {
     const { snapshots, upkeep } = folder.kept
-    await catchUp(folder, signal)
     await snapshots.setSchedule(
       { monthly: keepMonthly, yearly: keepYearly },
       { signal, publish: () => folder.publish() },

@@ -104,11 +104,12 @@ function folderOf({ ring, answers, state }: Survey, id: string, name: string): U
     .flatMap((answer) => {
       const holding = answer.folders.get(id)
       if (!holding?.frames.length) return []
-      const news = recordsOf([holding]).heads.reduce((sum, { sequence = 0 }) => sum + sequence, 0)
+      const { heads, ungrouped } = recordsOf([holding])
+      const news = heads.reduce((sum, { sequence = 0 }) => sum + sequence, 0)
       const held = new Set(holding.groups.flatMap(({ manifest, isHeld }) => (isHeld ? [manifest] : [])))
-      return [{ answer, holding, news, held }]
+      return [{ answer, holding, news, held, ungrouped: ungrouped.length }]
     })
-    .sort((a, b) => b.news - a.news || b.held.size - a.held.size)
+    .sort((a, b) => b.news - a.news || b.held.size - a.held.size || b.ungrouped - a.ungrouped)
   const records = recordsOf(ranked.map(({ holding }) => holding))
   const wanted = new Set(ranked[0]?.holding.groups.map(({ manifest }) => manifest))
   const lacking = ranked.reduce((left, { held }) => left.difference(held), wanted).size
@@ -118,7 +119,7 @@ function folderOf({ ring, answers, state }: Survey, id: string, name: string): U
   )
   const isPartial = lacking > 0 || (records.hasFiles && wanted.size === 0)
   const problems: [boolean, string][] = [
-    [isLocked || records.hasLockedSettings, lockedText],
+    [isLocked || records.hasLockedSettings || records.ungrouped.some(({ root }) => !root), lockedText],
     [isPartial, 'the holders that answered do not have all of it'],
     [
       ranked[0]?.holding.hasGaps === true,

@@ -18,16 +18,17 @@ import { typedAddress } from '../../net/typed-address.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import { foldersAwaiting, isOrphaned } from '../../rights/kits.ts'
 import { isPrivateId } from '../../rights/statement.ts'
+import { type BarrierDeps, passOn } from '../barrier.ts'
 import { type AccessDeps, ownRecoveryKey } from '../folders/access.ts'
 import { requireFlag, requireTime } from '../folders/arguments.ts'
 import { outdatedReasons, writtenOut } from '../folders/recovered.ts'
-import { lossReasons, recoveredText, trashText } from '../folders/recovered-text.ts'
+import { leftOutTexts, lossReasons, recoveredText, trashText } from '../folders/recovered-text.ts'
 import { type Contents, contentsOf, type KitFolder } from './contents.ts'
 import { lostInDrill, problemsWithout } from './drill.ts'
 import { silentAddresses } from './silent.ts'
 import { ask, type Survey, surveyHolders, surveyOf, type Visiting } from './survey.ts'
 
-export interface KitsDeps extends AccessDeps, Pick<OnlineDeps, 'home' | 'flags'> {
+export interface KitsDeps extends AccessDeps, BarrierDeps, Pick<OnlineDeps, 'home' | 'flags'> {
   config: () => Config
   findings: (options: Abortable) => Promise<FindingInfo[]>
 }
@@ -40,7 +41,7 @@ const addressesMax = 64
 async function visit(
   deps: KitsDeps,
   typed: string,
-  { atMs, from, signal, onProgress }: Options,
+  { atMs, from, isDrill, signal, onProgress }: Options & Pick<Visiting, 'isDrill'>,
 ): Promise<{ key: KitKey; visiting: Visiting; survey: Survey; contents: Contents }> {
   const { environment, needOnline, clock } = deps
   const key = parseKitKey(String(typed))
@@ -50,6 +51,7 @@ async function visit(
   const visiting = {
     kit: key.id,
     isLockedOnly: atMs !== undefined,
+    isDrill,
     visitor: environment.visitor(deps, seedOf(key)),
     signer: needOnline().host.signer,
     clock,
@@ -72,8 +74,15 @@ async function chosenRendezvous({ config, flags, home }: KitsDeps): Promise<stri
 }
 
 /** Throws RECOVERY_INCOMPLETE unless a restore from the holders that answer, and would survive, would be complete. */
-export async function checkKit(deps: KitsDeps, typed: string, options: Options): Promise<KitChecked> {
-  const { key, visiting, survey, contents } = await visit(deps, typed, options)
+export async function checkKit(
+  deps: KitsDeps,
+  typed: string,
+  options: Options & { signal: AbortSignal },
+): Promise<KitChecked> {
+  // A mistyped key costs no scan.
+  parseKitKey(String(typed))
+  const omitted = await passOn(deps, deps.needOnline().folders, { isPrivateOnly: true, signal: options.signal })
+  const { key, visiting, survey, contents } = await visit(deps, typed, { ...options, isDrill: true })
   const [{ id }, { folders, others }] = [key, contents]
   const without = lostInDrill(deps.needOnline(), survey.answers)
   const answers = survey.answers.filter(({ peer }) => !without.includes(peer))
@@ -92,7 +101,10 @@ export async function checkKit(deps: KitsDeps, typed: string, options: Options):
   const shown = folders.map(({ name, holders }) => ({ name, holders }))
   const uncovered = await uncoveredBy(deps, contents, options)
   const state = isWaiting ? 'unconfirmed' : 'active'
-  const unshared = findings.filter(
+  const further = omitted.filter(
+    (one) => !findings.some(({ cause, folder }) => cause === one.cause && folder === one.folder),
+  )
+  const unshared = [...findings, ...(without.length > 0 ? further : [])].filter(
     ({ subject, folder }) => subject === 'changes' && folders.some(({ name }) => name === folder),
   )
   const rest = {
@@ -163,7 +175,8 @@ export async function restoreKit(deps: KitsDeps, typed: string, path: string, op
   const left = trashIn(options.trash ? [] : contents.trash)
   if (problems.length === 0)
     return { id: key.id, folders: restored, others: contents.others, holders: survey.holders, ...left }
-  const came = restored.length > 0 ? restored.map(recoveredText).join('; ') : 'nothing'
+  const came =
+    restored.length > 0 ? restored.flatMap((one) => [recoveredText(one), ...leftOutTexts(one)]).join('; ') : 'nothing'
   throw new FoldersError(
     'RECOVERY_INCOMPLETE',
     `the restore is incomplete: ${[...problems, ...silenceIn(survey)].join('; ')}. Restored: ${came}. Run it again once that is fixed, or with another holder in --from; it adds what is missing${left.trash ? `. ${trashText(left.trash)}` : ''}`,

@@ -36,6 +36,8 @@ export interface Visiting extends Abortable {
   clock: Clock
   /** It asks for locked states, which a holder may give to a revoked kit. */
   isLockedOnly?: boolean
+  /** The holders are to look for the blocks on their disks. */
+  isDrill?: boolean | undefined
 }
 
 /** What one holder says about one folder. `frames`: its records and heads. */
@@ -63,13 +65,13 @@ const surveyBytesMax = 256 * 1024 * 1024
 
 /** Without `folder` it asks for the survey. Throws what `knock` and `read` throw. */
 export async function ask<T>(
-  { kit, visitor, clock, signal }: Visiting,
+  { kit, visitor, isDrill, clock, signal }: Visiting,
   { address, folder }: { address: string; folder?: string },
   read: (next: NextFrame, channel: Channel) => Promise<T>,
 ): Promise<T> {
   const channel = await visitor.knock(address, kitService, { signal })
   try {
-    const request = kitRequests.encode({ kit, folder })
+    const request = kitRequests.encode({ kit, folder, isDrill })
     await channel.write([varintBytes(request.byteLength), request], { signal })
     const bytesMax = folder === undefined ? surveyBytesMax : undefined
     return await read(framesOf(channel, { clock, signal, bytesMax }), channel)

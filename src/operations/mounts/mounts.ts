@@ -16,7 +16,6 @@ import { Mount, type MountDeps } from './mount.ts'
 import { refused, requireNoMount } from './places.ts'
 import { mountRows } from './rows.ts'
 import { missingFuseText, stagedText } from './text.ts'
-import { mountTimes } from './times.ts'
 
 type MountsDeps = MountDeps & Pick<OnlineDeps, 'random'> & { operations: Operations }
 
@@ -69,13 +68,13 @@ export class Mounts implements AsyncDisposable {
     return this.all(folder).map(({ info }) => info)
   }
 
-  /** Tries to share the changes of closed files, and returns what is left after that or after `mountTimes.flushMs`. */
-  async flush(signal: AbortSignal, folder?: OpenFolder): Promise<MountInfo[]> {
+  /** Tries to share the changes of closed files, and returns what is left after that or after `limitMs`. */
+  async flush(signal: AbortSignal, folder: OpenFolder | undefined, limitMs: number): Promise<MountInfo[]> {
     const all = this.all(folder)
     if (all.length === 0) return []
     const flush = (signal: AbortSignal): Promise<unknown> =>
       abortable(Promise.all(all.map((one) => one.flush())), signal)
-    const isDone = await withDeadline(this.#deps.clock, mountTimes.flushMs, 'sharing', flush, { signal }).catch(() =>
+    const isDone = await withDeadline(this.#deps.clock, limitMs, 'sharing', flush, { signal }).catch(() =>
       signal.throwIfAborted(),
     )
     // A process that has not answered may have changes that it has not reported.

@@ -6,6 +6,8 @@ export const mountTimes = {
   startMs: 60_000,
   /** `unmount` and `risk` wait this long for changes to be shared. The rest is shared in the background. */
   flushMs: 10_000,
+  /** A snapshot, a drill and `leave` wait this long, which is enough for tens of gigabytes. */
+  patientMs: 300_000,
   /** The same when the peer stops, which has five seconds for everything. */
   stopMs: 2_000,
   /** A process ends by itself when its socket closes. One that has not after this time is killed. */

@@ -2,7 +2,6 @@
 // The folder is walked only if some of its groups lack proof.
 import type { CID } from 'multiformats/cid'
 import type { Obstacle, RiskFinding } from '../../api/risk.ts'
-import { withDeadline } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
@@ -14,9 +13,9 @@ import { keptIn } from '../../folders/map/contents.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { distinct, type Exposure, type Level, levelOfWrite, levels, worstOf } from '../../pins/safety/exposure.ts'
 import type { GroupState } from '../../pins/safety/verdict.ts'
+import type { Remainder } from '../barrier.ts'
 import { findingOf, Tally } from './decide.ts'
 import { type Check, exposureOfState, isOnlyThisMachine } from './evidence.ts'
-import { riskLimits } from './limits.ts'
 
 export interface FolderCheck extends Check {
   clock: Clock
@@ -29,17 +28,12 @@ export interface FolderCheck extends Check {
 
 type Judged = GroupState & Exposure
 
-/** Scans a directory, because a watcher can miss changes. What the scan leaves behind is in the list of findings. */
-export async function scanRisk({ disk, options }: OpenFolder, check: FolderCheck): Promise<RiskFinding[]> {
-  if (options.path === undefined || disk.status().state === 'paused') return []
-  const unscanned = (why?: string): RiskFinding[] => [findingOf('unscanned', 'unknown', { folder: options.name, why })]
-  try {
-    await withDeadline(check.clock, riskLimits.scanMs, 'the scan', (signal) => disk.scan({ signal }), check)
-    return disk.status().state === 'scanning' ? unscanned() : []
-  } catch (error) {
-    check.signal.throwIfAborted()
-    return unscanned(codeOf(error) === 'TIMED_OUT' ? undefined : sentenceOf(error))
-  }
+/** A directory that the barrier has not scanned. What a scan leaves behind is in the list of findings. */
+export function scanRisk(folder: OpenFolder, { unscanned }: Remainder): RiskFinding[] {
+  const [{ state }, failed] = [folder.disk.status(), unscanned.find((one) => one.folder === folder)]
+  if (folder.options.path === undefined || state === 'paused' || (!failed && state !== 'scanning')) return []
+  const why = failed && codeOf(failed.error) !== 'TIMED_OUT' ? sentenceOf(failed.error) : undefined
+  return [findingOf('unscanned', 'unknown', { folder: folder.options.name, why })]
 }
 
 export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promise<RiskFinding[]> {

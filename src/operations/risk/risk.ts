@@ -16,6 +16,7 @@ import type { Online } from '../../node/online.ts'
 import { groupPrefix, isOfPin, keysOfSet, setOfKey } from '../../pins/group-keys.ts'
 import { type Pin, pinKey, pinPrefix } from '../../pins/pin.ts'
 import { type Exposure, levels, worstOf } from '../../pins/safety/exposure.ts'
+import { takeIn } from '../barrier.ts'
 import { findingsOf } from '../findings/list.ts'
 import { wayBack } from '../kits/papers.ts'
 import type { Mounts } from '../mounts/mounts.ts'
@@ -80,10 +81,10 @@ export async function riskReport(
     hasOutdatedMembers: pins.pool.upgrades.pending().length > 0,
   }
   const isStorage = ledger.roleOf(self) === 'storage'
-  const scans: RiskFinding[] = []
-  const flushed = targets.has(self) ? await mounts.flush(signal) : []
-  scans.push(...(await localRisks(flushed)))
-  for (const open of (targets.has(self) && online.folders?.all()) || []) scans.push(...(await scanRisk(open, check)))
+  const own = (targets.has(self) && online.folders?.all()) || []
+  const scope = { folders: own, mounts: targets.has(self) ? 'all' : 'none', scanMs: riskLimits.scanMs, signal } as const
+  const left = await takeIn({ mounts: () => mounts, clock }, scope)
+  const scans = [...(await localRisks(left.mounts)), ...own.flatMap((one) => scanRisk(one, left))]
   // It runs beside the rest, since both wait for members that do not answer.
   const facts = safety(check)
   facts.catch(() => {})
@@ -98,7 +99,7 @@ export async function riskReport(
   const sets = new Map([...plain, ...(vault ? await folderSets(vault, check) : [])])
   const folders = await folderRisk(online, sets, check)
   const obstacles = hidden.map((peerId) => ({ reason: 'offline', peerId }) as const)
-  const listed = findingsOf({ ...(await facts), mounts: flushed, exclusion: exclusionOf(online) })
+  const listed = findingsOf({ ...(await facts), mounts: left.mounts, exclusion: exclusionOf(online) })
   // Other members may know what it kept, but not what only its catalog listed.
   if (hasLostCatalog && !listed.some(({ cause }) => cause === 'catalog')) listed.push({ cause: 'catalog' })
   const remote = isOwnPart ? [] : peers.filter((peer) => peer !== self && ledger.roleOf(peer) !== 'storage')

@@ -1,11 +1,13 @@
 // The work of one folder, in the order in which `wait` needs it: merge the heads of the others, scan the directory, write the
 // result, prove its copies and publish it. The first two are barriers, which run once; the rest is observed until it is done.
+
 import type { SettledFolder, WaitReason } from '../../api/wait.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { Membership } from '../../core/ports.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { DiskStatus } from '../../folders/types.ts'
+import { type BarrierDeps, takeIn } from '../barrier.ts'
 import { diskFindings } from '../findings/unshared.ts'
 import { waitReasonsOf } from '../findings/views.ts'
 import { failureOf, replicationReasons, sufficeWithSleepers } from './decide.ts'
@@ -14,6 +16,7 @@ export class FolderWork {
   readonly folder: OpenFolder
   /** Set by a check that found no reason. */
   settled: SettledFolder | undefined
+  readonly #deps: BarrierDeps
   readonly #folders: Pick<AllFolders, 'requireCurrent'>
   readonly #membership: Membership
   #isMerged = false
@@ -21,7 +24,13 @@ export class FolderWork {
   #filesToWrite = 0
 
   /** `membership`: the members that can hold this folder. */
-  constructor(folder: OpenFolder, folders: Pick<AllFolders, 'requireCurrent'>, membership: Membership) {
+  constructor(
+    deps: BarrierDeps,
+    folder: OpenFolder,
+    folders: Pick<AllFolders, 'requireCurrent'>,
+    membership: Membership,
+  ) {
+    this.#deps = deps
     this.folder = folder
     this.#folders = folders
     this.#membership = membership
@@ -82,12 +91,10 @@ export class FolderWork {
   async #scan(signal: AbortSignal, onStep: (reason: WaitReason) => void): Promise<WaitReason[]> {
     const { disk } = this.folder
     onStep({ kind: 'scanning' })
-    try {
-      await disk.scan({ signal })
-    } catch (error) {
-      if (codeOf(error) !== 'FOLDER_PAUSED') throw error
-      return [{ kind: 'directory', why: sentenceOf(error) }]
-    }
+    const { unscanned } = await takeIn(this.#deps, { folders: [this.folder], mounts: 'none', signal })
+    const [failed] = unscanned
+    if (failed && codeOf(failed.error) !== 'FOLDER_PAUSED') throw failed.error
+    if (failed) return [{ kind: 'directory', why: sentenceOf(failed.error) }]
     this.#isScanned = !disk.status().pending
     return this.#isScanned ? [] : [{ kind: 'changing' }]
   }

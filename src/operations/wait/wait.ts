@@ -20,7 +20,8 @@ import { missingAdmission } from '../../node/access/give-role.ts'
 import { catchUp } from '../../node/catch-up.ts'
 import { requireMember } from '../../node/membership.ts'
 import type { Online } from '../../node/online.ts'
-import { mountFindings, unopenedFindings } from '../findings/unshared.ts'
+import { takeIn } from '../barrier.ts'
+import { unopenedFindings } from '../findings/unshared.ts'
 import { waitReasonsOf } from '../findings/views.ts'
 import { requireCount, typedFolderName } from '../folders/arguments.ts'
 import type { Mounts } from '../mounts/mounts.ts'
@@ -193,7 +194,9 @@ class Waiting {
     if (mounts.all(folder).length === 0) return
     await this.#follow(async (onStep) => {
       onStep({ kind: 'scanning' })
-      return waitReasonsOf(mountFindings(await mounts.flush(this.#signal, folder)))
+      // Each directory is scanned later, when the others' ignore rules have been merged.
+      const { findings } = await takeIn(this.#deps, { folders: [], mounts: folder ?? 'all', signal: this.#signal })
+      return waitReasonsOf(findings)
     })
   }
 
@@ -213,7 +216,7 @@ class Waiting {
         const folder = isView ? first : folders.all().find(({ options }) => options.id === current)
         if (!folder) return []
         const { membership } = this.#online.components.circles[folder.isPrivate ? 'vault' : 'readable']
-        if (work?.folder !== folder) work = new FolderWork(folder, folders, membership)
+        if (work?.folder !== folder) work = new FolderWork(this.#deps, folder, folders, membership)
         return await work.check(this.#signal, onStep)
       },
       { folder: name },

@@ -73,7 +73,10 @@ const ways = {
     text: 'This machine first hands over what it keeps for others. Its own files stay where they are. Access keys that it made stop working.',
     preview: 'leave',
     verb: 'Leave',
-    run: () => follow('leave'),
+    run: async () => {
+      const { unshared = [] } = await follow('leave')
+      for (const { message } of unshared) sayWrong({ message: `Only this machine has some changes in ${message}` })
+    },
     done: 'This machine has left the cluster',
   }),
   forget: (member) => ({

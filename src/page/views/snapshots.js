@@ -8,7 +8,7 @@ import { Act } from '../parts/act.js'
 import { useAnswer } from '../parts/answer.js'
 import { Dialog } from '../parts/dialog.js'
 import { Message } from '../parts/message.js'
-import { say } from '../parts/notice.js'
+import { say, sayWrong } from '../parts/notice.js'
 import { exactName } from '../parts/other-folders.js'
 import { AdminOnly, useRole } from '../parts/roles.js'
 import { ask } from '../peer.js'
@@ -41,6 +41,8 @@ export function Snapshots({ name, folder, isReadOnly }) {
     setLabel('')
     reload()
     say(`Snapshot ${taken.label} is kept`)
+    for (const { message } of taken.unshared ?? [])
+      sayWrong({ message: `The snapshot lacks some changes in ${message}` })
   }
   const close = () => {
     show(undefined)

@@ -97,6 +97,13 @@ export class Registers {
     )
   }
 
+  /** The value that this member has accepted last, if it votes on the key. */
+  voteOn(key: string): SiblingSet {
+    const layout = this.#deps.layouts.current
+    const accepted = layout && this.#votes(layout.voters, partitionOf(key)) && this.#load(layout, key).accepted
+    return accepted ? decodeSet(key, accepted[1]) : emptySet
+  }
+
   promisedRound(layout: Layout, key: string): number {
     return this.#load(layout, key).promised[1]
   }

@@ -6,11 +6,13 @@ import type { Replica } from '../replica.ts'
 import { foundOf } from '../results.ts'
 import type { Votes } from '../types.ts'
 import { emptySet } from '../version.ts'
+import { strictStoreOf } from './change.ts'
 import { isMet, majority, ownersOf } from './layout.ts'
 import type { LayoutStore } from './layout-store.ts'
 import type { LayoutWorker } from './layout-worker.ts'
 import type { StrictOperations } from './operations.ts'
 import type { Registers } from './registers.ts'
+import { withVote } from './salvage.ts'
 import { absenceAdvice, electorateOf, hasNonVoters, type MachineLabels } from './voting.ts'
 
 interface VotesDeps {
@@ -44,6 +46,8 @@ export function votesOf(deps: VotesDeps): Votes {
       ...foundOf(key, replica.read(key)?.set ?? emptySet),
       hasAllAcknowledged: registers.hasAllAcknowledged(key),
     }),
+    readVoted: (key) =>
+      foundOf(key, withVote(replica.read(key)?.set ?? emptySet, registers.voteOn(key), strictStoreOf(''))),
     eraseOutvoted: (key, { signal }) => deps.strict.eraseOutvoted(key, signal),
     followPresence: ({ signal }) => layoutWorker.followPresence(signal),
     advise: (absent) => absenceAdvice(deps, absent),

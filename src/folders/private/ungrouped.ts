@@ -1,0 +1,93 @@
+// What this machine has stored of a private folder beyond the states that its heads name: pushed edits, its own last changes and
+// staged commits. It reads only the store, so it also works while the folder is paused or its disk is missing.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { BlockIndex } from '../../core/block-index.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { plainCid } from '../../core/sealed.ts'
+import { walkBlocks } from '../../core/walk.ts'
+import type { Pins } from '../../pins/pins.ts'
+import type { Votes } from '../../records/types.ts'
+import type { Ledger } from '../../rights/ledger.ts'
+import { isAuthorIn } from '../../rights/state.ts'
+import { manifestsIn, type Register, registerPrefix } from '../commits/register.ts'
+import { registerIn } from '../commits/register-record.ts'
+import { decodeHead } from '../records.ts'
+import { keptState } from '../state-roots.ts'
+import type { PrivateFolder } from './private-folder.ts'
+import type { PrivateFolders } from './private-folders.ts'
+
+export interface UngroupedDeps {
+  ledger: Ledger
+  pins: Pins
+  /** Of the readable circle, which orders the commits. */
+  votes: Pick<Votes, 'readVoted'>
+  folders: PrivateFolders
+}
+
+export class Ungrouped {
+  readonly #deps: UngroupedDeps
+  readonly #id: string
+  readonly #register: Register
+  /** Set if this machine writes the folder, and no head names its state. Nobody accepts the state of a mere reader. */
+  readonly #writer: PrivateFolder | undefined
+  /** By their plaintext. */
+  readonly #sent: BlockIndex
+
+  constructor(deps: UngroupedDeps, id: string, heads: readonly { peer: PeerId; sealed: Uint8Array }[]) {
+    const { folders, ledger, votes } = deps
+    this.#deps = deps
+    this.#id = id
+    this.#sent = new BlockIndex(folders.deps.random)
+    const isAuthor = (id: string, peer: PeerId): boolean => isAuthorIn(ledger.state, id, peer)
+    this.#register = registerIn({ isAuthor }, votes.readVoted(registerPrefix + id))
+    const writer = folders.all().find((one) => one.id === id && one.access === 'write')
+    const state = writer && keptState(writer.store.pins, id)
+    const isNamed = heads.some(({ peer, sealed }) => {
+      const bytes = state && writer.sealing.openBytes(sealed)
+      return bytes && decodeHead(peer, bytes).grouped?.equals(state)
+    })
+    this.#writer = isNamed ? undefined : writer
+  }
+
+  /** The manifests of the commits that are staged here. They list ciphertext, as those of groups do. */
+  get manifests(): CID[] {
+    return manifestsIn(this.#register).filter((cid) => this.#deps.folders.deps.store.has(cid))
+  }
+
+  /** The stored state may change at any time. */
+  get state(): CID | undefined {
+    return this.#writer && keptState(this.#writer.store.pins, this.#id)
+  }
+
+  noteSent(sealed: Uint8Array): void {
+    const plain = this.#writer?.sealing.plainOf({ label: sealed })
+    if (plain) this.#sent.set(plain)
+  }
+
+  /** Encrypts, under the current key, the blocks of a state that are here and have not been sent. */
+  async sendRest(state: CID, send: (sealed: Uint8Array) => Promise<void>, options: Abortable): Promise<void> {
+    const { store, sealing } = this.#writer!
+    const visit = async (cid: CID): Promise<void> => {
+      const plain = plainCid(cid.multihash.digest)
+      if (this.#sent.has(plain)) return
+      this.#sent.set(plain)
+      const block = await store.readable.get(cid, options).catch(() => void options.signal?.throwIfAborted())
+      if (block) await send(await sealing.sealBytes(block.bytes))
+    }
+    await walkBlocks({ ...this.#deps.folders.deps, readable: store.readable }, state, visit, options)
+  }
+
+  /** The labels of a state, and of each writer's last commit that is staged here. */
+  async labels(state: CID | undefined, options: Abortable): Promise<Uint8Array[]> {
+    const { folders, pins } = this.#deps
+    const { keys, store } = folders.deps
+    const labels = state ? [(await keys.current(this.#id)).labelOf(state.multihash.digest)] : []
+    for (const { staged } of this.#register.writers) {
+      const last = staged.findLast(({ count, manifest }, at) => staged[at + 1]?.count !== count && store.has(manifest))
+      const label = last && (await pins.pool.lastLabel(last.manifest, options))
+      if (label) labels.push(label)
+    }
+    return labels
+  }
+}

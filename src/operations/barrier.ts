@@ -1,0 +1,118 @@
+// The step before every promise: it takes this machine's pending changes, from mounts and directories, into their folders, and
+// returns what it could not include. Snapshots, `wait`, `risk`, `kit check` and `leave` differ only in what they do with that.
+import type { FindingInfo } from '../api/findings.ts'
+import type { MountInfo } from '../api/mounts.ts'
+import { withDeadline } from '../base/abort.ts'
+import { type Clock, sleep } from '../base/clock.ts'
+import { codeOf, sentenceOf } from '../base/errors.ts'
+import { times } from '../core/times.ts'
+import type { AllFolders } from '../folders/all-folders.ts'
+import { folderLimits } from '../folders/limits.ts'
+import type { OpenFolder } from '../folders/open-folder.ts'
+import type { Finding } from './findings/causes.ts'
+import { diskFindings, mountFindings, unopenedFindings } from './findings/unshared.ts'
+import type { Mounts } from './mounts/mounts.ts'
+import { mountTimes } from './mounts/times.ts'
+import { omissionsOf } from './omissions.ts'
+
+export interface BarrierDeps {
+  mounts: () => Pick<Mounts, 'flush'>
+  clock: Clock
+}
+
+export interface BarrierOptions {
+  /** The folders whose directories are scanned. */
+  folders: readonly OpenFolder[]
+  /** Whose mounts share their changes. `all` includes those whose folders are not open. */
+  mounts: OpenFolder | 'all' | 'none'
+  /** For each scan. Default: no limit. */
+  scanMs?: number
+  /** Gives the mounts the time that large files need. */
+  isPatient?: boolean
+  signal: AbortSignal
+}
+
+export interface Remainder {
+  mounts: MountInfo[]
+  /** The scans that failed or ran out of time. */
+  unscanned: { folder: OpenFolder; error: unknown }[]
+  /** Everything that is not in its folder, with the above. */
+  findings: Finding[]
+}
+
+/** Throws only if it is aborted. It must not run inside `folders.write`, through which the mounts commit. */
+export async function takeIn(deps: BarrierDeps, options: BarrierOptions): Promise<Remainder> {
+  const { folders, scanMs, signal } = options
+  const mounts = await flushMounts(deps, options)
+  const left: Remainder = { mounts, unscanned: [], findings: mountFindings(mounts) }
+  for (const folder of folders) {
+    const {
+      disk,
+      options: { name },
+    } = folder
+    const scan = (signal: AbortSignal): Promise<void> => disk.scan({ signal })
+    let failure: string | undefined
+    try {
+      await (scanMs === undefined ? scan(signal) : withDeadline(deps.clock, scanMs, 'the scan', scan, { signal }))
+    } catch (error) {
+      signal.throwIfAborted()
+      left.unscanned.push({ folder, error })
+      failure = sentenceOf(error)
+    }
+    const status = disk.status()
+    left.findings.push(...diskFindings(name, failure && status.state !== 'paused' ? { ...status, failure } : status))
+  }
+  return left
+}
+
+async function flushMounts({ mounts, clock }: BarrierDeps, options: BarrierOptions): Promise<MountInfo[]> {
+  const { mounts: whose, isPatient, signal } = options
+  if (whose === 'none') return []
+  const flush = (): Promise<MountInfo[]> =>
+    mounts().flush(signal, whose === 'all' ? undefined : whose, isPatient ? mountTimes.patientMs : mountTimes.flushMs)
+  const left = await flush()
+  if (!isPatient || left.every(({ open }) => open === 0)) return left
+  // The kernel reports that a file is closed only after `close` has returned.
+  await sleep(clock, times.folderBusyMs, signal)
+  return await flush()
+}
+
+/** Returns what a snapshot would lack. Throws what a scan throws, unless the disk is away: the folder has a state to keep then too. */
+export async function beforeSnapshot(
+  deps: BarrierDeps,
+  folder: OpenFolder,
+  signal: AbortSignal,
+): Promise<FindingInfo[]> {
+  const { unscanned, findings } = await takeIn(deps, { folders: [folder], mounts: folder, isPatient: true, signal })
+  for (const { error } of unscanned) if (codeOf(error) !== 'FOLDER_PAUSED') throw error
+  return omissionsOf(findings)
+}
+
+/** For promises about what the other machines have: the changes also get into groups and heads, and have a moment to be copied. */
+export async function passOn(
+  deps: BarrierDeps,
+  all: AllFolders | undefined,
+  { isPrivateOnly, signal }: { isPrivateOnly?: boolean; signal: AbortSignal },
+): Promise<FindingInfo[]> {
+  const { clock } = deps
+  const folders = (all?.all() ?? []).filter(({ isPrivate }) => isPrivate || !isPrivateOnly)
+  const { findings } = await takeIn(deps, { folders, mounts: 'all', isPatient: true, signal })
+  const deliver = async (folder: OpenFolder): Promise<void> => {
+    const { replication, options } = folder
+    let isPublished = false
+    const work = async (signal: AbortSignal): Promise<void> => {
+      if (replication.set.isActive) await replication.untilGrouped(signal)
+      await folder.publishNow(signal)
+      isPublished = true
+      while ((await replication.status({ signal })).state === 'copying') await sleep(clock, times.folderBusyMs, signal)
+    }
+    await withDeadline(clock, folderLimits.copiesStalledMs, 'grouping', work, { signal }).catch((error: unknown) => {
+      signal.throwIfAborted()
+      if (!isPublished) findings.push({ cause: 'failing', folder: options.name, why: sentenceOf(error) })
+    })
+  }
+  const isWritten = ({ access, isKnown, options }: OpenFolder): boolean =>
+    access === 'write' && isKnown !== false && !options.isPaused
+  await Promise.all(folders.filter(isWritten).map(deliver))
+  return omissionsOf([...unopenedFindings(all?.unopened() ?? []), ...findings])
+}
