@@ -16,6 +16,7 @@ const options = {
   friend: ['friend stays', 'friend away', 'friend full', 'friend quits'],
   paper: ['kit', 'printed key', 'no paper'],
   second: ['second laptop', undefined, undefined],
+  ending: ['single survivor', undefined, undefined],
 } as const
 
 export type Features = { [K in keyof typeof options]: (typeof options)[K][number] }
@@ -29,13 +30,13 @@ export function drawFeatures(random: Random): Features {
   ) as Features
 }
 
-/** The pairs of these features, or of all. Only a private folder has a key to print. */
+/** The pairs of these features, or of all. Only a private folder has a key to print, and only the test of a claim uses the trash. */
 export function pairsOf(used?: ReadonlySet<Feature>): string[] {
   const groups = Object.values(options).map((some) =>
     some.filter((one) => one !== undefined && (used?.has(one) ?? true)),
   )
   return groups
     .flatMap((some, at) => some.flatMap((a) => groups.slice(at + 1).flatMap((rest) => rest.map((b) => `${a} + ${b}`))))
-    .filter((pair) => pair !== 'plain + printed key')
+    .filter((pair) => pair !== 'plain + printed key' && pair !== 'trash + single survivor')
     .map((pair) => pairPrefix + pair)
 }

@@ -14,17 +14,20 @@ export const checkerOf = (kind: ClaimKind): string => `the restore works if '${k
 
 const { name } = folder
 
-/** Whether a machine says that this loss would be survived. The drill speaks only of what has been shared. */
+/** Whether a machine says that this loss would be survived. The drill knows only that machine's changes. */
 export async function isClaimed({ papers }: ClaimsWorkload, peer: Peer, kind: ClaimKind): Promise<boolean> {
   const asking = programOf(peer).call(async (local, options) => {
     if (kind === 'risk' || kind === 'risk home') {
       const zone = kind === 'risk' ? undefined : peer.machine.zone
       return ['nothing', 'access'].includes((await local.overview.risk(undefined, { ...options, zone })).verdict)
     }
-    await local.folders.scan(name, options).catch(() => {})
-    if (kind === 'status') return (await local.status(options)).findings!.length === 0
+    if (kind === 'status') {
+      await local.folders.scan(name, options).catch(() => {})
+      return (await local.status(options)).findings!.length === 0
+    }
     const kit = papers.findLast((paper) => paper.kind === 'kit')
-    return kit !== undefined && (await local.kits.check(kit.key, options)).folders.length > 0
+    const checked = kit && (await local.kits.check(kit.key, options))
+    return checked !== undefined && checked.folders.length > 0 && !checked.unshared
   })
   return await asking.catch(() => false)
 }
@@ -33,7 +36,7 @@ export async function testClaim(world: World, claims: ClaimsWorkload, claimant: 
   const { cluster, faults, history, judged } = world
   const call = <T>(work: Promise<T>): Promise<T> => cluster.time.until(work, 600_000)
   const lost = kind === 'risk home' || kind === 'kit check' ? claims.house : [claimant]
-  const files = kind === 'kit check' ? new Map() : claims.expected()
+  const files = claims.expected(kind === 'kit check' ? [claimant] : claims.house)
   const reader = claims.house.find((peer) => !lost.includes(peer) && canRead(claims, claimant, peer))
   history.event(`${claimant.name} is told by '${kind}' that ${lost.map((one) => one.name).join(' and ')} may be lost`)
   const isInTrash =
@@ -59,7 +62,7 @@ export async function testClaim(world: World, claims: ClaimsWorkload, claimant: 
   for (const pair of pairsOf(claims.used)) judged.add(pair)
 }
 
-function canRead({ features }: ClaimsWorkload, claimant: Peer, peer: Peer): boolean {
+export function canRead({ features }: ClaimsWorkload, claimant: Peer, peer: Peer): boolean {
   const program = programOf(claimant)
   return program.folderOf(folder)?.isPrivate ? program.levelOf(peer.peer) !== 'none' : features.secrecy !== 'private'
 }
@@ -83,7 +86,7 @@ async function throughTrash({ cluster, users }: World, claims: ClaimsWorkload, p
   await cluster.time.until(both, 600_000)
 }
 
-async function newMachine({ cluster }: World): Promise<Peer> {
+export async function newMachine({ cluster }: World): Promise<Peer> {
   const fresh = cluster.add()
   fresh.invitedBy = []
   cluster.fabric.unplugged.add(fresh.machine)
@@ -91,21 +94,26 @@ async function newMachine({ cluster }: World): Promise<Peer> {
   return fresh
 }
 
-async function reopen(peer: Peer): Promise<void> {
+export async function reopen(peer: Peer): Promise<void> {
   if (!programOf(peer).folderOf(folder)) await programOf(peer).open(folder, 'whole')
 }
 
-async function restore({ papers, friend }: ClaimsWorkload, fresh: Peer, isInTrash: boolean): Promise<void> {
+export async function restore(
+  { papers, friend }: ClaimsWorkload,
+  fresh: Peer,
+  isInTrash: boolean,
+  holder?: Peer,
+): Promise<void> {
   const [paper, { kits, folders }] = [papers.at(-1), programOf(fresh).peer]
   if (!paper) throw new Error('nobody has a key on paper')
   if (paper.kind === 'key')
-    return void (await folders.recover(paper.key, folder.root, { from: friend.machine.address }))
-  const { trash = [] } = await kits.restore(paper.key, restoredInto)
+    return void (await folders.recover(paper.key, folder.root, { from: (holder ?? friend).machine.address }))
+  const { trash = [] } = await kits.restore(paper.key, restoredInto, { from: holder?.machine.address })
   if (isInTrash && trash.includes(name)) await kits.restore(paper.key, restoredInto, { trash: true })
 }
 
 /** The first thing that is missing or wrong. */
-async function lackingOn(
+export async function lackingOn(
   claims: ClaimsWorkload,
   peer: Peer,
   files: Expected,

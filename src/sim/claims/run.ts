@@ -10,6 +10,7 @@ import { pick } from '../random.ts'
 import { pairsOf } from './features.ts'
 import { checkerOf, claimKinds, isClaimed, testClaim } from './loss.ts'
 import { addSecondLaptop, inviteChecker } from './second-laptop.ts'
+import { survivorChecker, testSurvivor } from './survivor.ts'
 import { type ClaimsWorkload, folder } from './workload.ts'
 
 const checkers = {
@@ -37,7 +38,13 @@ export class ClaimsRun {
     this.#world = world
     this.#claims = claims
     this.#work = work
-    for (const name of [...claimKinds.map(checkerOf), ...Object.values(checkers), inviteChecker, ...pairsOf()])
+    for (const name of [
+      ...claimKinds.map(checkerOf),
+      ...Object.values(checkers),
+      inviteChecker,
+      survivorChecker,
+      ...pairsOf(),
+    ])
       world.judged.add(name, 0)
   }
 
@@ -51,6 +58,7 @@ export class ClaimsRun {
     await this.#trouble()
     for (let part = 0; part < 2; part++) {
       await this.#work(third)
+      if (this.#claims.features.ending) continue
       if (random.unit() < 0.4 && (await this.#claim(pick(random, [0, 2_000, 20_000])))) return
     }
     cluster.fabric.unplugged.clear()
@@ -60,7 +68,8 @@ export class ClaimsRun {
     await this.#ask(this.#claims.edit(this.#claims.laptop))
     const isMended = await this.#followAdvice()
     await this.#checkSnapshots()
-    if (isMended && this.#world.judged.findings.length === 0) await this.#claim(0)
+    if (!isMended || this.#world.judged.findings.length > 0) return
+    if (!(this.#claims.features.ending && (await testSurvivor(this.#world, this.#claims)))) await this.#claim(0)
   }
 
   /** The loss of a disk may have taken the only copy. */

@@ -129,12 +129,12 @@ export class ClaimsWorkload implements Workload {
     })
   }
 
-  async edit(peer: Peer): Promise<void> {
+  async edit(peer: Peer, { mayDelete = true } = {}): Promise<void> {
     const { random, users, history } = this.stage
     const files: Expected = this.#files.get(peer) ?? new Map()
     this.#files.set(peer, files)
     const path = `${selected}/${peer.name}-${pick(random, [1, 2, 3])}`
-    const isDeleted = files.has(path) && random.unit() < 0.2
+    const isDeleted = mayDelete && files.has(path) && random.unit() < 0.2
     const text = isDeleted ? undefined : `text ${++this.#count} `.padEnd(pick(random, [300, 5_000, 20_000]), '.')
     const what = text ? `writes ${text.split(' .')[0]} to ${path}` : `deletes ${path}`
     const { role, disk } = this.machines.get(peer.name)
@@ -185,7 +185,7 @@ export class ClaimsWorkload implements Workload {
   }
 }
 
-function saveInBucket(program: PeerProgram, key: string, bytes: Uint8Array): Promise<unknown> {
+export function saveInBucket(program: PeerProgram, key: string, bytes: Uint8Array): Promise<unknown> {
   const folders = new Map([program.folderOf(folder)!.options.id, name].map((one) => [one, true]))
   return putObject(program, { bucket: name, folders }, key, bytes)
 }
