@@ -163,6 +163,10 @@ const registerRotate: Register = (parent) =>
       const roleOf = (id: string): string | undefined => members?.find(({ peerId }) => peerId === id)?.role
       for (const [role, missed] of Map.groupBy(rotated.missed, roleOf))
         output.say(missedHint(missed, members && inviteFor(role)))
+      if (excluded.length === 0)
+        output.say(
+          "members can still connect with the old secret for 7 days; 'potluck rotate --exclude MACHINE' shuts one out now",
+        )
       for (const line of affectedLines(rotated)) output.say(line)
       output.say(
         excluded.length > 0

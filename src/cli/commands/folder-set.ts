@@ -2,6 +2,8 @@
 
 import { resolve } from 'node:path'
 import type { FolderInfo } from '../../api/folders.ts'
+import { shellWord } from '../../base/shell-word.ts'
+import { times } from '../../core/times.ts'
 import { formatSize, parseSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
@@ -85,6 +87,14 @@ const setFolder = onPeer(async ({ peer, output, signal }, [name = ''], flags) =>
     directory && `${directory.moved ? 'moved to' : 'is at'} ${directory.path}`,
   ]
   await output.result(settings, `${settings.name}  ${changed.filter(Boolean).join('; ')}`)
+  if (keepMs !== undefined && keepMs < times.folderRetentionGraceMs)
+    output.say(
+      `so short a period applies only after an hour, in case it was mistyped; 'potluck folder purge ${shellWord(name)} FILE' deletes versions at once`,
+    )
+  if (lean)
+    output.say(
+      "the space is freed after other machines have proven their copies; 'potluck wait' and then 'potluck gc' free it as early as possible",
+    )
   if (conversion) sayConverted(output, settings.name, conversion, { isListed })
   if (directory?.left) output.say(`${directory.from} is no longer synchronized, and still has files`)
   if (directory) sayExisting(output, settings.name, directory)

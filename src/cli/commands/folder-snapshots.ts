@@ -31,7 +31,10 @@ export const registerFolderSnapshots: Register = (folder) => {
         throw new NodeError('REQUEST_INVALID', 'give either --lock or --remove')
       if (flags.remove) {
         const result = await peer.folders.removeSnapshot(name, label, { signal })
-        return await output.result(result, oneLine(`${result.name}  snapshot ${result.removed.join(', ')} removed`))
+        await output.result(result, oneLine(`${result.name}  snapshot ${result.removed.join(', ')} removed`))
+        return output.say(
+          "content that is also an earlier version stays until that expires; 'potluck folder purge' deletes it at once",
+        )
       }
       const lockMs = flags.lock === undefined ? undefined : futureFlag(output, '--lock', String(flags.lock))
       const taken = await peer.folders.snapshot(name, label, { lockMs, signal })

@@ -76,7 +76,7 @@ export const registerVersions: Register = (folder) => {
       if (purged.locked)
         output.say("what the folder had when a lock was set stays until that lock ends; see 'potluck folder locks'")
       output.say(
-        'each machine drops them at its next collection, and files that it had moved aside after ten minutes to a week',
+        "each machine drops them at its next garbage collection, which 'potluck gc' starts at once, and files that it had moved aside after ten minutes to a week",
       )
     }),
   })

@@ -216,6 +216,9 @@ const registerEnds: Register = (folder) => {
         closed,
         `${closed.name}  closed${closed.path === '' ? '' : `; its files stay in ${closed.path}`}`,
       )
+      output.say(
+        "its stored copy stays here for at least a week; to free that space sooner, keep it open with 'potluck folder set NAME --lean'",
+      )
     }),
   })
   define(folder, {
@@ -226,6 +229,7 @@ const registerEnds: Register = (folder) => {
     action: onPeer(async ({ peer, output, signal }, [name = '']) => {
       const ended = await peer.folders.remove(name, { signal })
       await output.result(ended, `${ended.name}  ended; the files stay on all machines`)
+      output.say('the machines free the space of its copies only after 7 days')
       output.say(`for 7 days this brings it back, with its versions: potluck pin restore ${shellWord(ended.name)}`)
     }),
   })

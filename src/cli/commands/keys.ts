@@ -62,6 +62,7 @@ export const registerKeys: Register = (parent) => {
     action: onPeer(async ({ peer, output, signal }, [name = '']) => {
       const removed = await peer.keys.remove(name, { signal })
       await output.result(removed, `${removed.name}  is revoked`)
+      output.say('a machine that is cut off accepts it until it reconnects; run this command there to end it at once')
     }),
   })
 }

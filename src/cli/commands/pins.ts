@@ -50,6 +50,11 @@ export const registerPins: Register = (parent) => {
         const until = now === true ? '' : `; for 7 days 'potluck pin restore ${unpinned.cid}' brings it back`
         await output.result(unpinned, `${oneLine(ref)}  no longer pinned${until}`, unpinned.cid)
       }
+      output.say(
+        now === true
+          ? "each machine frees the space at its next garbage collection, which 'potluck gc' starts at once"
+          : "the space is freed after 7 days; 'potluck pin rm --now' skips the trash",
+      )
     }),
   })
   registerKept(pin)
