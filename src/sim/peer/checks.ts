@@ -8,6 +8,7 @@ import type { Judged } from '../judged.ts'
 import { checkFire } from '../kits/fire.ts'
 import { checkAttack } from '../locks/attack.ts'
 import { checkPins } from '../pins/ending.ts'
+import { checkMoves } from '../pins/moves.ts'
 import { PoolEnding } from '../pool/ending.ts'
 import { RightsEnding } from '../rights/ending.ts'
 import { checkVerdicts } from './verdicts.ts'
@@ -41,7 +42,7 @@ export const checks: Record<'healed' | 'running' | 'atRest' | 'last', Record<str
     secrecy: ({ rights }) => rights?.witness.search(),
     plaintext: ({ conversion }, judged) => conversion && searchPlaintext(conversion, judged),
     reports: ({ disks }, judged) => disks && checkReports(disks, judged),
-    moves: ({ pins }, judged) => pins?.checkMoves(judged),
+    moves: ({ pins }, judged) => pins && checkMoves(pins.moved, judged),
     content: ({ pool }, judged) => pool?.checkReadable(judged),
     restores: ({ versions }, judged) => versions && checkRestores(versions, judged),
     objects: async ({ bucket }, judged) => bucket && checkObjects(await bucket.readEverywhere(), judged),

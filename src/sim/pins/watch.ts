@@ -3,15 +3,10 @@
 import type { FetchSession } from '../../core/ports.ts'
 import type { Ports } from '../../node/assemble.ts'
 import { type Pin, pinOf, pinPrefix } from '../../pins/pin.ts'
-import type { Judged } from '../judged.ts'
 import { graceMs, type Peer, type PeerProgram, programOf } from '../peer/program.ts'
 import type { Stage } from '../peer/stage.ts'
 import type { Pinned, PoolWorkload } from '../pool/workload.ts'
-
-export interface Moved {
-  bytes: number
-  needed: number
-}
+import { type Moved, neededBytesOf } from './moves.ts'
 
 /** Members that reach one another, and are at most half of the cluster. */
 interface Minority {
@@ -24,8 +19,6 @@ interface Minority {
 const isolation = 'an isolated peer names no new holders'
 /** A member that has just started or woken distrusts its own measurements, and takes longer. */
 const [noticeMs, noticeAfterStartMs] = [20_000, 60_000]
-/** Bytes that may be fetched for each that has to be, and what a few interrupted transfers cost. */
-const [factor, slackBytes] = [2, 200_000]
 
 /** By CID, the pins whose records a member owns. */
 export function pinsKnownTo(peer: Peer): Map<string, Pin> {
@@ -43,8 +36,14 @@ export class PinsWatch {
   readonly #awaySinceMs = new Map<Peer, number>()
   #upSinceMs = new Map<PeerProgram, number>()
   #minorities = new Map<string, Minority>()
-  #absences = 0
-  #founders: number | undefined
+  /** By CID, every member that a record has listed as a holder. */
+  readonly #listed = new Map<string, Set<string>>()
+  /** A member is in it once for each absence beyond the grace time. */
+  readonly #absences: Peer[] = []
+  /** As `member block`, what was on the disks at the last look; and the size of all that has arrived there without an add. */
+  #stored = new Set<string>()
+  #arrivedBytes = 0
+  #founders: Peer[] | undefined
 
   constructor(stage: Stage, pool: PoolWorkload) {
     this.#stage = stage
@@ -64,11 +63,13 @@ export class PinsWatch {
 
   look(running: readonly Peer[]): void {
     const { judged, ledger } = this.#stage
-    this.#founders ??= ledger.members().length
+    this.#founders ??= ledger.members()
     for (const peer of running) {
       const { heldBytes, reservedBytes, capacity } = programOf(peer).components.pins.summary()
       const what = `${peer.name} holds and has promised more than ${capacity} bytes`
       judged.check('nobody promises more than it has', heldBytes + reservedBytes <= capacity, what)
+      for (const [cid, { holders }] of pinsKnownTo(peer))
+        this.#listed.set(cid, new Set([...(this.#listed.get(cid) ?? []), ...holders]))
     }
     for (const dag of this.#pool.pinned) {
       const { complete: before, gains } = this.#copies.get(dag) ?? { complete: new Set<Peer>(), gains: 0 }
@@ -78,30 +79,50 @@ export class PinsWatch {
       const gained = [...complete.difference(before)].filter((peer) => !dag.requests.some((one) => one.peer === peer))
       this.#copies.set(dag, { complete, gains: gains + gained.length })
     }
+    this.#countArrivals()
     this.#lookAtSides(running.filter(({ run }) => !run!.clock.asleep))
   }
 
-  /** A pin has to move once for each copy, each lost copy, each long absence and each new member, and no more often than it arrived. */
   get moved(): Moved {
     const { ledger, cluster } = this.#stage
-    const changes = this.#absences + cluster.peers.length - (this.#founders ?? 0)
+    const countIn = (peers: readonly Peer[], peer: Peer): number => peers.filter((one) => one === peer).length
     let needed = 0
-    for (const [{ requests, blocks, sizeBytes }, { gains }] of this.#copies) {
-      const losses = Math.max(...blocks.map(({ cid }) => ledger.count(cid)))
-      needed +=
-        sizeBytes *
-        Math.min(
-          gains,
-          requests.reduce((sum, { copies }) => sum + copies, losses + changes),
-        )
+    for (const [{ root, requests, blocks, sizeBytes }, { gains }] of this.#copies) {
+      const listed = [...(this.#listed.get(`${root}`) ?? [])].flatMap((id) =>
+        cluster.peers.filter(({ peer }) => peer === id),
+      )
+      const holders = listed.map((peer) => ({
+        hasAdded: requests.some((request) => request.peer === peer && request.copies > 0),
+        isNewcomer: !this.#founders?.includes(peer),
+        losses: Math.max(...blocks.map(({ cid }) => countIn(ledger.losersOf(cid), peer))),
+        absences: countIn(this.#absences, peer),
+      }))
+      needed += neededBytesOf({
+        sizeBytes,
+        holders,
+        gains,
+        copies: Math.max(0, ...requests.map(({ copies }) => copies)),
+      })
     }
+    // Pins share blocks, and each has to arrive only once.
+    needed = Math.min(needed, this.#arrivedBytes)
     return { bytes: this.#sessions.reduce((sum, session) => sum + session.report().bytes, 0), needed }
   }
 
-  checkMoves(judged: Judged): void {
-    const { bytes, needed } = this.moved
-    const what = `${bytes} bytes were moved; ${needed} had to be`
-    judged.check('little is moved in vain', bytes <= factor * needed + slackBytes, what)
+  #countArrivals(): void {
+    const [{ ledger }, before] = [this.#stage, this.#stored]
+    const arrived = new Map<string, number>()
+    this.#stored = new Set()
+    for (const peer of ledger.members())
+      for (const { blocks, requests } of this.#pool.pinned) {
+        const hasAdded = requests.some((request) => request.peer === peer && request.copies > 0)
+        for (const { cid, bytes } of blocks.filter((block) => peer.disk.blocks.holds(block.cid))) {
+          const key = `${peer.name} ${cid}`
+          this.#stored.add(key)
+          if (!before.has(key) && (!hasAdded || ledger.losersOf(cid).includes(peer))) arrived.set(key, bytes.byteLength)
+        }
+      }
+    for (const sizeBytes of arrived.values()) this.#arrivedBytes += sizeBytes
   }
 
   #lookAtSides(awake: Peer[]): void {
@@ -112,7 +133,7 @@ export class PinsWatch {
       const sinceMs = this.#awaySinceMs.get(peer) ?? nowMs
       // A little early, since the others count from when they last heard of it.
       const isReplaced = nowMs - sinceMs >= graceMs - 5_000
-      if (isReplaced) this.#absences++
+      if (isReplaced) this.#absences.push(peer)
       if (majority.includes(peer)) this.#awaySinceMs.delete(peer)
       else this.#awaySinceMs.set(peer, isReplaced ? Number.POSITIVE_INFINITY : sinceMs)
     }
