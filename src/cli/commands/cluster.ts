@@ -72,50 +72,49 @@ const registerInvite: Register = (parent) =>
       'potluck invite --role storage --zone cabin --expires 2d --once',
       'potluck invite --hub',
     ],
-    action: onPeer(async ({ peer, output, signal }, _args, flags) => {
-      const hub = flags.hub === true
-      const role = flags.role === undefined ? undefined : parseRole(flags.role)
-      const terms = { role, expiresMs: expiresFlag(output, flags.expires), once: flags.once ? true : undefined }
-      const zone = flags.zone as string | undefined
-      const { friend, convert, rendezvous } = flags as InviteOptions
-      const folders = foldersFlag(flags.folders as string[] | undefined)
-      if ((friend ?? convert ?? rendezvous) !== undefined)
-        return await inviteFriend(
-          { peer, output, signal },
-          { friend, convert, rendezvous, hub, zone, folders, ...terms },
-        )
-      const offered = folders || hub || role === 'storage' ? [] : await grantable({ peer, output, signal })
-      if (offered.length > 0 && isInteractive()) await warnOfRoles({ peer, output, signal })
-      const chosen = await choosePrivate(offered, 'the new machine', signal)
-      const invited = await peer.invite({ signal, hub, zone, ...terms, folders: chosen.length > 0 ? chosen : folders })
-      // An earlier release that ignores these options would answer with the cluster secret.
-      if (!invited.role && [folders, ...Object.values(terms)].some((term) => term !== undefined))
-        throw new NodeError('PEER_OUTDATED', 'the running peer does not support roles; restart it with this release')
-      if (zone !== undefined && invited.zone === undefined)
-        throw new NodeError(
-          'PEER_OUTDATED',
-          'the running peer cannot put a zone in an invite; restart it with this release',
-        )
-      await output.result(invited, invited.line)
-      if (invited.rotated) sayRotated(output, invited.rotated)
-      if (invited.note) output.say(invited.note)
-      if (invited.disclosure)
-        output.say(
-          `to connect without an open port, run 'potluck config rendezvous public' on each machine here, and invite again. Then ${invited.disclosure}`,
-        )
-      if (role === 'storage' && zone === undefined)
-        output.say(
-          "its copies count as off-site only in a zone of its own: add '--zone NAME' if it stands in another house",
-        )
-      if (invited.grants || offered.length > 0) output.say(grantsText(invited))
-      const warning = hub
-        ? 'it lets a machine connect and relay'
-        : warningOf(invited.role, terms.once ?? invited.grants !== undefined)
-      output.say(
-        `run ${hub ? '' : "'potluck setup --invite LINE' or "}'potluck join LINE' on the other machine; ${warning}`,
-      )
-    }),
+    action: onPeer((on, _args, flags) => invite(on, flags)),
   })
+
+async function invite({ peer, output, signal }: OnPeer, flags: Record<string, unknown>): Promise<void> {
+  const hub = flags.hub === true
+  const role = flags.role === undefined ? undefined : parseRole(flags.role)
+  const terms = { role, expiresMs: expiresFlag(output, flags.expires), once: flags.once ? true : undefined }
+  const zone = flags.zone as string | undefined
+  const { friend, convert, rendezvous } = flags as InviteOptions
+  const folders = foldersFlag(flags.folders as string[] | undefined)
+  if ((friend ?? convert ?? rendezvous) !== undefined)
+    return await inviteFriend({ peer, output, signal }, { friend, convert, rendezvous, hub, zone, folders, ...terms })
+  const offered = folders || hub || role === 'storage' ? [] : await grantable({ peer, output, signal })
+  if (offered.length > 0 && isInteractive()) await warnOfRoles({ peer, output, signal })
+  const chosen = await choosePrivate(offered, 'the new machine', signal)
+  const invited = await peer.invite({ signal, hub, zone, ...terms, folders: chosen.length > 0 ? chosen : folders })
+  // An earlier release that ignores these options would answer with the cluster secret.
+  if (!invited.role && [folders, ...Object.values(terms)].some((term) => term !== undefined))
+    throw new NodeError('PEER_OUTDATED', 'the running peer does not support roles; restart it with this release')
+  if (zone !== undefined && invited.zone === undefined)
+    throw new NodeError(
+      'PEER_OUTDATED',
+      'the running peer cannot put a zone in an invite; restart it with this release',
+    )
+  await output.result(invited, invited.line)
+  if (invited.rotated) sayRotated(output, invited.rotated)
+  if (invited.note) output.say(invited.note)
+  if (invited.disclosure)
+    output.say(
+      `to connect without an open port, run 'potluck config rendezvous public' on each machine here, and invite again. Then ${invited.disclosure}`,
+    )
+  if (role === 'storage' && zone === undefined)
+    output.say(
+      "its copies count as off-site only in a zone of its own: add '--zone NAME' if it stands in another house",
+    )
+  if (invited.grants || offered.length > 0) output.say(grantsText(invited))
+  const warning = hub
+    ? 'it lets a machine connect and relay'
+    : warningOf(invited.role, terms.once ?? invited.grants !== undefined)
+  output.say(
+    `run ${hub ? '' : "'potluck setup --invite LINE' or "}'potluck join LINE' on the other machine; ${warning}`,
+  )
+}
 
 function foldersFlag(values: readonly string[] | undefined): InviteOptions['folders'] {
   const names = values?.flatMap((value) => value.split(',')).map((name) => name.trim())
