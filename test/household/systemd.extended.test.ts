@@ -45,6 +45,8 @@ async function upgradeUnderTheService({ friend, program }) {
   assert.match(await friend.user('! sudo potluck service install'), /has a service of the user owner/)
   assert.match(await friend.user('potluck service start && potluck cat notes/a'), /mine$/)
   assert.equal((await friend.status()).peerId, peerId)
+  const environment = 'cat /proc/$(systemctl --user show --property MainPID --value potluck)/environ'
+  assert.match(await friend.user(environment), /UV_THREADPOOL_SIZE=16/)
 }
 
 async function setUp(world) {
@@ -72,7 +74,7 @@ async function setUp(world) {
     ['data disk', '/mnt/dta'],
     ['not a directory', '/mnt/data'],
     ['URL for alerts', `http://${internet}/`],
-    ['Use sudo', 'y'],
+    ['Use sudo', ''],
   ])
   world.ticket = lineIn(
     await laptop.user(`potluck invite --friend cabin --rendezvous ${nodes}`, [['make it private?', 'y']]),
