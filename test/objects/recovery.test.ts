@@ -64,6 +64,21 @@ for (const isPrivate of [false, true])
     assert.deepEqual(await recoverAlone(world, world[2]), ['first', 'later', 'staged'])
   })
 
+for (const isPrivate of [false, true])
+  test(`a commit that builds on a lost one does not block the bucket, private: ${isPrivate}`, async (t) => {
+    using world = await started({ isPrivate })
+    world[1].cutOff()
+    await world.cluster.time.run(60_000)
+    for (const { prototype } of [Grouping, HeadPublisher]) t.mock.method(prototype, 'step', () => new Promise(() => {}))
+    await world.call(bucketAt(world[0]).put('staged', '2'))
+    const staging = t.mock.method(Staging.prototype, 'stage', async () => undefined)
+    await world.call(bucketAt(world[0]).put('directory/lost', '4'))
+    staging.mock.restore()
+    await world.call(bucketAt(world[0]).put('last', '5'))
+    t.mock.restoreAll()
+    assert.deepEqual(await recoverAlone(world, world[2]), ['first', 'later', 'staged'])
+  })
+
 for (const answers of [true, false])
   test(`a condition fails only once no voter has the write (the voter ${answers ? 'answers' : 'is silent'})`, async (t) => {
     using world = await started()

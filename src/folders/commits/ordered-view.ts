@@ -3,10 +3,12 @@ import { abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
+import type { Random } from '../../base/random.ts'
 import type { Membership } from '../../core/ports.ts'
 import { RecordsError } from '../../records/errors.ts'
 import { hasSeen } from '../map/entries.ts'
 import type { OpenFolder } from '../open-folder.ts'
+import { lackingNodes } from './lacking-nodes.ts'
 import { commitTimes } from './limits.ts'
 import { earlierCommits, manifestsIn, type Position, type Register } from './register.ts'
 import { type Read, type RegisterDeps, readRegister } from './register-record.ts'
@@ -19,6 +21,7 @@ export interface OrderedViewDeps extends RegisterDeps {
   /** Aborts when the peer stops. */
   stopped: AbortSignal
   clock: Clock
+  random: Random
   log: Log
 }
 
@@ -104,11 +107,14 @@ export class OrderedView {
     if (this.#hasSeen(position)) return
     const holders = this.#deps.holders(this.#folder)
     // The only machine that staged it may have been forgotten.
-    const isIntact = isStaged && !set.isSealed && holders.claims().length === holders.members().length
-    const probed = isIntact ? undefined : await set.probe([position.state], { signal })
+    const hasLostMembers = holders.claims().length !== holders.members().length
+    const isIntact = isStaged && !set.isSealed && !hasLostMembers
+    let probed = isIntact ? undefined : await set.probe([position.state], { signal })
     if (!probed?.absent.length) {
-      await state.join(await set.stateOf(position.state, manifestsIn(register), { signal }), { signal })
-      return
+      const root = await set.stateOf(position.state, manifestsIn(register), { signal })
+      const lacking = hasLostMembers ? await lackingNodes(this.#deps, this.#folder, root, signal) : []
+      probed = lacking.length > 0 ? await set.probe(lacking, { signal }) : undefined
+      if (!probed?.absent.length) return await state.join(root, { signal })
     }
     const away = holders.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'alive')
     if (!probed.isComplete || away.length > 0) {
@@ -134,8 +140,12 @@ export class OrderedView {
       const staged = lost.staged.filter((one) => one.count <= count)
       if (subject) last = { writer: lost.writer, count, state: subject, recent: [], staged }
     }
-    if (last && !this.#hasSeen(last))
-      await state.join(await set.stateOf(last.state, manifestsIn(register), { signal }), { signal })
+    if (!last || this.#hasSeen(last)) return last
+    const root = await set.stateOf(last.state, manifestsIn(register), { signal })
+    // It may build on a lost commit of another writer.
+    if ((await lackingNodes(this.#deps, this.#folder, root, signal)).length > 0)
+      return await this.#mergeEarlier(register, last, signal)
+    await state.join(root, { signal })
     return last
   }
 }

@@ -1,0 +1,26 @@
+// Finds the nodes of a commit's map that no member has. A commit is staged with its new nodes only, so after the loss of a majority
+// a survivor may have it without the commit before it.
+import type { CID } from 'multiformats/cid'
+import { type Block, codecs } from '../../core/block.ts'
+import { type WalkDeps, walkBlocks } from '../../core/walk.ts'
+import { linksOf } from '../../files/unixfs/links.ts'
+import { currentLinksOf } from '../map/snapshots.ts'
+import type { OpenFolder } from '../open-folder.ts'
+
+export async function lackingNodes(
+  { clock, random }: Pick<WalkDeps, 'clock' | 'random'>,
+  { state, store, replication }: OpenFolder,
+  root: CID,
+  signal: AbortSignal,
+): Promise<CID[]> {
+  const lacking: CID[] = []
+  const fetch = async (nodes: CID[]): Promise<void> => {
+    const { absent } = await replication.set.probe(nodes, { signal })
+    lacking.push(...absent)
+    if (lacking.length === 0) await state.bringAll(nodes, { linksOf: () => [], signal })
+  }
+  const mapLinksOf = (block: Block): CID[] => linksOf(block).filter(({ code }) => code === codecs.dagCbor)
+  const deps = { clock, random, readable: store, linksOf: currentLinksOf(root, mapLinksOf) }
+  await walkBlocks(deps, root, () => undefined, { base: state.cid, fetch, signal })
+  return lacking
+}
