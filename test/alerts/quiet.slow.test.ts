@@ -60,6 +60,16 @@ test('a private folder with one reader and no printed key is unsafe on every mem
   }
 })
 
+test('a key whose record cannot be read is not taken for printed', async (t) => {
+  using world = await worldOf([{ role: 'whole' }, {}], { isPrivate: true })
+  const { records } = world[0].program.components
+  const get = records.get.bind(records)
+  t.mock.method(records, 'get', (key, options) =>
+    key.startsWith('key-shown/') ? Promise.reject(new Error('no owner')) : get(key, options),
+  )
+  assert.equal((await statusOf(world, world[0])).safety.unknown, true)
+})
+
 test('a removed private folder needs no key', async () => {
   using world = await worldOf([{ role: 'whole' }, {}], { isPrivate: true })
   await world.call(world[0].program.put('photo', fileOf('photo').bytes))

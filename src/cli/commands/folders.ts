@@ -216,9 +216,7 @@ const registerEnds: Register = (folder) => {
         closed,
         `${closed.name}  closed${closed.path === '' ? '' : `; its files stay in ${closed.path}`}`,
       )
-      output.say(
-        "its stored copy stays here for at least a week; to free that space sooner, keep it open with 'potluck folder set NAME --lean'",
-      )
+      output.say('its stored copy stays here for at least a week; to free that space sooner, open it again with --lean')
     }),
   })
   define(folder, {

@@ -54,10 +54,12 @@ export async function wayBack(
   { targets, signal }: Abortable & { targets: ReadonlySet<PeerId> },
 ): Promise<Pick<RiskFinding, 'severity' | 'kits' | 'paper'>> {
   const { ledger, members, records } = online.components
+  let isUnread = false
   const read = async <T>(key: string, format: Message<T>): Promise<T[]> => {
     // A storage machine has no such records.
     if (ledger.roleOf(members.self) === 'storage') return []
     const found = await records.get(key, { signal }).catch(() => signal?.throwIfAborted())
+    isUnread ||= !found
     return found?.siblings.flatMap(({ value }) => (value ? decoded(format, value) : [])) ?? []
   }
   const owners = [...new Set(ledger.state.folders.get(folder)?.recovery.values())]
@@ -76,6 +78,7 @@ export async function wayBack(
   const kits = [...reaching, ...all.filter(({ lists }) => lists.length === 0)].map(({ id }) => id)
   const usable = { severity: 'access', ...(kits.length > 0 && { kits }) } as const
   if (reaching.length > 0 || keys.flat().includes(true)) return usable
+  if (isUnread) return { severity: 'unknown' }
   if (kits.length > 0 || keys.some(({ length }) => length === 0)) return { ...usable, paper: 'unrecorded' }
   return { severity: 'loss', paper: all.length > 0 ? 'outdated' : 'unprinted' }
 }
@@ -89,12 +92,14 @@ export async function paperFindings(
   const present = members.members().flatMap(({ peer, state }) => (state === 'left' ? [] : peer))
   const house = lostWithThis(online)
   const findings: Finding<'kitOutdated' | 'keyUnprinted'>[] = []
+  let doubts: Finding[] = []
   for (const id of ledger.state.folders.keys()) {
     const readers = present.filter((peer) => levelIn(ledger.state, id, peer) !== 'none')
     const lost = readers.every((peer) => house.includes(peer)) ? house : readers.slice(0, 1)
     // Without a survivor the lack of copies comes first.
     if (readers.length === 0 || lost.length >= present.length || !ledger.soleReaderOf(...lost).includes(id)) continue
     const { paper, severity } = await wayBack(online, id, { targets: new Set(lost), signal })
+    if (severity === 'unknown') doubts = [{ cause: 'doubt', doubt: 'records', unreached: [] }]
     const peer = readers.includes(members.self) ? undefined : readers[0]
     // A reader may know other addresses of a holder than this machine does.
     if (severity !== 'loss' || (paper === 'outdated' && peer)) continue
@@ -105,7 +110,7 @@ export async function paperFindings(
       paper === 'outdated' ? (['kitOutdated', lost] as const) : (['keyUnprinted', readers] as const)
     findings.push({ cause, folder, reader, loss: length > 1 ? 'zone' : 'machine' })
   }
-  return findings.sort((a, b) => Number(a.loss === 'zone') - Number(b.loss === 'zone'))
+  return [...findings.sort((a, b) => Number(a.loss === 'zone') - Number(b.loss === 'zone')), ...doubts]
 }
 
 /** The ledger also lists folders that were removed. */
