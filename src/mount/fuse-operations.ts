@@ -1,4 +1,5 @@
 // Translates the requests of FUSE into calls of the file system, and its errors into error numbers.
+
 import { constants } from 'node:fs'
 import { constants as system } from 'node:os'
 import type Fuse from 'fuse-napi'
@@ -12,6 +13,7 @@ import type { OpenFlags } from './names.ts'
 import { nameOf } from './paths.ts'
 import type { Attributes } from './protocol.ts'
 import { isReplacement } from './replaced.ts'
+import { ShortNames } from './short-names.ts'
 
 type Callback<T> = (code: number, value?: T) => void
 type Operations = Fuse.CommonOperations
@@ -23,7 +25,6 @@ const [renameNoReplace, blockBytes] = [1, 4096]
 const numbers: Record<string, number | undefined> = system.errno
 
 const numberOf = (error: unknown): number => -(numbers[codeOf(error) ?? ''] ?? system.errno.EIO)
-const inner = (path: string): string => path.slice(1)
 
 async function answer<T>(done: Callback<T>, work: () => T | Promise<T>): Promise<void> {
   let value: T
@@ -39,26 +40,32 @@ export function fuseOperations(fs: FileSystem, marks: TimeMarks): Fuse.OPERATION
   const directories = new Map<number, { path: string; entries: [string, Pick<Attributes, 'type'>][] }>()
   let lastDirectory = 0
   const { names, files } = fs
-  const change = (path: string | null, handle: Fuse.FileHandle, changes: Parameters<typeof names.setAttributes>[1]) =>
+  const shortNames = new ShortNames(fs.overlay)
+  const { inner } = shortNames
+  const change = async (
+    path: string | null,
+    handle: Fuse.FileHandle,
+    changes: Parameters<typeof names.setAttributes>[1],
+  ) =>
     path === null
       ? names.setAttributes(files.inodeOf(Number(handle)), changes)
-      : names.use(inner(path), (inode) => names.setAttributes(inode, changes))
+      : names.use(await inner(path), (inode) => names.setAttributes(inode, changes))
   return {
-    ...pathOperations(fs),
+    ...pathOperations(fs, shortNames),
     ...handleOperations(fs),
     // Asynchronous reads share a short queue in the kernel, where those of sleeping machines would block all others.
     initWithConfig: (_, done) => done(0, { asyncRead: false }),
     createWithFlags: (path, mode, flags, done) =>
-      answer(done, () => names.create(inner(path), mode & 0o7777, flagsOf(flags))),
+      answer(done, async () => names.create(await inner(path), mode & 0o7777, flagsOf(flags))),
     read: (_, handle, bytes, length, offset, done) =>
       files.read(Number(handle), bytes.subarray(0, length), Number(offset)).catch(numberOf).then(done),
     write: (_, handle, bytes, length, offset, done) =>
       files.write(Number(handle), bytes.subarray(0, length), Number(offset)).catch(numberOf).then(done),
     renameWithFlags: (from, to, flags, done) =>
-      answer(done, () => {
+      answer(done, async () => {
         if (flags & ~renameNoReplace) throw errno('EINVAL')
-        if (isReplacement(to)) return fs.replaced.rename(inner(from), inner(to))
-        return names.rename(inner(from), inner(to), { replaces: flags === 0 })
+        if (isReplacement(to)) return fs.replaced.rename(await inner(from), await inner(to))
+        return names.rename(await inner(from), await inner(to), { replaces: flags === 0 })
       }),
     chmodWithHandle: (path, handle, mode, done) => answer(done, () => change(path, handle, { mode: mode & 0o7777 })),
     // The kernel has checked that the caller may. A folder stores no owners, as with a shared directory.
@@ -66,12 +73,12 @@ export function fuseOperations(fs: FileSystem, marks: TimeMarks): Fuse.OPERATION
     utimensWithHandle: (path, handle, atime, mtime, done) =>
       answer(done, () => change(path, handle, timesOf({ atimeMs: atime, mtimeMs: mtime }, marks, fs.clock.nowMs()))),
     opendir: (path, _, done) => {
-      directories.set(++lastDirectory, { path: inner(path), entries: [] })
+      directories.set(++lastDirectory, { path, entries: [] })
       done(0, lastDirectory)
     },
     readdirPaged: async (_, handle, offset, done) => {
       const [open, from] = [directories.get(Number(handle))!, Number(offset)]
-      if (from === 0) open.entries = [...dots, ...(await fs.overlay.list(open.path))]
+      if (from === 0) open.entries = [...dots, ...(await shortNames.list(await inner(open.path)))]
       const page = open.entries.slice(from, from + mountLimits.namesPerRequest)
       const [listed, types] = [page.map(([name]) => name), page.map(([, { type }]) => ({ mode: typeBits[type] }))]
       const offsets = page.map((_, at) => from + at + 1)
@@ -83,22 +90,26 @@ export function fuseOperations(fs: FileSystem, marks: TimeMarks): Fuse.OPERATION
 
 const dots = ['.', '..'].map((name): [string, { type: 'folder' }] => [name, { type: 'folder' }])
 
-function pathOperations({ names, files, room }: FileSystem): Operations {
+function pathOperations({ names, files, room }: FileSystem, { inner }: ShortNames): Operations {
   return {
     getattr: (path, done) =>
-      names.stat(inner(path!)).then(
-        (inode) => (inode ? done(0, statOf(inode, !files.unnamed.has(nameOf(path!)))) : done(-system.errno.ENOENT)),
-        (error: unknown) => done(numberOf(error)),
-      ),
-    readlink: (path, done) => answer(done, () => names.readLink(inner(path))),
-    open: (path, flags, done) => answer(done, () => names.open(inner(path), flagsOf(flags))),
+      inner(path!)
+        .then((found) => names.stat(found))
+        .then(
+          (inode) => (inode ? done(0, statOf(inode, !files.unnamed.has(nameOf(path!)))) : done(-system.errno.ENOENT)),
+          (error: unknown) => done(numberOf(error)),
+        ),
+    readlink: (path, done) => answer(done, async () => names.readLink(await inner(path))),
+    open: (path, flags, done) => answer(done, async () => names.open(await inner(path), flagsOf(flags))),
     truncate: (path, size, done) =>
-      answer(done, () => names.use(inner(path!), (inode) => files.truncate(inode, Number(size)))),
-    mkdir: (path, mode, done) => answer(done, () => names.make(inner(path), { type: 'folder', mode: mode & 0o7777 })),
-    symlink: (target, path, done) => answer(done, () => names.make(inner(path), { type: 'link', mode: 0o777, target })),
-    unlink: (path, done) => answer(done, () => names.remove(inner(path))),
-    rmdir: (path, done) => answer(done, () => names.remove(inner(path), { isDirectory: true })),
-    link: (from, to, done) => answer(done, () => names.link(inner(from), inner(to))),
+      answer(done, async () => names.use(await inner(path!), (inode) => files.truncate(inode, Number(size)))),
+    mkdir: (path, mode, done) =>
+      answer(done, async () => names.make(await inner(path), { type: 'folder', mode: mode & 0o7777 })),
+    symlink: (target, path, done) =>
+      answer(done, async () => names.make(await inner(path), { type: 'link', mode: 0o777, target })),
+    unlink: (path, done) => answer(done, async () => names.remove(await inner(path))),
+    rmdir: (path, done) => answer(done, async () => names.remove(await inner(path), { isDirectory: true })),
+    link: (from, to, done) => answer(done, async () => names.link(await inner(from), await inner(to))),
     // libfuse makes regular files with `create`.
     mknod: (_path, _mode, _device, done) => done(-system.errno.EPERM),
     statfs: (_, done) =>

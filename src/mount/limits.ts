@@ -14,6 +14,8 @@ export const mountLimits = {
   movedPathsMax: 200_000,
   /** Enough for that rename with long paths. */
   messageBytesMax: 500 * MiB,
+  /** Long names that are found by their short ones without a listing, at about 1 KB each. */
+  shortNamesCached: 10_000,
   /** Holes are shared as zeros, which other machines write out. */
   fileBytesMax: MiB * MiB,
   /** How long the kernel caches names and attributes. It adds to the delay of other machines' changes. */

@@ -1,7 +1,9 @@
 // Ordinary programs in a real mount, beside a machine that has the folder in a directory.
+
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { open, readdir, readFile } from 'node:fs/promises'
+import { Readable } from 'node:stream'
 import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { bytesOf, clusterOf, digest, eventually, MiB, settle } from '../twins/cluster.ts'
@@ -39,6 +41,21 @@ describe('a mounted folder', { skip: noFuse }, () => {
     await settle(cluster)
     const script = 'test ! -e tree; cd moved; stat -c "%a %Y" run; readlink link; cat link'
     for (const run of [here, there]) assert.equal(await run(script), '750 1000000000\ndeep/leaf\nleaf')
+  })
+
+  test('long names are listed, read, saved and removed under short ones', async () => {
+    const long = '文'.repeat(200)
+    for (const end of 'ab')
+      await laptop.peer.folders.put('files', `long/${long}/${long}${end}.txt`, Readable.from([Buffer.from('old')]))
+    await shows('cat long/*/*.txt', 'oldold')
+    assert.equal(await here(`sed -i s/old/new/ long/*/*.txt; cat long/${long}/${long}a.txt`), 'new')
+    assert.equal(await here('cp -r long copied; cat copied/*/*.txt; rm -r long copied'), 'newnew')
+    await eventually('the NAS has nothing left to write', () =>
+      settle(cluster).then(
+        () => true,
+        () => false,
+      ),
+    )
   })
 
   test('a small edit of a large file fetches little, and gives the CID of the same bytes on a disk', async () => {
