@@ -102,7 +102,10 @@ function Versions({ name, file, entry, old, show, mayRestore }) {
   const real = changes.filter(({ suspect }) => !suspect)
   // A restore prefers the file that had this name at the time to the one that was renamed to it later.
   const isRestorable = (one) => one.path === file || !real.find(({ path, at }) => path === file && at <= one.at)?.cid
-  const versions = real.filter((one) => one.cid !== null && isRestorable(one))
+  const restorable = real.filter((one) => one.cid !== null && isRestorable(one))
+  // The version that lost a conflict may be newer than the present one.
+  const present = restorable.find(({ cid }) => cid === entry.cid)
+  const versions = present ? [present, ...restorable.filter((one) => one !== present)] : restorable
   return html`
     <h3>Versions</h3>
     <ul class="versions">
