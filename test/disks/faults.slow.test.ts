@@ -42,7 +42,7 @@ lab('faults under a running peer', { concurrency: 16 }, (scenario) => {
       await b.sh(`echo 2 > ${long}; echo 3 > three`)
       await a.reports(/too long for this disk/)
       await a.has({ one: '1', three: '3' })
-      await assert.rejects(a.machine.api.get(a.name, `${a.path}-copy`), /everything else was written/)
+      await assert.rejects(a.machine.api.get(a.name, { output: `${a.path}-copy` }), /everything else was written/)
       assert.equal(await a.sh(`ls ${a.path}-copy`), 'one\nthree')
       await a.folders.put(a.name, long, Readable.from([Buffer.from('4')]))
       await b.has({ one: '1', [long]: '4', three: '3' })

@@ -17,6 +17,8 @@ const options = {
   paper: ['kit', 'printed key', 'no paper'],
   second: ['second laptop', undefined, undefined],
   ending: ['single survivor', undefined, undefined],
+  /** Whether the laptop writes a name of 255 UTF-16 units, and whether the NAS's disk can hold them. */
+  names: ['long names', 'names too long for the NAS', undefined],
 } as const
 
 export type Features = { [K in keyof typeof options]: (typeof options)[K][number] }

@@ -2,6 +2,7 @@
 // operation at a time, so the expected content needs no model of conflicts.
 
 import { Block, codecs } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
 import type { Config } from '../../home/config.ts'
 import { commitChanges } from '../../operations/mounts/commit.ts'
 import { lookUp } from '../../operations/mounts/tree.ts'
@@ -9,7 +10,15 @@ import { putObject } from '../buckets/client.ts'
 import { Doors } from '../kits/doors.ts'
 import type { Ticket } from '../peer/environment.ts'
 import { hasDirectory, Machines } from '../peer/machines.ts'
-import { type FolderSpec, type Peer, type PeerProgram, programOf, type Role, selected } from '../peer/program.ts'
+import {
+  type FolderSpec,
+  type Peer,
+  type PeerProgram,
+  programOf,
+  type Role,
+  selected,
+  streamOf,
+} from '../peer/program.ts'
 import { dayMs, type Stage } from '../peer/stage.ts'
 import { addStorageMachines } from '../peer/storage-machines.ts'
 import type { Workload } from '../peer/users.ts'
@@ -80,6 +89,8 @@ export class ClaimsWorkload implements Workload {
     const role: Role = use === 'mounted' || use === 'bucket' ? 'bare' : use
     for (const peer of this.house)
       this.machines.get(peer.name).role = peer === laptop ? role : nas === 'reader' ? 'whole' : 'holder'
+    for (const peer of this.features.names === 'names too long for the NAS' ? this.house.slice(1) : [])
+      this.machines.get(peer.name).disk.files.nameBytesMax = limits.nameBytesMax
     await programOf(laptop).share({ ...folder, isPrivate: secrecy === 'private' }, role, 30 * dayMs)
     for (const { peer } of secrecy === 'private' && nas === 'reader' ? this.house.slice(1) : [])
       await programOf(laptop).peer.folders.grant(name, peer)
@@ -133,7 +144,10 @@ export class ClaimsWorkload implements Workload {
     const { random, users, history } = this.stage
     const files: Expected = this.#files.get(peer) ?? new Map()
     this.#files.set(peer, files)
-    const path = `${selected}/${peer.name}-${pick(random, [1, 2, 3])}`
+    const number = pick(random, [1, 2, 3])
+    const long = peer === this.laptop && number === 3 ? this.features.names : undefined
+    if (long) this.used.add(long)
+    const path = `${selected}/${`${peer.name}-${number}`.padEnd(long ? limits.nameUnitsMax : 0, '文')}`
     const isDeleted = mayDelete && files.has(path) && random.unit() < 0.2
     const text = isDeleted ? undefined : `text ${++this.#count} `.padEnd(pick(random, [300, 5_000, 20_000]), '.')
     const what = text ? `writes ${text.split(' .')[0]} to ${path}` : `deletes ${path}`
@@ -144,7 +158,8 @@ export class ClaimsWorkload implements Workload {
       history.event(`${peer.name} ${what}`)
       return void (text ? disk.write(path, text, { isPrivate: false }) : disk.remove(path))
     }
-    const write = this.features.use === 'bucket' ? saveInBucket : saveInMount
+    // S3 escapes a new long name, and a mount refuses it.
+    const write = long ? upload : this.features.use === 'bucket' ? saveInBucket : saveInMount
     const isDone = await users.run(peer, what, (program) =>
       text
         ? write(program, path, Buffer.from(text))
@@ -183,6 +198,10 @@ export class ClaimsWorkload implements Workload {
     // What only the snapshot has is the point of it.
     await this.edit(peer)
   }
+}
+
+function upload(program: PeerProgram, path: string, bytes: Uint8Array): Promise<unknown> {
+  return program.call(({ folders }, options) => folders.put(name, path, streamOf(bytes), options))
 }
 
 export function saveInBucket(program: PeerProgram, key: string, bytes: Uint8Array): Promise<unknown> {
