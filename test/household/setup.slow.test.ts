@@ -180,6 +180,7 @@ test('setup brings back a machine that slept while roles began and it was forgot
   assert.deepEqual((await desk.peer.invite({ friend: 'cabin', convert: true })).folders, [
     { name: 'photos', private: true },
   ])
+  await desk.peer.kits.create()
   await desk.peer.forget(laptop.id)
   await laptop.start()
   await eventually('it is told', async () => /forgotten/.test((await laptop.peer.status()).safety.message))
