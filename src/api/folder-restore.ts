@@ -23,7 +23,7 @@ export type LeftOutFiles = TypeOf<typeof leftOutFiles>
 const restored = object({
   name: text(),
   path: text('location of the restored content; a REF if the folder has no directory here'),
-  files: count('number of files restored or removed'),
+  files: count('number of files restored or removed, without those in `leftOut`'),
   note: optional(text('why it is not on this disk yet')),
   leftOut: optional(leftOutFiles),
   lockedAt: optional(text('ISO 8601: it comes from a locked state or snapshot of this time that this machine keeps')),

@@ -2,7 +2,6 @@
 // online part is opened anew with what they leave: when that fails, all is put back and opened as it was; and when even that
 // fails it is tried again until it works, so that a peer which runs is never offline for good.
 import type { Joined, JoinPreview, Left, Rotated, Visible } from '../api/cluster.ts'
-import type { LongOptions } from '../api/operation.ts'
 import { type Abortable, linkedController, withDeadline } from '../base/abort.ts'
 import { backOffMs } from '../base/backoff.ts'
 import { sleep } from '../base/clock.ts'
@@ -29,7 +28,7 @@ import { visibleAfterJoin } from './arriving.ts'
 import { connectToAny } from './first-contact.ts'
 import { keepingRights } from './former-rights.ts'
 import { joining, leaving, originOf, readLine, rejoinRow, rejoinTable } from './join.ts'
-import { leaveCluster, requireMember, rotateSecret } from './membership.ts'
+import { type LeaveOptions, leaveCluster, requireMember, rotateSecret } from './membership.ts'
 import type { Online, OnlineDeps } from './online.ts'
 
 export class Belonging implements AsyncDisposable {
@@ -206,7 +205,7 @@ export class Belonging implements AsyncDisposable {
   }
 
   /** Others may have their turn while everything is handed off. Throws NO_MEMBER, NO_HEIR, ROLE_REFUSED. */
-  async leave({ signal, onProgress }: LongOptions): Promise<Left> {
+  async leave({ signal, onProgress, prepare }: LeaveOptions): Promise<Left> {
     const online = this.need()
     const components = requireMember(online.components)
     const peerId = components.members.self
@@ -221,7 +220,7 @@ export class Belonging implements AsyncDisposable {
     const session = this.#session.signal
     session.addEventListener('abort', onClose, { once: true })
     try {
-      await leaveCluster(components, this.#deps.clock, { signal: controller.signal, onProgress })
+      await leaveCluster(components, this.#deps.clock, { signal: controller.signal, onProgress, prepare })
     } finally {
       detach()
       session.removeEventListener('abort', onClose)

@@ -108,11 +108,20 @@ async function spaceOf(
   }
 }
 
+export interface LeaveOptions extends LongOptions {
+  /** Runs after the refusals, before anything is handed off. */
+  prepare?: ((signal: AbortSignal) => Promise<void>) | undefined
+}
+
 /**
  * Hands everything off, then leaves. Ends early only by the signal; the member then stays `leaving` and goes on handing off.
  * Throws NO_HEIR.
  */
-export async function leaveCluster(cluster: Leaving, clock: Clock, { signal, onProgress }: LongOptions): Promise<void> {
+export async function leaveCluster(
+  cluster: Leaving,
+  clock: Clock,
+  { signal, onProgress, prepare }: LeaveOptions,
+): Promise<void> {
   const { members, ledger } = cluster
   const isStorage = (peer: PeerId) => ledger.roleOf(peer) === 'storage'
   const others = members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')
@@ -124,6 +133,7 @@ export async function leaveCluster(cluster: Leaving, clock: Clock, { signal, onP
   const readers = others.filter(({ peer }) => !isStorage(peer))
   if (!isDone && !isStorage(members.self) && findHeirs(cluster, readers)) parts.push(cluster)
   if (!isDone && vault && findHeirs(vault, others)) parts.push(vault)
+  if (!isDone && others.length > 0) await prepare?.(signal ?? new AbortController().signal)
   await members.beginLeave()
   for (const part of parts) await handOff({ ...part, members }, clock, { signal, onProgress })
   const isAdmitted = ledger.hasRoles && ledger.roleOf(members.self) !== undefined

@@ -1,10 +1,12 @@
 // The step before every promise: it takes this machine's pending changes, from mounts and directories, into their folders, and
 // returns what it could not include. Snapshots, `wait`, `risk`, `kit check` and `leave` differ only in what they do with that.
+
 import type { FindingInfo } from '../api/findings.ts'
 import type { MountInfo } from '../api/mounts.ts'
 import { withDeadline } from '../base/abort.ts'
 import { type Clock, sleep } from '../base/clock.ts'
 import { codeOf, sentenceOf } from '../base/errors.ts'
+import type { Reporting } from '../core/progress.ts'
 import { times } from '../core/times.ts'
 import type { AllFolders } from '../folders/all-folders.ts'
 import { folderLimits } from '../folders/limits.ts'
@@ -20,7 +22,7 @@ export interface BarrierDeps {
   clock: Clock
 }
 
-export interface BarrierOptions {
+export interface BarrierOptions extends Reporting {
   /** The folders whose directories are scanned. */
   folders: readonly OpenFolder[]
   /** Whose mounts share their changes. `all` includes those whose folders are not open. */
@@ -51,6 +53,7 @@ export async function takeIn(deps: BarrierDeps, options: BarrierOptions): Promis
       options: { name },
     } = folder
     const scan = (signal: AbortSignal): Promise<void> => disk.scan({ signal })
+    options.onProgress?.({ phase: 'waiting', done: 0, unit: 'files', note: `${name}: scanning for changes` })
     let failure: string | undefined
     try {
       await (scanMs === undefined ? scan(signal) : withDeadline(deps.clock, scanMs, 'the scan', scan, { signal }))
@@ -88,31 +91,42 @@ export async function beforeSnapshot(
   return omissionsOf(findings)
 }
 
+interface PassOptions extends Reporting {
+  isPrivateOnly?: boolean
+  /** Waits for as long as grouping takes, since there will be no later chance. */
+  insists?: boolean
+  signal: AbortSignal
+}
+
 /** For promises about what the other machines have: the changes also get into groups and heads, and have a moment to be copied. */
 export async function passOn(
   deps: BarrierDeps,
   all: AllFolders | undefined,
-  { isPrivateOnly, signal }: { isPrivateOnly?: boolean; signal: AbortSignal },
+  { isPrivateOnly, insists, onProgress, signal }: PassOptions,
 ): Promise<FindingInfo[]> {
-  const { clock } = deps
-  const folders = (all?.all() ?? []).filter(({ isPrivate }) => isPrivate || !isPrivateOnly)
-  const { findings } = await takeIn(deps, { folders, mounts: 'all', isPatient: true, signal })
-  const deliver = async (folder: OpenFolder): Promise<void> => {
-    const { replication, options } = folder
-    let isPublished = false
-    const work = async (signal: AbortSignal): Promise<void> => {
-      if (replication.set.isActive) await replication.untilGrouped(signal)
-      await folder.publishNow(signal)
-      isPublished = true
-      while ((await replication.status({ signal })).state === 'copying') await sleep(clock, times.folderBusyMs, signal)
-    }
-    await withDeadline(clock, folderLimits.copiesStalledMs, 'grouping', work, { signal }).catch((error: unknown) => {
-      signal.throwIfAborted()
-      if (!isPublished) findings.push({ cause: 'failing', folder: options.name, why: sentenceOf(error) })
-    })
+  const open = (): OpenFolder[] => (all?.all() ?? []).filter(({ isPrivate }) => isPrivate || !isPrivateOnly)
+  const { findings } = await takeIn(deps, { folders: open(), mounts: 'all', isPatient: true, onProgress, signal })
+  for (;;) {
+    const failures = (await Promise.all(open().map((folder) => deliver(deps, folder, signal)))).flat()
+    const [first] = omissionsOf(failures)
+    if (!first || !insists) return omissionsOf([...unopenedFindings(all?.unopened() ?? []), ...findings, ...failures])
+    onProgress?.({ phase: 'waiting', done: 0, unit: 'files', note: first.message })
+    await sleep(deps.clock, times.drainPollMs, signal)
   }
-  const isWritten = ({ access, isKnown, options }: OpenFolder): boolean =>
-    access === 'write' && isKnown !== false && !options.isPaused
-  await Promise.all(folders.filter(isWritten).map(deliver))
-  return omissionsOf([...unopenedFindings(all?.unopened() ?? []), ...findings])
+}
+
+/** Returns why the folder's state has not been grouped and published in time. */
+async function deliver({ clock }: BarrierDeps, folder: OpenFolder, signal: AbortSignal): Promise<Finding[]> {
+  const { access, isKnown, replication, options } = folder
+  if (access !== 'write' || isKnown === false || options.isPaused) return []
+  let isPublished = false
+  const work = async (signal: AbortSignal): Promise<void> => {
+    if (replication.set.isActive) await replication.untilGrouped(signal)
+    await folder.publishNow(signal)
+    isPublished = true
+    while ((await replication.status({ signal })).state === 'copying') await sleep(clock, times.folderBusyMs, signal)
+  }
+  const why = await withDeadline(clock, folderLimits.copiesStalledMs, 'grouping', work, { signal }).catch(sentenceOf)
+  signal.throwIfAborted()
+  return why && !isPublished ? [{ cause: 'failing', folder: options.name, why }] : []
 }

@@ -344,9 +344,14 @@ export class LocalPeer implements Peer {
 
   leave(options: LongOptions = {}): Promise<Left> {
     return this.#operations.run(options, async (signal) => {
-      const unshared = await passOn({ ...this.#deps, mounts: () => this.mounts }, this.#online?.folders, { signal })
       this.mounts.requireNone()
-      return { ...(await this.#belonging.leave({ ...options, signal })), ...(unshared.length > 0 && { unshared }) }
+      let unshared: NonNullable<Left['unshared']> = []
+      const prepare = async (signal: AbortSignal): Promise<void> => {
+        const deps = { ...this.#deps, mounts: () => this.mounts }
+        unshared = await passOn(deps, this.#online?.folders, { ...options, insists: true, signal })
+      }
+      const left = await this.#belonging.leave({ ...options, prepare, signal })
+      return { ...left, ...(unshared.length > 0 && { unshared }) }
     })
   }
 

@@ -112,6 +112,26 @@ for (const answers of [true, false])
     if (answers) assert.notEqual(await world.call(bucketAt(voter).text('lock')), 'loser')
   })
 
+test('a race has a definite loser while a voter is off', async (t) => {
+  using world = await started()
+  world[2].cutOff()
+  await world.cluster.time.run(60_000)
+  const { ask } = Peers.prototype
+  const [hasProposed, hasWon] = [Promise.withResolvers(), Promise.withResolvers()]
+  let first = null
+  t.mock.method(Peers.prototype, 'ask', async function (peer, request, options) {
+    if (request.type === 'propose') first ??= request
+    if (request === first) await Promise.all([hasProposed.resolve(), hasWon.promise])
+    return await ask.call(this, peer, request, options)
+  })
+  const ifAbsent = (present) => assert.ok(!present, 'it exists')
+  const losing = bucketAt(world[0]).put('lock', 'loser', ifAbsent)
+  await world.call(hasProposed.promise)
+  await world.call(bucketAt(world[1]).put('lock', 'winner', ifAbsent))
+  hasWon.resolve()
+  await assert.rejects(world.call(losing), /it exists/)
+})
+
 test('a salvaged vote never removes the write that won instead', () => {
   const written = (set, id, count) => issue(set, { id, context: versionOf(set) }, { store: '!old', count })
   const ids = ({ siblings }) => siblings.map(({ write }) => write.id)

@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Belonging } from '../../src/node/belonging.ts'
+import { Members } from '../../src/members/members.ts'
+import { Grouping } from '../../src/pins/groups/grouping.ts'
 import { poolFolder } from '../../src/sim/pool/workload.ts'
 import { dayMs, fileOf, worldOf } from '../pool/world.ts'
 
@@ -42,9 +43,16 @@ for (const isPrivate of [false, true]) {
     using world = await worldOf([whole, whole], { isPrivate })
     const file = fileOf('last', 500_000)
     // Whatever the barrier has not passed on by then is lost.
-    t.mock.method(Belonging.prototype, 'leave', async () => ({ cut: world[0].cutOff() }))
+    const begun = t.mock.method(Members.prototype, 'beginLeave', () => new Promise(() => world[0].cutOff())).mock
+    const stalled = t.mock.method(Grouping.prototype, 'step', async () => ({ next: 'later', delayMs: 1_000 })).mock
     world[0].disk.write('letter', file.text, { isPrivate: false })
-    assert.equal((await world.call(world[0].program.peer.leave())).unshared, undefined)
+    const notes = []
+    world[0].program.peer.leave({ onProgress: ({ note }) => notes.push(note) }).catch(() => {})
+    await world.cluster.time.run(60_000)
+    assert.equal(begun.callCount(), 0)
+    assert.match(notes.join(), /scanning.*grouping/)
+    stalled.restore()
+    assert.ok(await world.cluster.time.run(60_000, () => begun.callCount() > 0))
     await world.cluster.time.run(60_000)
     assert.ok(world[1].disk.tree.has('letter'))
   })
@@ -58,4 +66,17 @@ test('a drill fails if the holders cannot take a save that was made just before'
   await world.call(program.peer.kits.check(key))
   disk.write('large', fileOf('large', 200_000).text, { isPrivate: false })
   await assert.rejects(world.call(program.peer.kits.check(key)), { code: 'RECOVERY_INCOMPLETE' })
+})
+
+test('a restore in place does not count a file that it could not write', async () => {
+  using world = await worldOf([whole, {}])
+  const [{ disk, program }] = world
+  const { folders } = program.peer
+  disk.write('letter', 'text', { isPrivate: false })
+  await world.call(folders.snapshot(name, 'before'))
+  await world.call(program.delete('letter'))
+  disk.write('.potluckignore', 'letter', { isPrivate: false })
+  await world.call(program.peer.wait())
+  const { files, leftOut } = await world.call(folders.restore(name, 0, { snapshot: 'before', file: 'letter' }))
+  assert.deepEqual([files, leftOut.listed.map(({ path }) => path)], [0, ['letter']])
 })

@@ -85,7 +85,7 @@ export async function restoreInPlace(
   const why = paused ?? failure
   if (why !== undefined) return { ...restored, note: `nothing is written here for now: ${why}` }
   const { leftOut } = await countWritten(folder, { clock, since, signal })
-  return { ...restored, ...(leftOut && { leftOut }) }
+  return { ...restored, ...(leftOut && { leftOut, files: Math.max(0, restored.files - leftOut.files) }) }
 }
 
 function keptOf({ kept = [] }: { kept?: string[] }): Pick<Report, 'kept'> {

@@ -81,7 +81,7 @@ export async function checkKit(
 ): Promise<KitChecked> {
   // A mistyped key costs no scan.
   parseKitKey(String(typed))
-  const omitted = await passOn(deps, deps.needOnline().folders, { isPrivateOnly: true, signal: options.signal })
+  const omitted = await passOn(deps, deps.needOnline().folders, { ...options, isPrivateOnly: true })
   const { key, visiting, survey, contents } = await visit(deps, typed, { ...options, isDrill: true })
   const [{ id }, { folders, others }] = [key, contents]
   const without = lostInDrill(deps.needOnline(), survey.answers)

@@ -1,6 +1,6 @@
 // Carries the survivors' votes into the replicas before a recovery starts a new lineage. A write with `mayReturnChosen` is
 // acknowledged while it exists only as votes. A single vote cannot show whether it won, so the writers of such keys erase a losing
-// one from all voters before they report a failed condition (`Votes.eraseOutvoted`).
+// one from the voters before they report a failed condition (`Votes.eraseOutvoted`).
 import { eachOf } from '../../base/parallel.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import type { PeerId } from '../../core/peer.ts'
