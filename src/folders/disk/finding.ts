@@ -19,7 +19,7 @@ import { type Change, folderOf, type Known } from './known.ts'
 import { isHidden, type Looked } from './looking.ts'
 import type { Origins } from './origins.ts'
 import type { Shared } from './parts.ts'
-import { type Read, readChanged } from './reading.ts'
+import { mayCommitSoon, type Read, readChanged } from './reading.ts'
 import { inRenameOrder } from './rename-order.ts'
 import type { Origin } from './renames.ts'
 import type { ScanCost } from './schedule.ts'
@@ -209,6 +209,7 @@ export class Finding {
         memory.wanted(path)?.item?.type === 'folder'
       )
         continue
+      else if (each.journals.isHot && mayCommitSoon(each, this.#deps.clock)) changed.push(each)
       else if (each.journals.isHot) reports.problems.set(path, inTransactionText)
       else if (mode === 'receive' && each.known?.tag === undefined) localChanges.record(each)
       else if (!localChanges.confirms(each)) changed.push(each)

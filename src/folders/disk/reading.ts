@@ -93,15 +93,20 @@ async function withEarlyDates({ state, mode }: ReadingDeps, all: Read[], options
   })
 }
 
+export function mayCommitSoon({ now }: Pick<Looked, 'now'>, clock: Clock): boolean {
+  return Math.abs(clock.nowMs() - now!.changedMs) < diskLimits.databaseLockWaitMs
+}
+
 /** A database that SQLite is writing is `busy` at first, since a commit releases its lock without an event, and a problem later. */
 async function withoutTransactions(
   { databases, reports, clock }: ReadingDeps,
   all: readonly Looked[],
 ): Promise<{ changed: Looked[]; busy: string[] }> {
-  const locked = await databases.inTransaction(all)
+  const hot = all.filter(({ journals }) => journals.isHot).map(({ path }) => path)
+  const locked = new Set([...hot, ...(await databases.inTransaction(all))])
   const busy: string[] = []
   for (const { path, now } of all.filter(({ path }) => locked.has(path))) {
-    if (Math.abs(clock.nowMs() - now!.changedMs) < diskLimits.databaseLockWaitMs) busy.push(path)
+    if (mayCommitSoon({ now }, clock)) busy.push(path)
     else
       reports.problems.set(
         path,
