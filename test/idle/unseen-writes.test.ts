@@ -62,3 +62,11 @@ test('rounds that read from a quiet disk stop until the next scan', async () => 
   writes.afterScan()
   assert.equal(await round(), 1)
 })
+
+test('reads that are far apart stop nothing', async () => {
+  const { disk, round } = folderOf(1)
+  for (let at = 0; at < 10 * diskLimits.warmRoundsLeast; at++) {
+    disk.isCold = at % (diskLimits.warmRoundsLeast + 1) === 0
+    assert.equal(await round(), 1)
+  }
+})

@@ -6,6 +6,8 @@ export const diskLimits = {
   promptFilesMax: 10_000,
   /** Checks for unseen writes that may read from a device between two scans. Others' reads can be mistaken for theirs. */
   coldRoundsMax: 3,
+  /** They are forgotten after this many checks without a read: half an hour, in which a disk can spin down. */
+  warmRoundsLeast: 36,
   /** The pause after a scan, in multiples of its duration. Threads add CPU time to it, and the sum must stay below 2 % of a core. */
   scanPauseFactor: 100,
   /** A scan that ends within this time runs alone: it recognizes more renames when it sees all changes together. */

@@ -19,6 +19,7 @@ export class UnseenWrites {
   /** A held or unreadable file keeps differing from the index, and must wake the folder only when it changes again. */
   readonly #reported = new Map<string, Seen>()
   #coldRounds = 0
+  #warmRounds = 0
   #readsAfterRound: number | undefined
 
   constructor(deps: UnseenWritesDeps) {
@@ -40,7 +41,10 @@ export class UnseenWrites {
     const wasQuiet = reads === this.#readsAfterRound
     await this.#check(options)
     this.#readsAfterRound = files.deviceReads?.()
-    if (wasQuiet && this.#readsAfterRound !== reads) this.#coldRounds++
+    if (wasQuiet && this.#readsAfterRound !== reads) {
+      this.#coldRounds++
+      this.#warmRounds = 0
+    } else if (++this.#warmRounds >= diskLimits.warmRoundsLeast) this.#coldRounds = 0
   }
 
   async #check({ signal }: Abortable): Promise<void> {
