@@ -58,6 +58,7 @@ export type RecoveredFolder = ObjectOf<typeof recoveredFields>
 
 const hidden = object({
   id: text(),
+  name: optional(text('known if the folder was plain before, or if this machine has had its key')),
   granted: flag('this machine has been granted it, but its keys or its record have not arrived'),
   writers: list(text(), 'names of the machines that can grant it'),
 })

@@ -7,7 +7,7 @@ import { either, flag, list, object, optional, path, type TypeOf, text, word } f
 const change = object({
   what: word(['name', 'presence', 'disk', 'share', 'open', 'alerts']),
   value: text('the new setting, or the directory; for alerts only the host, or `off`'),
-  why: optional(text('why the test alert was not delivered')),
+  why: optional(text('why the test alert was not delivered, or why a shared folder may be a duplicate')),
 })
 export type SetupChange = TypeOf<typeof change>
 

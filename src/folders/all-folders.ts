@@ -67,7 +67,12 @@ export class AllFolders implements AsyncDisposable {
   readonly read: Folders['read'] = (name, signal, options) => this.#on(name, { signal }, 'read', [signal, options])
   readonly requireNotClosed: Folders['requireNotClosed'] = (name, options) =>
     this.#on(name, options, 'requireNotClosed', [options])
-  readonly attach: Folders['attach'] = (name, signal) => this.#on(name, { signal }, 'attach', [signal])
+  readonly attach: Folders['attach'] = async (name, signal) => {
+    const route = await this.#route(name, { signal })
+    this.#requireNameStays(route)
+    return await route.folders.attach(route.name, signal)
+  }
+  readonly convertedNames: FolderRecords['convertedNames'] = (options) => this.#records.convertedNames(options)
   readonly configure: Folders['configure'] = (name, changes, options = {}) =>
     this.#on(name, options, 'configure', [changes, options])
   readonly relocate: Folders['relocate'] = (name, ...rest) => this.#on(name, {}, 'relocate', rest)
@@ -77,6 +82,7 @@ export class AllFolders implements AsyncDisposable {
 
   async write<T>(name: string, signal: AbortSignal, change: (folder: OpenFolder) => Promise<T>): Promise<T> {
     const route = await this.#writable(name, { signal })
+    this.#requireNameStays(route)
     return await route.folders.write(route.name, signal, change)
   }
 
@@ -96,6 +102,7 @@ export class AllFolders implements AsyncDisposable {
   readonly history: Pick<Folders['history'], 'purge' | 'evidence'> = {
     purge: async (name, names, signal) => {
       const route = await this.#writable(name, { signal })
+      this.#requireNameStays(route)
       return await route.folders.history.purge(route.name, names, signal)
     },
     evidence: (folder, ...rest) => this.#withId(folder.options.id).history.evidence(folder, ...rest),
@@ -197,7 +204,7 @@ export class AllFolders implements AsyncDisposable {
     await this.plain[Symbol.asyncDispose]()
   }
 
-  async #on<K extends 'read' | 'requireNotClosed' | 'attach' | 'configure' | 'relocate' | 'picture' | 'top' | 'close'>(
+  async #on<K extends 'read' | 'requireNotClosed' | 'configure' | 'relocate' | 'picture' | 'top' | 'close'>(
     typed: string,
     options: Abortable,
     method: K,
@@ -240,16 +247,20 @@ export class AllFolders implements AsyncDisposable {
     return plain ? [...found, { id: plain.ids[0]!, path: this.plain.get(name)?.options.path }] : found
   }
 
-  /** A write by ID opens a namesake without a directory, which must not change what the name means. */
+  /** Opening a plain folder by its ID must not redirect what is written to a private one by name. Throws FOLDER_EXISTS. */
+  #requireNameStays({ folders, name }: Route): void {
+    const open = folders === this.plain && !folders.get(name) && this.get(name)
+    if (open && open.options.path === undefined) throw takenByNamesake(name, open.options)
+  }
+
+  /** Keys and links store the name of a plain folder, so that comes first, unless only a private one has a directory. */
   #openRoute(name: string): Route | undefined {
     const id = plainIdIn(name)
     const plain = id === undefined ? undefined : this.plain.all().find(({ ids }) => ids.includes(id))
     if (plain) return { folders: this.plain, name: plain.options.name }
     const named = this.private.all().filter((one) => one.folders.get(one.id === name ? one.name : name))
     const routes: Route[] = named.map((one) => ({ folders: one.folders, name: one.name, private: one }))
-    // Writes that were meant for a private folder must never go to a plain one. A conversion switches over by itself.
-    const isConverting = named.some((one) => this.conversions.isHidden(one.id))
-    if (this.plain.get(name)) routes.splice(isConverting ? 0 : routes.length, 0, { folders: this.plain, name })
+    if (this.plain.get(name)) routes.unshift({ folders: this.plain, name })
     return routes.find((one) => one.folders.get(one.name)?.options.path !== undefined) ?? routes[0]
   }
 

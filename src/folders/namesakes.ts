@@ -28,10 +28,13 @@ export function ambiguousName(name: string, folders: readonly Namesake[]): Folde
   )
 }
 
-/** For a machine that shared `path` before it could read the private folder of that name. */
+/** A private folder is usually the original, so only a plain one is proposed for removal. */
 export function takenByNamesake(name: string, { id, path }: Namesake): FoldersError {
+  const advice = isPrivateId(id)
+    ? `Use the other on a machine that has it open, or run 'potluck folder close ${id}' first`
+    : `If that one was shared by mistake, run 'potluck folder rm ${typedIdOf(id)}' on an admin, which keeps its files; 'potluck folder open' then merges them into the other`
   return new FoldersError(
     'FOLDER_EXISTS',
-    `several folders are called '${name}', and ${typedIdOf(id)} is open here${path === undefined ? '' : ` at ${path}`}. If that one was shared by mistake, run 'potluck folder rm ${typedIdOf(id)}' on an admin, which keeps its files; 'potluck folder open' then merges them into the other`,
+    `several folders are called '${name}', and ${typedIdOf(id)} is open here${path === undefined ? '' : ` at ${path}`}. ${advice}`,
   )
 }

@@ -241,6 +241,12 @@ export class FolderRecords {
     return all.flatMap((folder) => folder?.converted.flatMap(({ ids }) => ids) ?? [])
   }
 
+  /** By ID, the names of the private folders that were plain before. */
+  async convertedNames({ signal }: Abortable = {}): Promise<Map<string, string>> {
+    const all = await Array.fromAsync(this.#all(folderPrefix, signal), (found) => definitionOf(found, this.#mayConvert))
+    return new Map(all.flatMap((folder) => folder?.converted.map(({ to }) => [to, folder.name] as const) ?? []))
+  }
+
   async ended({ signal }: Abortable = {}): Promise<Ended[]> {
     const found = await Array.fromAsync(this.#all(endedPrefix, signal))
     const all = found.flatMap(({ siblings }) =>

@@ -106,7 +106,7 @@ function changeText({ what, value, why }: SetupChange): string {
     presence:
       value === 'always' ? 'it stays on: the others report it when it is gone' : 'it sleeps: nothing waits for it',
     disk: `copies are stored in ${value}`,
-    share: `${value} is shared`,
+    share: `${value} is shared${why === undefined ? '' : `; warning: ${why}`}`,
     open: `${value} receives the cluster's folder of that name`,
     alerts: value === 'off' ? 'alerts go to no URL' : `alerts go to ${value}, ${tested}`,
   }[what]

@@ -15,6 +15,7 @@ import type { Asker, Span } from '../bucket/lock-rules.ts'
 import { Committer, type CommitterDeps } from '../commits/committer.ts'
 import { commitTimes } from '../commits/limits.ts'
 import type { Register } from '../commits/register.ts'
+import { typedIdOf } from '../namesakes.ts'
 import type { OpenFolder } from '../open-folder.ts'
 import { clearIndex, indexRootPrefix, ObjectIndex } from './object-index.ts'
 
@@ -112,10 +113,15 @@ export class ObjectFolders implements AsyncDisposable {
     const isNeeded = name === undefined ? undefined : await folders.conversions.needsStaged(id, name, { signal })
     if (isNeeded !== undefined) return isNeeded
     try {
-      const folder = await folders.attach(name ?? id, signal)
+      const folder = await folders.attach(
+        name !== undefined && folders.get(name)?.isPrivate ? typedIdOf(id) : (name ?? id),
+        signal,
+      )
       if (folder.ids.includes(id)) this.#noteStaged(folder)
       return folder.ids.includes(id)
     } catch (error) {
+      // A private namesake is in the way, so another member has to settle them.
+      if (codeOf(error) === 'FOLDER_EXISTS') return true
       if (codeOf(error) === 'FOLDER_UNKNOWN') return false
       throw error
     }

@@ -23,12 +23,13 @@ export function folderHidden({ operations, needOnline, clock }: AccessDeps): Pee
 
 /** With `name`, only those that could have it. A folder that was granted counts until its keys and its record have arrived. */
 async function hiddenFolders(
-  { components, machines }: Online,
+  { components, machines, folders }: Online,
   name: string | undefined,
   options: Abortable,
 ): Promise<HiddenFolder[]> {
   const { ledger, keys, members } = components
   const hidden: HiddenFolder[] = []
+  let converted: Map<string, string> | undefined
   for (const [id, { readers }] of ledger.state.folders) {
     if (name !== undefined && !keys.mayHaveName(id, String(name).normalize('NFC'))) continue
     const granted = levelIn(ledger.state, id, members.self) !== 'none'
@@ -41,7 +42,17 @@ async function hiddenFolders(
     const writers = readersIn(ledger.state, id)
       .filter((peer) => peer !== members.self && levelIn(ledger.state, id, peer) === 'write')
       .filter((peer) => !members.isForgotten(peer))
-    hidden.push({ id, granted, writers: writers.map((peer) => machines.names.get(peer) ?? peer) })
+    // It stays in the ledger after a kit has restored it as a new folder.
+    if (name === undefined && writers.length === 0) continue
+    converted ??= await folders?.convertedNames(options).catch(() => void options.signal?.throwIfAborted())
+    const known = keys.nameOf(id) ?? converted?.get(id)
+    if (known && name !== undefined && known !== name.normalize('NFC')) continue
+    hidden.push({
+      id,
+      ...(known && { name: known }),
+      granted,
+      writers: writers.map((peer) => machines.names.get(peer) ?? peer),
+    })
   }
   return hidden
 }

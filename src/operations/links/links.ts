@@ -22,9 +22,10 @@ import { lastDateMs } from '../../core/units.ts'
 import { resolvePath } from '../../files/read/resolve.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Pins } from '../../pins/pins.ts'
+import { folderIdOf } from '../../rights/statement.ts'
 import type { Store } from '../../store/open.ts'
 import type { Operations } from '../operations.ts'
-import type { Reading } from '../reading.ts'
+import type { Reading, Resolved } from '../reading.ts'
 import { hashed, KeptLinks, keyOf, type Link } from './kept.ts'
 import type { Base, Opening } from './opening.ts'
 import { inboxLimits, Receiving, type ReceivingDeps, type SentFile } from './receiving.ts'
@@ -195,6 +196,7 @@ export class Links extends WakeableWorker implements PeerLinks {
     if (known && known.untilMs > nowMs) return known.cid
     const cid = await reading
       .run(link.ref, 'link', options, async (content, resolved, signal) => {
+        await this.#requireSameFolder(link.secret, resolved, signal)
         return (await resolvePath(content, resolved, { signal })).cid
       })
       .catch((error: unknown) => {
@@ -243,6 +245,7 @@ export class Links extends WakeableWorker implements PeerLinks {
   ): Promise<Link> {
     const [{ reading, store }, { secret, ref, shown }] = [this.#deps, before]
     return reading.run(ref, 'link', options, async (content, resolved, signal) => {
+      await this.#requireSameFolder(secret, resolved, signal)
       const { cid, type } = await resolvePath(content, resolved, { signal })
       if (type !== 'file' && type !== 'directory')
         throw new NodeError(
@@ -259,6 +262,19 @@ export class Links extends WakeableWorker implements PeerLinks {
         await pins.keep(keptAs(link), cid, { rows: this.#kept.storing(link) })
       return link
     })
+  }
+
+  /** A link follows its folder through a conversion, but never to another private folder of that name. Throws REF_NOT_FOUND. */
+  async #requireSameFolder(secret: string, { space }: Resolved, signal: AbortSignal | undefined): Promise<void> {
+    const link = this.#kept.get(secret)
+    if (!space || !link?.shown || space.store.hide(link.shown).equals(this.#deps.store.pins.kept(keptAs(link)))) return
+    const folders = this.#deps.needFolders()
+    const { keys, ledger } = folders.private.deps
+    // A name that holds a private CID was set on purpose.
+    if (!`/${link.ref.normalize('NFC')}/`.includes(`/${keys.nameOf(space.id)}/`)) return
+    const isOlder = ledger.all().some((one) => folderIdOf(one) === space.id && link.madeMs <= one.atMs)
+    if (isOlder && (await folders.convertedNames({ signal })).has(space.id)) return
+    throw new NodeError('REF_NOT_FOUND', 'the folder of this link is gone')
   }
 
   /** What people call content that is pinned; empty if nobody has said. */

@@ -1,7 +1,9 @@
 // Finds the folder of a mount by its ID, which follows a rename, a merge and a conversion but never leads to a namesake.
+
 import { type Clock, sleep } from '../../base/clock.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import { FoldersError } from '../../folders/errors.ts'
+import { typedIdOf } from '../../folders/namesakes.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { Online } from '../../node/online.ts'
 import { isPrivateId } from '../../rights/statement.ts'
@@ -36,16 +38,18 @@ export async function attachFolder(deps: FindFolderDeps, row: MountRow, signal: 
   await folders.private.current()
   // In a conversion, the plain folder closes before the private one takes over.
   if (!openFolderOf(deps, row)) await folders.conversions.move(row.folderId, signal)
-  for await (const { name, ids } of openFolderOf(deps, row) ? [] : folders.known({ signal }))
-    if (ids.includes(row.folderId)) await folders.attach(routeOf({ ...row, name }), signal)
+  for await (const { ids } of openFolderOf(deps, row) ? [] : folders.known({ signal }))
+    if (ids.includes(row.folderId)) await folders.attach(typedIdOf(row.folderId), signal)
   const folder = openFolderOf(deps, row)
   if (!folder) throw gone(row)
   return folder
 }
 
-/** A private folder goes by its ID, since a plain one of its name would come first. */
-export function routeOf({ folderId, name }: MountRow): string {
-  return isPrivateId(folderId) ? folderId : name
+/** A plain folder goes by its name, which outlasts a conversion, unless that leads to a namesake. */
+export function routeOf({ online }: FindFolderDeps, { folderId, name }: MountRow): string {
+  const folders = online()?.folders
+  const hasNamesake = folders?.get(name)?.isPrivate && !folders.conversions.successorOf(folderId)
+  return isPrivateId(folderId) || hasNamesake ? typedIdOf(folderId) : name
 }
 
 function gone({ name }: MountRow): FoldersError {

@@ -296,7 +296,7 @@ export class Mount {
       { ...deps, operations: { run } },
       {
         get name() {
-          return routeOf(row)
+          return routeOf(deps, row)
         },
         ...{ path: row.path, isReadOnly: row.isReadOnly, stagingDirectory: this.#directory },
         onChange: () => void child.changed(),

@@ -60,7 +60,7 @@ export async function addFolder(peer: Peer, path: string, options: Options): Pro
     }
     const isUnmet = findings.some(({ cause }) => cause === 'unmet')
     if ((isUnmet || hidden.length > 0) && clock.monotonicMs() < untilMs) continue
-    if (isUnmet)
+    if (isUnmet && (await isEmpty(path)))
       throw notShared(
         path,
         'this machine has not reached its cluster yet, and does not know its folders. Start a member',
@@ -74,14 +74,18 @@ async function shareNew(
   { path, name, hidden }: { path: string; name: string; hidden: readonly HiddenFolder[] },
   { questions, signal }: Options,
 ): Promise<SetupChange> {
-  const yes = hidden.length > 0 || undefined
+  // A script may share files whose name merely has the length of a hidden one.
+  const mustAsk = questions !== undefined || hidden.some((one) => one.name) || (await isEmpty(path))
+  const yes = (hidden.length > 0 && mustAsk) || undefined
   if (yes && !((await stat(path).catch(() => false)) && (await questions?.sharesAnyway(name, hidden))))
     throw notShared(path, possibleNamesake(name, hidden))
   await requireDirectory(path, false)
   const isPrivate = (await questions?.wantsPrivate(name)) || undefined
-  await peer.folders.share(path, { signal, yes, private: isPrivate })
-  return { what: 'share', value: path }
+  const { note } = await peer.folders.share(path, { signal, yes, private: isPrivate })
+  return { what: 'share', value: path, ...(note && { why: note }) }
 }
+
+const isEmpty = async (path: string): Promise<boolean> => (await readdir(path).catch(() => [])).length === 0
 
 function notShared(path: string, why: string): NodeError {
   return new NodeError(
@@ -91,7 +95,7 @@ function notShared(path: string, why: string): NodeError {
 }
 
 async function requireReceivable(path: string, folder: { name: string; path: string | null }): Promise<void> {
-  if (folder.path === null && (await readdir(path).catch(() => [])).length === 0) return
+  if (folder.path === null && (await isEmpty(path))) return
   const merge = `, and 'potluck folder open ${shellWord(folder.name)} ${shellWord(path)}' merges the two`
   throw new NodeError(
     'REQUEST_INVALID',
