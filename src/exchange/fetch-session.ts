@@ -246,12 +246,15 @@ export class Session implements FetchSession {
   }
 
   #steal(peer: PeerId, most: number): CID[] {
-    const { isTotal, moreAskers } = this.#silence
+    const { isTotal, moreAskers, withoutBlockMs } = this.#silence
     // What only those have who are silent while others bring something is as good as not asked for.
     const lines = isTotal ? [] : this.#suppliers.lines.filter((line) => this.#suppliers.isSilent(line))
     const silent = new Set(lines.map(({ supplier }) => supplier.peer))
     // Under a download limit, a second copy of a block that is arriving would only take its bandwidth.
-    const few = this.#deps.pacing.isDownloadLimited && !isTotal ? 0 : Math.min(stealBlocks, most)
+    const isLimited = this.#deps.pacing.isDownloadLimited && !isTotal
+    // A repair consists of many short fetches, and would receive the end of each twice.
+    const mayWait = this.#options.background && withoutBlockMs < times.askMoreMs
+    const few = isLimited || mayWait ? 0 : Math.min(stealBlocks, most)
     return this.#wants.steal(peer, { most, few, moreAskers, silent })
   }
 

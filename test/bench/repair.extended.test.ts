@@ -18,7 +18,6 @@ test('what a killed member held is copied once, and seen to be', async ({ signal
       runs: 1,
       files: 1,
       sizeBytes: 50_000,
-      // Each pin has one block, which a busy machine may fetch twice if two members have it.
       pins: 240,
       graceMs: 15_000,
       pinnedBytes: 6e6,
@@ -30,7 +29,7 @@ test('what a killed member held is copied once, and seen to be', async ({ signal
     const values = (what: RegExp) => figures.find((figure) => what.test(figure.what))
     const copied = values(/^copied/)
     assert.ok(copied!.values[0]! > 0)
-    // Nodes of the DAGs come on top of the bytes, and a fetch may ask twice for a block.
+    // Nodes of the DAGs come on top of the bytes, and a fetch that stalls asks another member.
     assert.ok(copied!.values[0]! >= copied!.ceiling!.values[0]!)
     assert.ok(copied!.values[0]! < 1.2 * copied!.ceiling!.values[0]!, JSON.stringify({ copied, said }))
     for (const { what, values, ceiling } of figures) {
