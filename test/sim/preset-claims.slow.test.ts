@@ -9,6 +9,7 @@ testPreset('claims', { seeds: [1, 2, 5, 6, 9, 132, 403, 444, 447], peers: 3, ste
   "the restore works if 'status' said so",
   "the restore works if 'kit check' said so",
   'one invite gives a second laptop the folder',
+  'a single survivor gives back every acknowledged write',
   'following the advice ends a finding',
   'a household without findings has no problem and no risk',
   'an acknowledged snapshot keeps its files',
