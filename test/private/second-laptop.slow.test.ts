@@ -111,6 +111,7 @@ for (const isPrivate of [false, true])
       () => folders.purge('photos', 'a'),
       () => folders.restore('photos', Date.now()),
       () => folders.restore('photos', Date.now(), { output: first.at('copy') }),
+      () => folders.restore('photos', Date.now(), { output: first.at('copy'), locked: true }),
     ])
       await assert.rejects(call, refusal('FOLDER_EXISTS', new RegExp(`${real} \\(at .*${stray} \\(no dir`)))
     await assert.rejects(folders.open(stray, first.at('other')), refusal('FOLDER_EXISTS', /folder close/))

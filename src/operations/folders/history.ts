@@ -3,6 +3,7 @@
 
 import type { FolderChange } from '../../api/folders.ts'
 import type { PeerFolders } from '../../api/operations.ts'
+import { codeOf } from '../../base/errors.ts'
 import { limits } from '../../core/limits.ts'
 import { timeOf } from '../../core/units.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
@@ -55,7 +56,11 @@ export function folderHistory(
         if (options.locked && output === undefined)
           throw new NodeError('REQUEST_INVALID', '--locked writes a copy; say where with -o')
         // Locked states must stay readable without the cluster's records.
-        if (!options.locked) await needFolders().requireUnambiguous(name, { signal })
+        try {
+          await needFolders().requireUnambiguous(name, { signal })
+        } catch (error) {
+          if (!options.locked || codeOf(error) === 'FOLDER_EXISTS') throw error
+        }
         if (output === undefined) return await restoreInPlace({ folders: needFolders(), clock }, name, request)
         if (request.dryRun || request.skipUnavailable)
           throw new NodeError(
