@@ -11,7 +11,7 @@ import { count, list, maybe, message, row, text } from './shapes.ts'
 /** `written`: content that was kept here only until its holders had it. */
 export type CopyKind = 'copy' | 'state' | 'custody' | 'lock' | 'written'
 /** A replaced revision and a cache are no copies. */
-export type ReleaseReason = Exclude<Reason['kind'], 'superseded' | 'cache'>
+export type ReleaseReason = Exclude<Reason['kind'], 'superseded' | 'cache'> | 'excluded'
 export type AdditionReason = 'new' | 'open' | 'server' | 'needed'
 export type RemovalReason = 'left' | 'gone' | 'full' | 'excluded' | 'unfit' | 'displaced' | 'ended' | 'grouped'
 
@@ -63,7 +63,13 @@ export function releaseOf(name: string | CID, reason: Reason): CopyEvent | undef
   const provers = ('provers' in reason && reason.provers) || []
   for (const [event, pattern] of rootNames) {
     const [, subject] = pattern.exec(path) ?? []
-    if (subject) return { event, subject, reason: reason.kind, provers }
+    if (subject)
+      return {
+        event,
+        subject,
+        reason: reason.kind === 'proven' && reason.isExcluded ? 'excluded' : reason.kind,
+        provers,
+      }
   }
   return undefined
 }

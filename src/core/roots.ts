@@ -7,9 +7,9 @@ import type { PeerId } from './peer.ts'
 import type { BlockWriter, Deferrable, PreparedRows } from './ports.ts'
 
 export type Reason =
-  /** These holders have just proven their copies of `root`. For a written group, this machine may be one of them. */
+  /** These holders have just proven their copies of `root`. For a written group, this machine may be one of them. `isExcluded`: it may not be one. */
   (
-    | { kind: 'proven'; root: CID; provers: readonly PeerId[] }
+    | { kind: 'proven'; root: CID; provers: readonly PeerId[]; isExcluded?: boolean }
     /** Groups list the same blocks, and either have proven copies or have a root here until they do. */
     | { kind: 'grouped'; provers?: readonly PeerId[] }
     /** The records show that the pin or folder was removed, and its time in the trash is over or its space is needed. */

@@ -92,13 +92,21 @@ function checksOf(facts: Facts): CheckResult[] {
     ...(isExpected ? network.map(({ check, message }) => well(check, message)) : network),
     clockCheck(online),
     membersCheck(online),
-    ...(problemOfVerdict(online, facts.problems) ? [] : [safetyOf(online)]),
+    ...(problemOfVerdict(online, facts.problems) ? [] : [copiesCheck(online)]),
     ...zoneChecks(online),
     ...local,
     well('store', 'no block was found damaged or missing lately'),
     announcingCheck(online),
     workersCheck(online),
   ]
+}
+
+/** What ends by itself needs no remedy, but must not read as safe. */
+function copiesCheck(online: OnlineFacts): CheckResult {
+  const verdict = safetyOf(online)
+  return verdict.copying
+    ? { ...verdict, message: `${verdict.unknown ? 'not known yet' : 'not yet safe'}: ${verdict.message}` }
+    : verdict
 }
 
 /** A storage machine may well stand at home, so its unnamed zone is a question and no fault. */

@@ -4,14 +4,15 @@ import type { OffSite, OffSiteLack, ZoneWarning } from '../api/off-site.ts'
 import { shellWord } from '../base/shell-word.ts'
 import type { RingMember } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
+import { typedIdOf } from '../folders/namesakes.ts'
 import type { OnOneSite } from '../pins/messages.ts'
 import { siteOf, sitesOf } from '../pins/safety/sites.ts'
 
 export interface SiteFacts {
   /** All that have joined, storage machines too. */
   members: readonly (RingMember & { name: string })[]
-  /** `name` is the one that a folder has on this machine, if it is open here. */
-  onOne: readonly (OnOneSite & { isPrivate: boolean })[]
+  /** `name` is the one that a folder has on this machine, if it is open here. `isNamesake`: that name means a private folder here. */
+  onOne: readonly (OnOneSite & { isPrivate: boolean; isNamesake?: boolean })[]
   /** Members that are here and did not say what they know. */
   silent: readonly PeerId[]
   /** Folders that the user wants no off-site copy of. */
@@ -46,19 +47,22 @@ export function offSiteOf(facts: SiteFacts): OffSiteFacts | undefined {
 export const isTemporary = ({ cause }: OffSiteLack): boolean => cause === 'copying' || cause === 'away'
 
 function lackOf(
-  { name, isFolder, isPrivate, count, cause: found }: SiteFacts['onOne'][number],
+  { name, set = '', isNamesake, isFolder, isPrivate, count, cause: found }: SiteFacts['onOne'][number],
   isPlainStuck: boolean,
   except: readonly string[],
 ): OffSiteFacts['missing'][number] {
   const cause = found !== 'members' ? found : !isPrivate && isPlainStuck ? 'plain' : 'excluded'
   const kind = isFolder ? 'folder' : 'pin'
   const what = `${count} ${isPrivate ? 'private ' : ''}${kind}${count === 1 ? ' has' : 's have'}`
-  const subject = name === undefined ? what : `the folder ${name} has`
+  const subject = name === undefined ? what : `${isNamesake ? 'a second, unencrypted' : 'the'} folder ${name} has`
   const isExcepted = name !== undefined && except.includes(name)
   // Pins cannot be private.
   const accepted = isExcepted || cause === 'single' || (!isFolder && (cause === 'plain' || cause === 'excluded'))
   const word = name === undefined ? 'NAME' : shellWord(name)
-  const [why, mend, isOptional] = isExcepted ? ["it is in 'offsite.except'"] : explanations(word)[cause]
+  const [why, usual, isOptional] = isExcepted ? ["it is in 'offsite.except'"] : explanations(word)[cause]
+  const mend = isNamesake
+    ? `if it was shared by mistake, run 'potluck folder rm ${typedIdOf(set)}', which keeps its files, and grant its machine the private folder`
+    : usual
   // The setting is replaced as a whole.
   const doWithout =
     except.length > 0

@@ -124,7 +124,12 @@ function siteFacts(all: readonly Shortage[], open: readonly OpenFolder[]): Pick<
       const { id = one.set, name = one.name } = open.find(({ ids }) => ids.includes(one.set ?? ''))?.options ?? {}
       return { ...one, set: id, name }
     })
-  const onOne = joinOnOneSite(found).map((one) => ({ ...one, isPrivate: isPrivateId(one.set ?? '') }))
+  const onOne = joinOnOneSite(found).map((one) => ({
+    ...one,
+    isPrivate: isPrivateId(one.set ?? ''),
+    isNamesake:
+      !isPrivateId(one.set ?? '') && open.some(({ isPrivate, options }) => isPrivate && options.name === one.name),
+  }))
   return { onOne, silent: all.flatMap(({ sites }) => sites?.silent ?? []) }
 }
 

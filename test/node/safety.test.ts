@@ -87,7 +87,7 @@ test('a missing key is the verdict whatever else is pending, and names every fol
   for (const facts of [{}, offline, { folders: foldersOf('copying', 1, 'docs') }])
     assert.match(
       said({ ...facts, protections }),
-      /^ILL docs, photos and 1 other private folder would be lost with this machine/,
+      /^ILL everything in docs, photos and 1 other private folder would be lost with this machine/,
     )
 })
 

@@ -46,6 +46,17 @@ for (const isPrivate of [false, true])
     assert.deepEqual(await logOf(world, holder, false), [])
   })
 
+test('a machine that becomes lean gives that as the reason', async () => {
+  using world = await worldOf([{ role: 'whole' }, {}, {}])
+  const { program } = world[0]
+  await world.call(program.put('photo', fileOf('photo').bytes))
+  await world.pass()
+  await world.call(program.configure(poolFolder, 'lean'))
+  await world.pass(0, 3)
+  const copy = { change: 'released', reason: 'excluded', provers: idsOf(world.slice(1)) }
+  assert.partialDeepStrictEqual(await logOf(world, world[0]), [{ folder: poolFolder.name, copy }])
+})
+
 test('the repair and the removal of a pin are logged under its CID, whether it is whole or in groups', async () => {
   for (const dag of [contentOf(1, 30_000), contentOf(200_000, 900_000)]) {
     using world = await worldOf([{ capacity: 0 }, {}, {}, {}, {}], { copies: 3 })

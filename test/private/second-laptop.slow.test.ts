@@ -91,6 +91,20 @@ test('a hidden folder is not duplicated unasked, and a member gets it with a fur
   assert.deepEqual(await Array.fromAsync(folders.hidden()), [])
 })
 
+test('the advice about a plain duplicate without an off-site copy names it by its ID', async () => {
+  await using cluster = new Cluster()
+  const first = await firstLaptop(cluster)
+  await cluster.invite(first, 'cabin', { role: 'storage', zone: 'cabin' })
+  const second = await cluster.invite(first, 'second', { role: 'admin' })
+  second.write('photos/b', 'stray')
+  await second.peer.folders.share(second.at('photos'), { yes: true })
+  const advised = async () => /folder rm (plain-[\w-]+)/.exec(JSON.stringify((await first.peer.status()).findings))?.[1]
+  await eventually('it is named', advised)
+  await first.peer.folders.remove(await advised())
+  await eventually('the finding ends', async () => !(await advised()))
+  assert.equal((await first.folder('photos')).private, true)
+})
+
 for (const isPrivate of [false, true])
   test(`a ${isPrivate ? 'private' : 'plain'} duplicate is named by its ID, and the advice repairs it`, async () => {
     await using cluster = new Cluster()

@@ -41,7 +41,12 @@ export const registerFolderSnapshots: Register = (folder) => {
       await output.result(taken, snapshotLine(taken))
       for (const { message } of taken.unshared ?? [])
         output.say(`warning: the snapshot lacks some changes: ${oneLine(message)}`)
-      output.say(`to go back to it: potluck folder restore ${shellWord(name)} --snapshot ${shellWord(taken.label)}`)
+      const restore = `potluck folder restore ${shellWord(name)} --snapshot ${shellWord(taken.label)}`
+      output.say(
+        taken.unshared?.length
+          ? `going back to it would undo those changes too; to get a copy of it instead: ${restore} -o DIR`
+          : `to go back to it: ${restore}`,
+      )
     }),
   })
   define(folder, {

@@ -86,7 +86,7 @@ export interface Lapse {
   how: 'left' | 'noSpace' | 'moved'
 }
 
-/** Nobody could open a private folder after a loss. The folder is named only if it is open here. */
+/** Nobody could open a private folder after a loss. The folder is named only if this machine reads it. */
 interface MissingKey {
   loss: 'machine' | 'zone'
   /** A machine that reads the folder, if this one does not. */

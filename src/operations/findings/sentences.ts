@@ -109,7 +109,7 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   kitOutdated: (finding, context) =>
     `no kit for ${keylessFolders(finding, context)} has the present address of a holder that would survive the loss of ${lostPlace(finding)}`,
   keyUnprinted: (finding, context) =>
-    `${keylessFolders(finding, context)} would be lost with ${lostPlace(finding)}: the other copies are encrypted, and no recovery kit or key was printed`,
+    `everything in ${keylessFolders(finding, context)} would be lost with ${lostPlace(finding)}: the other copies are encrypted, and no recovery kit or key was printed`,
 }
 
 export function sentenceOfFinding<C extends Cause>(finding: Finding<C>, context: Context): string {

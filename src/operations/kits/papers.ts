@@ -103,8 +103,9 @@ export async function paperFindings(
     const peer = readers.includes(members.self) ? undefined : readers[0]
     // A reader may know other addresses of a holder than this machine does.
     if (severity !== 'loss' || (paper === 'outdated' && peer)) continue
-    const folder = online.folders?.all().find(({ options }) => options.id === id)?.options.name
-    if (folder === undefined && !(await isKept(online, id, { signal }))) continue
+    const open = online.folders?.all().find(({ options }) => options.id === id)?.options.name
+    const folder = peer ? undefined : (open ?? online.components.keys.nameOf(id))
+    if (open === undefined && !(await isKept(online, id, { signal }))) continue
     const reader = peer && { peer, name: online.machines.names.get(peer) ?? peer }
     const [cause, { length }] =
       paper === 'outdated' ? (['kitOutdated', lost] as const) : (['keyUnprinted', readers] as const)

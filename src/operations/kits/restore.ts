@@ -101,10 +101,12 @@ export async function checkKit(
   const shown = folders.map(({ name, holders }) => ({ name, holders }))
   const uncovered = await uncoveredBy(deps, contents, options)
   const state = isWaiting ? 'unconfirmed' : 'active'
-  const further = omitted.filter(
-    (one) => !findings.some(({ cause, folder }) => cause === one.cause && folder === one.folder),
+  // The barrier names the files, and the status has the advice.
+  const byCause = Map.groupBy(
+    [...findings, ...(without.length > 0 ? omitted : [])],
+    ({ cause, folder }) => `${cause} ${folder}`,
   )
-  const unshared = [...findings, ...(without.length > 0 ? further : [])].filter(
+  const unshared = Array.from(byCause.values(), (same) => ({ ...same[0]!, message: same.at(-1)!.message })).filter(
     ({ subject, folder }) => subject === 'changes' && folders.some(({ name }) => name === folder),
   )
   const rest = {

@@ -22,7 +22,8 @@ const copies: Record<CopyKind, string> = {
 
 const releases: Record<ReleaseReason, string> = {
   proven: 'other machines are its holders',
-  grouped: 'replicated groups have the same blocks',
+  excluded: 'it is lean, partial or offloaded here',
+  grouped: 'its holders keep that from now on',
   ended: 'it was removed or replaced',
   expired: 'its period has ended',
   released: 'an admin released it',
@@ -33,14 +34,14 @@ const releases: Record<ReleaseReason, string> = {
 }
 
 const changes: Record<AdditionReason | RemovalReason, string> = {
-  new: 'that content had no proven copy yet',
+  new: 'that needed its first copies',
   open: 'it has the folder open',
   server: 'it stays on, and passes changes between the others',
   needed: 'a copy is missing or is being moved',
   left: 'it is no longer a member',
   gone: 'it has been away for too long',
   full: 'it has no room',
-  excluded: 'it has offloaded that, or keeps only a part',
+  excluded: 'it is lean or partial, or has offloaded that',
   unfit: 'it could not fetch or prove its copy',
   displaced: 'enough machines come before it in the placement',
   ended: 'that was removed or replaced',
@@ -68,7 +69,8 @@ export function copyHappenings(entries: readonly CopyLogEntry[], names: Names): 
 function happeningOf(entry: CopyLogEntry, count: number, { self, nameOf, subjectOf }: Names): Happening {
   const { atMs, event, reason, provers, holder: peerId = self } = entry
   const { title, ...subject } = subjectOf(entry.subject)
-  const what = count > 1 ? `${title} (${count} parts)` : title
+  const whole = reason === 'new' ? `new content in ${title}` : title
+  const what = count > 1 ? `${whole} (${count} parts)` : whole
   const sentence =
     entry.holder === undefined
       ? `this machine released ${copies[entry.event]} ${what}: ${releases[entry.reason]}`

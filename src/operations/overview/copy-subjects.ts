@@ -32,9 +32,11 @@ export async function namedSubjects(
   const listed = (await Promise.allSettled(lists)).flatMap((one) => (one.status === 'fulfilled' ? [...one.value] : []))
   const open = folders?.all().map(({ ids, options }) => ({ ids, name: options.name })) ?? []
   const names = new Map([...listed, ...open].flatMap(({ ids, name }) => ids.map((id) => [id, name] as const)))
+  const converted = new Set(await folders?.conversions.replaced({ signal }).catch(() => []))
   const byCid = new Map(pins.map((pin) => [versionOneOf(pin.cid), pin]))
   return (id) => {
     const [folder, key] = [names.get(id), versionOneOf(id)]
+    if (converted.has(id)) return { about: 'folder', title: 'the unencrypted form of a folder that was made private' }
     if (folder !== undefined) return { about: 'folder', folder, title: `the folder ${folder}` }
     if (key === undefined) return unnamedSubject(id)
     const { cid = id, label = cid } = byCid.get(key) ?? {}

@@ -52,7 +52,8 @@ export const patienceMs: Record<WaitReason['kind'], number> = {
   arriving: long,
   changing: long,
   failing: long,
-  untracked: long,
+  // A member that returns after a change of the members needs half a minute to exchange its records.
+  untracked: 3 * long,
   // Their figures change only when a whole group or batch is done.
   deselecting: 4 * long,
   holding: 4 * long,

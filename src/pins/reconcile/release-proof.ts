@@ -9,7 +9,7 @@ import type { Coordinator } from '../coordinator/coordinator.ts'
 import { askCoordinators } from '../coordinator/reports.ts'
 import type { PinSets } from '../groups/pin-sets.ts'
 import type { CoordinatorReport } from '../messages.ts'
-import { decodePin, hasUnreadable, isTrash, type Pin, pinOf } from '../pin.ts'
+import { decodePin, hasUnreadable, isTrash, offloadersOf, type Pin, pinOf } from '../pin.ts'
 import { holdersProve } from '../proof.ts'
 
 type ReleaseProofDeps = Context & { coordinator: Coordinator; pinSets: PinSets }
@@ -29,7 +29,7 @@ export async function reasonToRelease(
   if (!report?.enough || (pin.group && decodePin(report.pin).cid !== pin.cid)) return undefined
   const [root, provers] = [CID.parse(pin.cid), pin.holders.filter((peer) => peer !== deps.membership.self)]
   const isProven = await holdersProve(deps, pin, provers, { signal })
-  return isProven ? { kind: 'proven', root, provers } : undefined
+  return isProven ? { kind: 'proven', root, provers, isExcluded: offloadersOf(pin).has(deps.self) } : undefined
 }
 
 /** For a user who offloads a pin, or a machine that leaves. Reads the record; a pin in the trash needs no proof. */
