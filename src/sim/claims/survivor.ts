@@ -54,9 +54,8 @@ async function writeLast({ cluster, random }: World, claims: ClaimsWorkload, sur
     cluster.fabric.changed()
     await cluster.time.run(20_000)
   }
-  // The workload's deletions are no commits.
   for (let left = pick(random, [1, 2, 4]); left > 0; left--)
-    await cluster.time.until(claims.edit(laptop, { mayDelete: !isVoted }), 600_000)
+    await cluster.time.until(claims.edit(laptop, { isCommit: isVoted }), 600_000)
   // Other writes are promised by `wait`.
   if (!isVoted) await cluster.time.until(programOf(laptop).peer.wait(), 600_000)
 }

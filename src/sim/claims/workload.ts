@@ -140,15 +140,16 @@ export class ClaimsWorkload implements Workload {
     })
   }
 
-  async edit(peer: Peer, { mayDelete = true } = {}): Promise<void> {
+  /** `isCommit`: it must go through the bucket, which deletions and long names do not. */
+  async edit(peer: Peer, { isCommit = false } = {}): Promise<void> {
     const { random, users, history } = this.stage
     const files: Expected = this.#files.get(peer) ?? new Map()
     this.#files.set(peer, files)
-    const number = pick(random, [1, 2, 3])
+    const number = pick(random, isCommit && this.features.names ? [1, 2] : [1, 2, 3])
     const long = peer === this.laptop && number === 3 ? this.features.names : undefined
     if (long) this.used.add(long)
     const path = `${selected}/${`${peer.name}-${number}`.padEnd(long ? limits.nameUnitsMax : 0, '文')}`
-    const isDeleted = mayDelete && files.has(path) && random.unit() < 0.2
+    const isDeleted = !isCommit && files.has(path) && random.unit() < 0.2
     const text = isDeleted ? undefined : `text ${++this.#count} `.padEnd(pick(random, [300, 5_000, 20_000]), '.')
     const what = text ? `writes ${text.split(' .')[0]} to ${path}` : `deletes ${path}`
     const { role, disk } = this.machines.get(peer.name)
