@@ -44,6 +44,24 @@ async function recover({ cluster, call }, key, holder) {
   return { ...got, thesis: `${(await call(nodes.shownAt(state.top, ['thesis']))).item.cid}` }
 }
 
+test('a drill fails if the survivor answers the kit, but has not received the latest changes', async () => {
+  using world = await started([whole, {}])
+  const [[author, holder], { call, pass }] = [world, world]
+  const { kits } = author.program.peer
+  const { key } = await call(kits.create())
+  await call(kits.check(key))
+  holder.cutOff()
+  author.disk.write('thesis', latest.text, { isPrivate: false })
+  await pass()
+  await assert.rejects(call(kits.check(key)), {
+    code: 'RECOVERY_INCOMPLETE',
+    message: /latest changes have not reached/,
+  })
+  world.reconnect()
+  await pass(0, 2)
+  await call(kits.check(key))
+})
+
 test('a pushed edit is recovered, encrypted, and only with a key that is still valid for new changes', async (t) => {
   using world = await started([whole, whole])
   const [author, survivor] = world

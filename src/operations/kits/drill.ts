@@ -1,9 +1,10 @@
 // What a drill assumes: a kit is needed when this machine is gone, and its house with it. So only the answers of the other holders
 // count, and those of the lost machines only show what there is to restore.
+import type { CID } from 'multiformats/cid'
 import type { PeerId } from '../../core/peer.ts'
 import type { Online } from '../../node/online.ts'
 import { zoneNamed } from '../risk/subject.ts'
-import type { Contents } from './contents.ts'
+import type { Contents, KitFolder } from './contents.ts'
 
 /** This machine, and its house if the cluster has another. */
 export function lostWithThis(online: Pick<Online, 'components'>): PeerId[] {
@@ -23,8 +24,31 @@ export function lostInDrill(online: Pick<Online, 'components'>, holders: readonl
   return isOurs && ledger.roleOf(members.self) !== 'storage' ? lostWithThis(online) : []
 }
 
+/** What this machine had published when a drill began: by folder, the state that its head names. */
+export interface Published {
+  self: PeerId
+  atMs: number
+  states: ReadonlyMap<string, CID | null | undefined>
+}
+
+export function publishedHere(
+  { components, folders }: Pick<Online, 'components' | 'folders'>,
+  atMs: number,
+): Published {
+  const written = folders?.all().filter(({ access, options }) => access === 'write' && !options.isPaused) ?? []
+  const states = new Map(written.map(({ options, replication }) => [options.id, replication.head().grouped]))
+  return { self: components.members.self, atMs, states }
+}
+
+/** A holder that the members cannot reach may still answer a kit, with a complete but older folder. */
+function isBehind({ id, records }: KitFolder, { self, atMs, states }: Published): boolean {
+  const state = states.get(id)
+  if (!state || records.states.some((known) => known.equals(state))) return false
+  return !records.heads.some((head) => head.peer === self && head.atMs >= atMs)
+}
+
 /** What a restore would lack. `left`: what the surviving holders show; undefined if none has answered. Pure. */
-export function problemsWithout(all: Contents, left: Contents | undefined): string[] {
+export function problemsWithout(all: Contents, left: Contents | undefined, own: Published): string[] {
   const ofFolders = ({ folders }: Contents): string[] =>
     folders.flatMap(({ name, problem }) => (problem ? `${name}: ${problem}` : []))
   const anyway = [...ofFolders(all), ...all.problems]
@@ -34,7 +58,11 @@ export function problemsWithout(all: Contents, left: Contents | undefined): stri
       "it reaches only machines that would be lost with this one. If a holder elsewhere is off, start it; if it has moved or joined since, make a new kit with 'potluck kit create'; otherwise add one with 'potluck invite --role storage --zone NAME'",
     ]
   const unknown = all.folders.filter(({ id }) => !left.folders.some((one) => one.id === id))
-  return [...ofFolders(left), ...left.problems, ...unknown.map(({ name }) => `${name}: no holder knows it`)].map(
-    (problem) => `without the machines that would be lost with this one, ${problem}`,
-  )
+  const behind = left.folders.filter((folder) => !folder.problem && isBehind(folder, own))
+  return [
+    ...ofFolders(left),
+    ...left.problems,
+    ...behind.map(({ name }) => `${name}: its latest changes have not reached the holders; run 'potluck wait' first`),
+    ...unknown.map(({ name }) => `${name}: no holder knows it`),
+  ].map((problem) => `without the machines that would be lost with this one, ${problem}`)
 }
