@@ -53,7 +53,7 @@ const recorded = readCosts(costsFile)
 const secondsOf = (file: string): number => recorded.get(file)?.wallSeconds ?? 10
 // These start their process again in namespaces of their own, or have a helper that makes and removes a user's home once.
 const needsProcess = (file: string): boolean =>
-  /^test\/(disks\/|page\/home-links|install\/(clone|install|package)\.)/.test(file)
+  /^test\/(disks\/|compat\/long-names|page\/home-links|install\/(clone|install|package)\.)/.test(file)
 const batches = batchesOf(files, { secondsOf, needsProcess, concurrency })
 
 // The runner sorts its files by name, and gives each a process.
