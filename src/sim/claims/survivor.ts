@@ -1,6 +1,6 @@
 // The power fails at the moment of an acknowledgment, and one machine of the house comes back. Whatever it had made durable must be
 // there after `recover`, or after a restore from it with the key on paper. The friend is in another house, and stays.
-import { sentenceOf } from '../../base/errors.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import type { World } from '../peer/world.ts'
 import { pick } from '../random.ts'
@@ -22,7 +22,7 @@ export async function testSurvivor(world: World, claims: ClaimsWorkload): Promis
   const ways = [canRead(claims, laptop, survivor) ? 'recover' : [], hasPaper ? 'paper' : []].flat()
   if (ways.length === 0) return false
   const way = pick(random, ways)
-  await writeLast(world, claims, survivor)
+  if (!(await writeLast(world, claims, survivor))) return false
   const files = claims.expected()
   history.event(`the power fails, and only ${survivor.name} comes back`)
   for (const peer of house) {
@@ -43,8 +43,8 @@ export async function testSurvivor(world: World, claims: ClaimsWorkload): Promis
   return true
 }
 
-/** Ends as soon as the survivor must have the laptop's last write. */
-async function writeLast({ cluster, random }: World, claims: ClaimsWorkload, survivor: Peer): Promise<void> {
+/** Ends as soon as the survivor must have the laptop's last write. False if that was not promised. */
+async function writeLast({ cluster, random }: World, claims: ClaimsWorkload, survivor: Peer): Promise<boolean> {
   const { laptop, house, features } = claims
   const { voters } = programOf(laptop).components.records.votes.status()
   const isVoted = features.use === 'bucket' && voters.includes(survivor.peer)
@@ -57,7 +57,13 @@ async function writeLast({ cluster, random }: World, claims: ClaimsWorkload, sur
   for (let left = pick(random, [1, 2, 4]); left > 0; left--)
     await cluster.time.until(claims.edit(laptop, { isCommit: isVoted }), 600_000)
   // Other writes are promised by `wait`.
-  if (!isVoted) await cluster.time.until(programOf(laptop).peer.wait(), 600_000)
+  try {
+    if (!isVoted) await cluster.time.until(programOf(laptop).peer.wait(), 600_000)
+    return true
+  } catch (error) {
+    if (codeOf(error) === 'UNSETTLED' && features.friend === 'friend full') return false
+    throw error
+  }
 }
 
 async function recover({ house }: ClaimsWorkload, survivor: Peer): Promise<void> {
