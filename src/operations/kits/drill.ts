@@ -24,31 +24,21 @@ export function lostInDrill(online: Pick<Online, 'components'>, holders: readonl
   return isOurs && ledger.roleOf(members.self) !== 'storage' ? lostWithThis(online) : []
 }
 
-/** What this machine had published when a drill began: by folder, the state that its head names. */
-export interface Published {
-  self: PeerId
-  atMs: number
-  states: ReadonlyMap<string, CID | null | undefined>
-}
+/** By folder, the state that this machine's head names. */
+export type Published = ReadonlyMap<string, CID | null | undefined>
 
-export function publishedHere(
-  { components, folders }: Pick<Online, 'components' | 'folders'>,
-  atMs: number,
-): Published {
+export function publishedHere({ folders }: Pick<Online, 'folders'>): Published {
   const written = folders?.all().filter(({ access, options }) => access === 'write' && !options.isPaused) ?? []
-  const states = new Map(written.map(({ options, replication }) => [options.id, replication.head().grouped]))
-  return { self: components.members.self, atMs, states }
+  return new Map(written.map(({ options, replication }) => [options.id, replication.head().grouped]))
 }
 
-/** A holder that the members cannot reach may still answer a kit, with a complete but older folder. */
-function isBehind({ id, records }: KitFolder, { self, atMs, states }: Published): boolean {
-  const state = states.get(id)
-  if (!state || records.states.some((known) => known.equals(state))) return false
-  return !records.heads.some((head) => head.peer === self && head.atMs >= atMs)
+/** A holder that the members cannot reach may still answer a kit, with a complete but older folder. `own`: before and after the visit. */
+function isBehind({ id, records }: KitFolder, own: readonly Published[]): boolean {
+  return own.every((states) => states.get(id) && !records.states.some((known) => known.equals(states.get(id))))
 }
 
 /** What a restore would lack. `left`: what the surviving holders show; undefined if none has answered. Pure. */
-export function problemsWithout(all: Contents, left: Contents | undefined, own: Published): string[] {
+export function problemsWithout(all: Contents, left: Contents | undefined, own: readonly Published[]): string[] {
   const ofFolders = ({ folders }: Contents): string[] =>
     folders.flatMap(({ name, problem }) => (problem ? `${name}: ${problem}` : []))
   const anyway = [...ofFolders(all), ...all.problems]

@@ -82,13 +82,16 @@ export async function checkKit(
   // A mistyped key costs no scan.
   parseKitKey(String(typed))
   const omitted = await passOn(deps, deps.needOnline().folders, { ...options, isPrivateOnly: true })
-  const published = publishedHere(deps.needOnline(), deps.clock.nowMs())
+  const published = publishedHere(deps.needOnline())
   const { key, visiting, survey, contents } = await visit(deps, typed, { ...options, isDrill: true })
   const [{ id }, { folders, others }] = [key, contents]
   const without = lostInDrill(deps.needOnline(), survey.answers)
   const answers = survey.answers.filter(({ peer }) => !without.includes(peer))
   const left = answers.length > 0 ? { ...survey, ...surveyOf(visiting, key, answers) } : undefined
-  const problems = problemsWithout(contents, left && contentsOf(left, deps.clock.nowMs(), visiting), published)
+  const problems = problemsWithout(contents, left && contentsOf(left, deps.clock.nowMs(), visiting), [
+    published,
+    publishedHere(deps.needOnline()),
+  ])
   const findings = without.length > 0 ? await deps.findings(options) : []
   // The second house is gone, and the machines that are left would burn together.
   for (const { cause, message, mend } of findings) if (cause === 'offSiteEnded') problems.push(`${message}; ${mend}`)
