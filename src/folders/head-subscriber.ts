@@ -9,6 +9,7 @@ import { type StepResult, WakeableWorker, whileActive } from '../base/worker.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import type { FolderSet } from '../pins/folder-set.ts'
 import type { Arrival } from './arrival.ts'
 import { EarlierStates } from './earlier-states.ts'
 import { FoldersError } from './errors.ts'
@@ -34,6 +35,7 @@ interface Folder {
   readonly retention: Retention
   readonly others: readonly Head[]
   readonly writers: Writers
+  readonly replication: { readonly set: Pick<FolderSet, 'heldStates'> }
   readonly access: 'write' | 'read' | 'none'
   readonly isPrivate: boolean
 }
@@ -177,7 +179,7 @@ export class HeadSubscriber extends WakeableWorker {
     }
     if (!hasFailed && heads.length > 0) return gaps
     const kept = await records.kept(this.#ids, { signal }).catch(() => [])
-    for (const root of kept) await attempt(root, true)
+    for (const root of [...(await this.#heldStates(signal)), ...kept]) await attempt(root, true)
     if (!state.cid && heads.length + kept.length > 0) {
       const why = `no machine that has the file list of the folder '${options.name}' can be reached`
       throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
@@ -310,12 +312,23 @@ export class HeadSubscriber extends WakeableWorker {
     return isComplete && !hasUngrouped && !this.#failure && this.#earlier.areMerged
   }
 
+  /** What the holders have of an absent writer whose newest state cannot be had. */
+  async #heldStates(signal: AbortSignal): Promise<CID[]> {
+    const { state, replication } = this.#folder
+    const heads = this.#headsInOrder()
+    const isMissed = heads.some(({ peer, root }) => this.#isAway(peer) && this.#joined.get(peer) !== `${root}`)
+    // As in a restore from a kit, an unsigned state is better than none.
+    const isLastResort = !state.cid && heads.every(({ peer }) => this.#hasLeft(peer))
+    if (!isMissed || !(this.#deps.records.trustsGroups || isLastResort)) return []
+    return (await replication.set.heldStates({ signal }).catch(() => void signal.throwIfAborted())) ?? []
+  }
+
   /** A machine may be lost with its last change, or all have closed the folder: what members keep of it is there all the same. */
   async #joinKept(signal: AbortSignal): Promise<void> {
     const { records, clock, log } = this.#deps
     // Each that nobody has takes as long as a search, and news wait meanwhile.
     if (clock.monotonicMs() - this.#keptAtMs < times.folderHeadsEveryMs) return
-    for (const root of await records.kept(this.#ids, { signal }))
+    for (const root of [...(await this.#heldStates(signal)), ...(await records.kept(this.#ids, { signal }))])
       await this.#join(root, signal).catch((error: unknown) => {
         signal.throwIfAborted()
         log.debug(`what members keep of a folder cannot be had now: ${sentenceOf(error)}`)

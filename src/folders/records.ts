@@ -337,6 +337,11 @@ export class FolderRecords {
     return Array.from(new Set(all.flat()), (text) => CID.parse(text))
   }
 
+  /** False if a machine that may not write could have put a state into the groups. */
+  get trustsGroups(): boolean {
+    return true
+  }
+
   async #grouped(id: string, { signal }: Abortable): Promise<string[]> {
     const pins = await Array.fromAsync(this.#all(prefixOfSet(id), signal), pinOf)
     const kept = pins.filter((pin) => pin?.wishes.length).sort((a, b) => (a?.label?.atMs ?? 0) - (b?.label?.atMs ?? 0))

@@ -75,6 +75,8 @@ export interface FolderSet extends StoredSet {
   recognize(blocks: readonly Block[], options: Abortable): Promise<void>
   /** The state that ends a commit's last manifest, as `list` named it. Undefined if no member that is here has the manifest. */
   stateIn(manifest: CID, options: Abortable): Promise<CID | undefined>
+  /** The last states that holders have received completely. They are older than the records say if a writer went away during an append. */
+  heldStates(options: Abortable): Promise<CID[]>
   /** The key of a group that lists a block. */
   groupOf(block: CID): string | undefined
   /** The members that hold some of the folder. */

@@ -166,6 +166,8 @@ const request = rows('request', 'kind', {
   custody: { key },
   /** Answered with the first orphans that the other has after the ruling. Only admins may ask. Refused before 0.4.0. */
   orphans: { ruling: maybe(ruled) },
+  /** Answered with the last revision of a group that the other has completed. Refused before 0.5.0. */
+  revision: { key },
 })
 export type Request = TypeOf<typeof request>
 
@@ -197,6 +199,9 @@ const onOneSite = row('content', {
 /** A folder or large pin, or a number of them, without proven copies at two sites. */
 export type OnOneSite = TypeOf<typeof onOneSite>
 
+const heldRevision = row('revision', { manifest: cid, subject: maybe(cid) })
+export type HeldRevision = TypeOf<typeof heldRevision>
+
 const answer = rows('answer', 'kind', {
   progress: { ...head, progress: perPin(progressOfPin) },
   /** Undefined where the other does not drive it. */
@@ -227,6 +232,7 @@ const answer = rows('answer', 'kind', {
     label: maybe(text('name', limits.pinLabelCharactersMax)),
   },
   orphans: { ...head, orphans: perPin(orphan) },
+  revision: { ...head, revision: maybe(heldRevision) },
   noted: {
     ...head,
     // Only in the answer to `used`, and not from earlier releases.

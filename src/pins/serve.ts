@@ -97,6 +97,8 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
       requireRight(deps.rights, from, 'manageOrphans')
       if (request.ruling) await reconciler.rule(request.ruling.id, request.ruling.action, {})
       return { ...head(), kind: 'orphans', orphans: reconciler.orphans.list().slice(0, limits.pinsPerMessage) }
+    case 'revision':
+      return { ...head(), kind: 'revision', revision: deps.holdings.lastComplete(request.key) }
     case 'waiting': {
       deps.pinSets.retrySoon()
       const [doubt, onOneSite] = [doubtOf(deps, request.away), request.hasSites ? onOneSiteHere(deps) : undefined]

@@ -112,6 +112,17 @@ export class PrivateRecords extends FolderRecords {
     return grouped ? [grouped] : []
   }
 
+  /** Groups are not signed, so whoever has had a key can encrypt a state for them. */
+  override get trustsGroups(): boolean {
+    const { state } = this.#deps.ledger
+    return (
+      state.folders
+        .get(this.#id)
+        ?.readers.keys()
+        .every((peer) => isAuthorIn(state, this.#id, peer)) === true
+    )
+  }
+
   #counts(peer: PeerId): boolean {
     const { state } = this.#deps.ledger
     return levelIn(state, this.#id, peer) !== 'none' || isAuthorIn(state, this.#id, peer)

@@ -224,6 +224,19 @@ export class FolderGroups extends LiveSet implements FolderSet {
     return last && (this.isSealed ? last : CID.createV1(codecs.dagCbor, last.multihash))
   }
 
+  async heldStates(options: Abortable): Promise<CID[]> {
+    const { groups } = this.deps
+    await this.load(options)
+    const states: CID[] = []
+    for (const [key, pin] of [...this.records].filter(([, { group }]) => group.kind === 'index'))
+      for (const { subject } of (await groups.heldRevisions(key, pin, options)).revisions) {
+        if (!subject || (await groups.probe([subject], options)).absent.length > 0) continue
+        const state = await this.stateOf(subject, [], options).catch(() => void options.signal?.throwIfAborted())
+        if (state) states.push(state)
+      }
+    return states
+  }
+
   async recognize(blocks: readonly Block[], options: Abortable): Promise<void> {
     await this.deps.sealing?.seal(
       blocks.map(({ cid, bytes }) => entryOf(cid, bytes.byteLength)),

@@ -18,6 +18,7 @@ import { askCoordinators } from '../coordinator/reports.ts'
 import { PinsError } from '../errors.ts'
 import type { Probed } from '../folder-set.ts'
 import { prefixOfSet } from '../group-keys.ts'
+import type { HeldRevision } from '../messages.ts'
 import { decodePinOf, encodePin, type GroupPin, isGroup, mergePins, type Pin, pinOf } from '../pin.ts'
 import type { PinRecord, PinRecords, PinsSettings } from '../ports.ts'
 import { anySample, askForProof } from '../proof.ts'
@@ -238,7 +239,7 @@ export class Groups {
   async contents(
     pin: Pick<GroupPin, 'cid' | 'holders'>,
     options: Abortable = {},
-  ): Promise<Contents | 'lost' | undefined> {
+  ): Promise<(Contents & { basis: Uint8Array }) | 'lost' | undefined> {
     const root = CID.parse(pin.cid)
     await using session = this.#deps.fetcher.session(root, undefined, {
       ...options,
@@ -253,6 +254,42 @@ export class Groups {
     }
     const contents = await readManifest({ get }, root, options).catch(() => void options.signal?.throwIfAborted())
     return contents ?? (isLost ? 'lost' : undefined)
+  }
+
+  /** The revisions of a group that its holders have completed, each once. `isComplete`: all that are here have answered. */
+  async heldRevisions(
+    key: string,
+    { holders }: GroupPin,
+    { signal }: Abortable = {},
+  ): Promise<{ revisions: HeldRevision[]; isComplete: boolean }> {
+    const { presence, peers, clock, self } = this.#deps
+    const askOne = (peer: PeerId): Promise<{ revision: HeldRevision | undefined } | undefined> => {
+      const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'revision', key }, 'revision', { signal })
+      return withDeadline(clock, groupTimes.probeMs, `asking ${peer} for its revision`, ask, { signal }).catch(
+        () => void signal?.throwIfAborted(),
+      )
+    }
+    const answers = await Promise.all(
+      [...new Set([self, ...holders])].filter((peer) => presence.seesPeer(peer)).map(askOne),
+    )
+    const distinct = new Map(answers.flatMap((answer) => answer?.revision ?? []).map((one) => [`${one.manifest}`, one]))
+    return { revisions: [...distinct.values()], isComplete: !answers.includes(undefined) }
+  }
+
+  /** The same with their manifests, for a group whose newest manifest cannot be had. */
+  async heldContents(
+    key: string,
+    pin: GroupPin,
+    options: Abortable = {},
+  ): Promise<{ held: (Contents & { basis: Uint8Array } & HeldRevision)[]; isComplete: boolean }> {
+    const { revisions, isComplete } = await this.heldRevisions(key, pin, options)
+    const read = await Promise.all(
+      revisions.map(({ manifest }) => this.contents({ ...pin, cid: `${manifest}` }, options)),
+    )
+    const held = read.flatMap((contents, at) =>
+      typeof contents === 'object' ? { ...contents, ...revisions[at]! } : [],
+    )
+    return { held, isComplete: isComplete && !read.includes(undefined) }
   }
 
   /** Asks the members for their free space, and chooses where new content goes. `except`: members that need no choosing. */

@@ -37,7 +37,14 @@ export async function declareMissing(
   signal?.throwIfAborted()
   const isKnown = contents !== undefined && local.get(key)?.pin.cid === pin.cid
   if (!isKnown && (suspects || !(await isManifestLost(set, pin, { signal })))) return
-  const { live, retired, missing, basis } = contents ?? { ...noContents, basis: new Uint8Array() }
+  // Holders release whatever the new manifest omits, and may have a revision that this machine has never seen.
+  const others = isKnown ? undefined : await groups.heldContents(key, pin, { signal })
+  const [held] = (others?.held ?? [])
+    .filter(({ live }) => live.length > (contents?.live.length ?? 0))
+    .sort((a, b) => b.live.length - a.live.length)
+  const base = held ?? contents
+  if (!base && !others?.isComplete && pin.group.revision + pin.group.rewrites > 1) return
+  const { live, retired, missing, basis } = base ?? { ...noContents, basis: new Uint8Array() }
   const { absent, isComplete } = await groups.probe(
     (suspects ?? live).map(({ cid }) => cid),
     { first: pin.holders, signal },
@@ -45,7 +52,8 @@ export async function declareMissing(
   const keys = new Set(absent.map(keyOfBlock))
   const { gone = [], kept = [] } = Object.groupBy(live, ({ cid }) => (keys.has(keyOfBlock(cid)) ? 'gone' : 'kept'))
   if (!isComplete || (isKnown && gone.length === 0)) return
-  await set.rewrite(key, { live: kept, retired, missing: [...missing, ...gone], basis }, { of: pin, signal })
+  const of = held?.subject ? { ...pin, group: { ...pin.group, subject: `${held.subject}` } } : pin
+  await set.rewrite(key, { live: kept, retired, missing: [...missing, ...gone], basis }, { of, signal })
 }
 
 /** The blocks of a lost manifest have been grouped again by then, as far as the folder needs them. */

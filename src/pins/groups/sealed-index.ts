@@ -128,6 +128,9 @@ export class SealedIndex implements Disposable {
     using lease = store.lease('manifest')
     const from = before && (await this.#isWhole(before)) ? before : undefined
     const difference = await groups.withManifest(pin, (reader, root) => compareManifests(reader, from, root), { lease })
+    // Its writer may have gone before anybody had this revision.
+    if (!difference)
+      for (const { live, retired } of (await groups.heldContents(key, pin)).held) await this.#add([...live, ...retired])
     // With a key that has not arrived yet, the same difference is read again.
     if (difference && (await this.#add([...difference.added.live, ...difference.added.retired])))
       await store.pins.keep(name, CID.parse(pin.cid), { metadataOnly: true, isDeferred: true })

@@ -22,6 +22,7 @@ import type { Custody } from '../custody/custody.ts'
 import { rowsBelow } from '../custody/formats.ts'
 import { groupPrefix, isGroupKey } from '../group-keys.ts'
 import type { Locks } from '../locks/locks.ts'
+import type { HeldRevision } from '../messages.ts'
 import { cidOfKey, decodePin, encodePin, mergePins, type Pin, pinKey, pinnedCidOf, pinPrefix } from '../pin.ts'
 import type { PinsDeps } from '../ports.ts'
 import type { GuardedCopy } from '../protection.ts'
@@ -152,6 +153,15 @@ export class Holdings {
   rootsOf({ key, cid, pin, wasHeld }: Replica): CID[] {
     if (!pin.group && wasHeld) return [cid]
     return [key, key + partialSuffix].flatMap((name) => this.#deps.named.kept(name) ?? [])
+  }
+
+  /** Of a group. Its record may name a later revision, which was lost with its writer. */
+  lastComplete(key: string): HeldRevision | undefined {
+    const row = isGroupKey(key) && this.#replicas.has(key) && this.#deps.table.get(replicaPrefix + key)
+    const manifest = row && this.#deps.named.kept(key)
+    if (!manifest) return undefined
+    const { subject } = this.#decode(key, row).pin.group ?? {}
+    return { manifest, subject: subject === undefined ? undefined : CID.parse(subject) }
   }
 
   /** If so, blocks of the last complete revision may have been collected. */

@@ -6,7 +6,7 @@ import type { World } from '../peer/world.ts'
 import { pick } from '../random.ts'
 import { pairsOf } from './features.ts'
 import { canRead, lackingOn, newMachine, reopen, restore } from './loss.ts'
-import { type ClaimsWorkload, folder, saveInBucket } from './workload.ts'
+import { type ClaimsWorkload, folder, saveInBucket, upload } from './workload.ts'
 
 export const survivorChecker = 'a single survivor gives back every acknowledged write'
 
@@ -24,6 +24,11 @@ export async function testSurvivor(world: World, claims: ClaimsWorkload): Promis
   const way = pick(random, ways)
   if (!(await writeLast(world, claims, survivor))) return false
   const files = claims.expected()
+  if (way === 'recover') {
+    // This write is promised to nobody, but must not take the earlier ones with it.
+    upload(programOf(laptop), 'interrupted', Buffer.from('interrupted')).catch(() => {})
+    await cluster.time.run(pick(random, [0, 30, 100, 250]) * random.unit())
+  }
   history.event(`the power fails, and only ${survivor.name} comes back`)
   for (const peer of house) {
     if (peer !== survivor) faults.gone.add(peer)

@@ -201,7 +201,7 @@ export class ClaimsWorkload implements Workload {
   }
 }
 
-function upload(program: PeerProgram, path: string, bytes: Uint8Array): Promise<unknown> {
+export function upload(program: PeerProgram, path: string, bytes: Uint8Array): Promise<unknown> {
   return program.call(({ folders }, options) => folders.put(name, path, streamOf(bytes), options))
 }
 
