@@ -135,7 +135,9 @@ test('reused names keep every photo, and refusals stop with one message', { skip
   assert.equal(writes.mock.callCount(), 3)
 
   await choose(page, picked(`${'a'.repeat(300)}.txt`, 'long'))
-  await panel.getByText(/^1 file could not be added. The name "a+…" cannot be used here: it has 304 bytes/).waitFor()
+  await panel
+    .getByText(/^1 file could not be added. The name "a+…" cannot be used here: it has 304 characters/)
+    .waitFor()
   assert.equal(await panel.getByRole('button', { name: 'Try again' }).count(), 0)
 })
 

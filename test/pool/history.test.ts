@@ -34,7 +34,9 @@ async function filledWorld(given: object[] = machines) {
 
 function operationsOf({ program, peer }) {
   const operations = { run: (_options, work) => work(signal) }
-  return folderHistory({ operations, needFolders: () => program.folders, clock: peer.run.clock } as never)
+  // This world has only plain folders, whose names are unique.
+  const folders = Object.assign(program.folders, { requireUnambiguous: async () => {} })
+  return folderHistory({ operations, needFolders: () => folders, clock: peer.run.clock } as never)
 }
 
 async function filesOf({ folder }) {

@@ -32,7 +32,7 @@ describe('answers about private folders', () => {
     await anna.peer.folders.grant('scans', 'ben')
     await settle(machines)
     const [plain, { id }] = await listedOn(ben, 'scans')
-    assert.equal(plain.id, undefined)
+    assert.match(plain.id, /^plain-/)
     const [status] = await Array.fromAsync(ben.peer.folders.status(id))
     assert.equal(status.private, true)
   })

@@ -55,11 +55,11 @@ export function folderHistory(
           throw new NodeError('REQUEST_INVALID', '--affected-only needs --snapshot, and restores in place, without -o')
         if (options.locked && output === undefined)
           throw new NodeError('REQUEST_INVALID', '--locked writes a copy; say where with -o')
-        // Locked states must stay readable without the cluster's records.
+        // A copy may come from locked states, which must stay readable without the cluster's records.
         try {
           await needFolders().requireUnambiguous(name, { signal })
         } catch (error) {
-          if (!options.locked || codeOf(error) === 'FOLDER_EXISTS') throw error
+          if (output === undefined || codeOf(error) === 'FOLDER_EXISTS') throw error
         }
         if (output === undefined) return await restoreInPlace({ folders: needFolders(), clock }, name, request)
         if (request.dryRun || request.skipUnavailable)
