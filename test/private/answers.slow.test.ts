@@ -38,6 +38,7 @@ describe('answers about private folders', () => {
   })
 
   test('a revoked machine does not call its directory safe', async () => {
+    await anna.peer.kits.create()
     await anna.peer.folders.grant('diary', 'ben')
     await open(ben, 'diary', { 'note.txt': 'confidential' })
     await anna.peer.folders.revoke('diary', 'ben')

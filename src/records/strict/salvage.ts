@@ -35,8 +35,9 @@ export async function salvageVotes(
     const replicated = answers.reduce((all, { set }) => merge(all, set), emptySet)
     const voted = latest ? verifiedSet(verifier, key, latest[1]) : emptySet
     const value = withVote(replicated, voted, strictStoreOf(uniqueId(random)))
+    // The layout's voters are lost. Those of the next lineage have all answered, and members that sleep need not.
     if (value.siblings.length > 0)
-      await coordinator.replicate(key, value, { level: undefined, isStrict: true, among: 'voters', signal: undefined })
+      await coordinator.replicate(key, value, { level: undefined, isStrict: true, among: 'awake', signal: undefined })
   })
 }
 
