@@ -58,18 +58,8 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
     case 'report':
       coordinator.reported(from, request.progress)
       return noted()
-    case 'tell': {
-      // What does not fit counts as not known, and is asked for again, alone or elsewhere.
-      let roomBytes = limits.pinBytesPerMessage
-      const reports = request.keys.map((key) => {
-        const one = roomBytes > 0 ? reportOn(deps, key) : undefined
-        roomBytes -= one ? one.pin.byteLength + one.holders.length * bytesOfPlace : 0
-        return one && !request.isDetailed
-          ? { ...one, cause: undefined, possible: undefined, copiesWithAway: undefined, absent: undefined }
-          : one
-      })
-      return { ...head(), kind: 'told', reports }
-    }
+    case 'tell':
+      return { ...head(), kind: 'told', reports: reportsFor(deps, request) }
     case 'audit': {
       const hashes = await answerAudit(store, request.blocks, request.nonce)
       // What an audit finds missing is seldom all; and whoever asks mostly has what it asks for.
@@ -105,6 +95,18 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
       return { ...head(), kind: 'waiting', ...waitingHere(deps, request.except), doubt, onOneSite }
     }
   }
+}
+
+/** A report that does not fit in the message counts as unknown, and is requested again, alone or elsewhere. */
+function reportsFor(deps: ServeDeps, request: Extract<Request, { kind: 'tell' }>): ReturnType<typeof reportOn>[] {
+  let roomBytes = limits.pinBytesPerMessage
+  return request.keys.map((key) => {
+    const one = roomBytes > 0 ? reportOn(deps, key) : undefined
+    roomBytes -= one ? one.pin.byteLength + one.holders.length * bytesOfPlace : 0
+    return one && !request.isDetailed
+      ? { ...one, cause: undefined, possible: undefined, copiesWithAway: undefined, absent: undefined }
+      : one
+  })
 }
 
 /** Why this member's account of the copies may be too good. `away`: members whose failure the asker has noticed. */
