@@ -61,7 +61,7 @@ test('the Windows script restarts after failures until a clean stop or a new ins
   const [command] = runScript([1], { isReplaced: true })
   assert.ok(
     command.endsWith(
-      '/c ""C:\\Zoë & co\\p.exe" "--home" "D:\\\\" start --no-create --log text >>"D:\\service.log" 2>&1"',
+      '/c "set UV_THREADPOOL_SIZE=16&& "C:\\Zoë & co\\p.exe" "--home" "D:\\\\" start --no-create --log text >>"D:\\service.log" 2>&1"',
     ),
   )
   assert.throws(() => windowsLoginItem({ ...options, home: 'C:\\%TEMP%' }), { code: 'SERVICE_FAILED' })

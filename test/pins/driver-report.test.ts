@@ -10,7 +10,7 @@ import type { Pin } from '../../src/pins/pin.ts'
 import { dagOf } from '../exchange/dags.ts'
 
 const cid = dagOf({ leaves: 1 }).root.toString()
-const [anna, ben, cleo] = ['anna', 'ben', 'cleo'] as PeerId[] as [PeerId, PeerId, PeerId]
+const [anna, ben, cara] = ['anna', 'ben', 'cara'] as PeerId[] as [PeerId, PeerId, PeerId]
 const minuteMs = 60_000
 
 interface Scene {
@@ -94,14 +94,14 @@ test('of a pin that is held by all that shall there is nothing to say, and of on
 })
 
 test('who has all of it and is not named, or is away and never was, is left out', () => {
-  const scene: Scene = { named: [anna], target: [anna], copies: 1, away: new Map([[cleo, 5 * minuteMs]]) }
+  const scene: Scene = { named: [anna], target: [anna], copies: 1, away: new Map([[cara, 5 * minuteMs]]) }
   assert.deepEqual(
     states({
       ...scene,
       answers: [
         [anna, 'held'],
         [ben, 'held'],
-        [cleo, 'held'],
+        [cara, 'held'],
       ],
     }),
     ['anna held'],
@@ -138,19 +138,19 @@ test('one that sleeps has what it had, and it says for how long it is waited for
   assert.equal(away(90_000), 'it does not answer; it is replaced if it stays away for 2 min more')
   assert.equal(away(0), 'it has been away for too long, and is being replaced')
   assert.equal(away(undefined), 'it does not answer')
-  const three = { ...scene(90_000), copies: 3, named: [anna, ben, cleo] }
+  const three = { ...scene(90_000), copies: 3, named: [anna, ben, cara] }
   const two = counted({
     ...three,
     answers: [
       [anna, 'held'],
-      [cleo, 'held'],
+      [cara, 'held'],
     ],
   })!
   assert.equal(two, 'away 3')
   // Machines that have a shared folder open have it too, if they are here.
-  const folder = { ...scene(90_000), copies: 1, named: [ben], answers: [], open: [anna, cleo] }
+  const folder = { ...scene(90_000), copies: 1, named: [ben], answers: [], open: [anna, cara] }
   assert.equal(counted(folder), 'away 3')
-  assert.equal(counted({ ...folder, away: new Map([ben, cleo].map((peer) => [peer, 90_000])) }), 'away 2')
+  assert.equal(counted({ ...folder, away: new Map([ben, cara].map((peer) => [peer, 90_000])) }), 'away 2')
 })
 
 test('one that went away before it had everything has no copy, and neither has anybody if none is here', () => {
@@ -164,7 +164,7 @@ test('one that went away before it had everything has no copy, and neither has a
     away,
   })!
   assert.equal(left, 'away 1')
-  assert.equal(counted({ named: [ben, cleo], away: new Map([...away, [cleo, 90_000]]) }), 'away 0')
+  assert.equal(counted({ named: [ben, cara], away: new Map([...away, [cara, 90_000]]) }), 'away 0')
 })
 
 test('a folder that two machines have open, and nobody else could keep, lacks nothing while one of them sleeps', () => {

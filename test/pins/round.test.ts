@@ -16,6 +16,8 @@ import { ringOf, viewOf } from '../../src/placement/ring.ts'
 import { dagOf } from '../exchange/dags.ts'
 import { VirtualClock } from '../twins/clock.ts'
 
+const copyLog = { around: (_events, change) => change() }
+
 test('what a driver decided is not written over a record that has changed since', async () => {
   const cid = dagOf({ leaves: 1 }).root.toString()
   const pin: Pin = { cid, sizeBytes: 1, wishes: [], ended: [], holders: [] }
@@ -35,6 +37,7 @@ test('what a driver decided is not written over a record that has changed since'
     },
     clock: systemClock,
     log: silentLog,
+    copyLog,
   } as unknown as RoundDeps
   const request = { key: driven.key, pin: new Uint8Array(), others: 0, from: [], again: false }
   const round = new Map([
@@ -69,6 +72,7 @@ test('when a member that was hoped to have room again has none, the pin is looke
     peers: { ask: async () => ({ progress: [{ state: answers.pop(), doneBytes: 0 }] }) },
     clock,
     log: silentLog,
+    copyLog,
   } as unknown as RoundDeps
   const seen: string[][] = []
   const request = { key: driven.key, pin: new Uint8Array(), others: 0, from: [], again: false }
@@ -193,6 +197,7 @@ function driverOf({ zones, clock, answer, isFollowed = false }: DriverOptions) {
     passed: { expiredBeforeMs: (periodMs) => -periodMs },
     upgrades: { outdatedCount: 0, isOutdated: () => false },
     log: silentLog,
+    copyLog,
   }
   const coordinator = new Coordinator(parts as unknown as CoordinatorDeps, { copies: 3 })
   const wish = { id: 'w', by: 'A' as PeerId, copies: 2, expiresMs: undefined, offload: false }

@@ -31,7 +31,7 @@ const expected = {
   'reuses-counters': ['history', 18, 'a file stays until it is replaced'],
   'keeps-old-key': ['rights', 1, 'the keys of a revoked machine open nothing newer'],
   'ignores-read-only': ['rights', 4, 'rejected edits reach nobody'],
-  'counts-unprinted-keys': ['claims', 42, "the restore works if 'risk home' said so"],
+  'counts-unprinted-keys': ['claims', 56, "the restore works if 'risk home' said so"],
   'hides-the-trash': ['claims', 82, "the restore works if 'risk home' said so"],
   'snapshots-no-content': ['claims', 98, 'an acknowledged snapshot keeps its files'],
 }
