@@ -63,8 +63,8 @@ interface Sibling {
   atMs?: number
 }
 
-/** True if a machine was allowed to make a folder private at that time. */
-export type MayConvert = (author: PeerId, atMs: number) => boolean
+/** True if a machine was allowed to make a folder private at that time. `to`: the ID of the private folder. */
+export type MayConvert = (author: PeerId, atMs: number, to: string) => boolean
 
 export function definitionOf(
   record: { key: string; siblings: readonly Sibling[]; context: string },
@@ -75,7 +75,7 @@ export function definitionOf(
   const all = siblings.flatMap(({ value, author, atMs = 0 }) =>
     (value ? decoded(definitions, value) : []).map((one) => ({
       ...{ ...one, author },
-      converted: one.converted && mayConvert(author, atMs) ? one.converted : undefined,
+      converted: one.converted && mayConvert(author, atMs, one.converted.to) ? one.converted : undefined,
     })),
   )
   const converted = all.flatMap((one) => one.converted ?? []).sort((a, b) => (a.to < b.to ? -1 : 1))

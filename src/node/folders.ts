@@ -19,7 +19,7 @@ import { PrivateFolders } from '../folders/private/private-folders.ts'
 import { FolderRecords } from '../folders/records.ts'
 import { Headroom } from '../folders/space/headroom.ts'
 import type { Config } from '../home/config.ts'
-import { levelIn } from '../rights/state.ts'
+import { leftAsAdmin, levelIn } from '../rights/state.ts'
 import { isPrivateId } from '../rights/statement.ts'
 import { blockSpace, type DiskSpace } from '../store/disk-space.ts'
 import type { Store } from '../store/open.ts'
@@ -72,7 +72,12 @@ export async function openFolders(deps: FoldersPorts, components: Components): P
     isWriter: (id, peer) => !isPrivateId(id) || levelIn(ledger.state, id, peer) === 'write',
   }
   const table = store.table('folders')
-  const plainRecords = new FolderRecords(records, (author, atMs) => ledger.wasAdmin(author, atMs))
+  // A clock that was ahead can date a conversion after its author's removal. The private folder in the ledger shows the true order.
+  const plainRecords = new FolderRecords(
+    records,
+    (author, atMs, to) =>
+      ledger.wasAdmin(author, atMs) || (leftAsAdmin(ledger.state, author) && ledger.state.folders.has(to)),
+  )
   await using scope = new Scope()
   const plain = scope.use(
     await Folders.open({

@@ -70,6 +70,12 @@ export function wasOnlyStorage(state: State, peer: PeerId): boolean {
   return !isMember(state, peer) && state.machines?.get(peer)?.memberUntilMs === 0
 }
 
+/** True for a machine that has left or was forgotten, and was an admin for as long as it could read. */
+export function leftAsAdmin(state: State, peer: PeerId): boolean {
+  const { adminUntilMs = 0, memberUntilMs } = state.machines?.get(peer) ?? {}
+  return roleIn(state, peer) === undefined && adminUntilMs > 0 && adminUntilMs === memberUntilMs
+}
+
 /** What a machine may do with a private folder now. */
 export function levelIn(state: State, folder: string, peer: PeerId): Access['level'] {
   const access = state.folders.get(folder)?.readers.get(peer)
