@@ -4,6 +4,7 @@ import { sentenceOf } from '../../base/errors.ts'
 import { Block, codecs } from '../../core/block.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import type { World } from '../peer/world.ts'
+import { destroyedTexts, lacksOnlyDestroyed } from './destroyed.ts'
 import { pairsOf } from './features.ts'
 import { type ClaimsWorkload, type Expected, folder, restoredInto } from './workload.ts'
 
@@ -37,6 +38,7 @@ export async function testClaim(world: World, claims: ClaimsWorkload, claimant: 
   const call = <T>(work: Promise<T>): Promise<T> => cluster.time.until(work, 600_000)
   const lost = kind === 'risk home' || kind === 'kit check' ? claims.house : [claimant]
   const files = claims.expected(kind === 'kit check' ? [claimant] : claims.house)
+  const destroyed = destroyedTexts(claims, claimant)
   const reader = claims.house.find((peer) => !lost.includes(peer) && canRead(claims, claimant, peer))
   history.event(`${claimant.name} is told by '${kind}' that ${lost.map((one) => one.name).join(' and ')} may be lost`)
   const isInTrash =
@@ -57,7 +59,10 @@ export async function testClaim(world: World, claims: ClaimsWorkload, claimant: 
     (reader ? reopen(reader) : restore(claims, survivor, isInTrash)).then(() => undefined, sentenceOf),
   )
   await cluster.time.run(reader ? 30_000 : 0)
-  const lacking = failure ?? (await call(lackingOn(claims, survivor, files, kind !== 'kit check').catch(sentenceOf)))
+  const hasFailed = failure !== undefined && !(await call(lacksOnlyDestroyed(survivor, failure, destroyed)))
+  const lacking = hasFailed
+    ? failure
+    : await call(lackingOn(claims, survivor, files, kind !== 'kit check').catch(sentenceOf))
   judged.check(checkerOf(kind), !lacking, `on ${survivor.name}: ${lacking}`)
   for (const pair of pairsOf(claims.used)) judged.add(pair)
 }

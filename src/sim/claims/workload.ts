@@ -9,7 +9,7 @@ import { lookUp } from '../../operations/mounts/tree.ts'
 import { putObject } from '../buckets/client.ts'
 import { Doors } from '../kits/doors.ts'
 import type { Ticket } from '../peer/environment.ts'
-import { hasDirectory, Machines } from '../peer/machines.ts'
+import { hasDirectory, isLean, Machines } from '../peer/machines.ts'
 import {
   type FolderSpec,
   type Peer,
@@ -46,6 +46,8 @@ export class ClaimsWorkload implements Workload {
   readonly incomplete = new Set<string>()
   /** What a person has on paper, the newest last. */
   readonly papers: { kind: 'kit' | 'key'; key: string }[] = []
+  /** Every text that was written to a lean directory. */
+  readonly leanTexts: string[] = []
   /** The second laptop, once it is admitted. */
   second: { peer: Peer; ticket: Ticket } | undefined
   readonly #files = new Map<Peer, Expected>()
@@ -155,6 +157,7 @@ export class ClaimsWorkload implements Workload {
     const { role, disk } = this.machines.get(peer.name)
     files.set(path, (files.get(path) ?? new Set([undefined])).add(text))
     if (peer === this.laptop) this.used.add(this.features.use)
+    if (text && isLean(role)) this.leanTexts.push(text)
     if (hasDirectory(role)) {
       history.event(`${peer.name} ${what}`)
       return void (text ? disk.write(path, text, { isPrivate: false }) : disk.remove(path))
