@@ -102,8 +102,10 @@ async function entry() {
   if (!has('src/cli/main.ts')) return has(bundle) ? bundle : 'dist/cli/main.js'
   if (!has(bundle)) return 'src/cli/main.ts'
   const { stateOfSources } = await import('./sources.js')
-  const madeFrom = readFileSync(new URL('dist/bundle/made-from', root), 'utf8')
-  return madeFrom === stateOfSources(fileURLToPath(root)) ? bundle : 'src/cli/main.ts'
+  // A build that is running, or was interrupted, has not written this file yet.
+  const stamp = 'dist/bundle/made-from'
+  const isCurrent = has(stamp) && readFileSync(new URL(stamp, root), 'utf8') === stateOfSources(fileURLToPath(root))
+  return isCurrent ? bundle : 'src/cli/main.ts'
 }
 
 /**

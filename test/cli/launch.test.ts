@@ -40,6 +40,7 @@ test('an installed package runs its bundle; a checkout does so only while nothin
 
   await put('src/cli/main.ts', says('source'))
   await put('src/deep/down/one.ts', '')
+  assert.equal(await runs(), 'source', 'the build has not ended')
   await put('dist/bundle/made-from', stateOfSources(top))
   assert.equal(await runs(), 'bundle')
   const changes: [path: string, text: string][] = [
