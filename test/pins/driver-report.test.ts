@@ -22,6 +22,8 @@ interface Scene {
   /** Of members that are away: after how long they are replaced. */
   away?: Map<PeerId, number | undefined>
   unproven?: PeerId[]
+  /** Released before their answers arrived. As for a group, their claims await an audit. */
+  released?: PeerId[]
   /** By the record; default: those that are named and have not answered. */
   proven?: PeerId[]
   /** Members that could hold it. */
@@ -48,6 +50,8 @@ function reported(scene: Scene) {
   const driven = track('pin/one', { pin, context: 'one', isSplit: false })
   for (const [peer, state, doneBytes = 100] of answers)
     noteAnswer(driven, peer, { state, doneBytes, why: undefined } as HolderProgress, 0)
+  driven.released = new Set(scene.released)
+  for (const [peer, answer] of driven.answers) answer.awaitsProof = driven.released.has(peer) && answer.state === 'held'
   const isHeld = target.every((peer) => driven.answers.get(peer)?.state === 'held')
   const coordinator = {
     get: () => driven,
@@ -229,4 +233,22 @@ test('a holder that is about to be named is on its way, and no reason to say tha
   ]
   const scene = { copies: 3, possible: 2, named: [anna], target: [anna, ben], answers }
   assert.deepEqual(states(scene), [`${anna} held`, `${ben} fetching`])
+})
+
+test('a member whose report has crossed its release is not shown as fetching', () => {
+  for (const state of ['fetching', 'held']) {
+    const { holders } = reported({
+      named: [anna],
+      released: [ben],
+      answers: [
+        [anna, 'held'],
+        [ben, state],
+      ],
+    })
+    assert.deepEqual(
+      holders.map(({ peer }) => peer),
+      [anna],
+      state,
+    )
+  }
 })

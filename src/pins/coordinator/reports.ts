@@ -141,8 +141,9 @@ function holderOf(
   if (!answer && presence.isUnresponsive(peer, { hasCopy: false }))
     return { peer, state: 'failing', doneBytes: 0, why: 'it is online, but does not answer requests about pins' }
   if (!answer) return { peer, state: 'asked', doneBytes: 0, why: undefined }
-  // Its report has crossed its release. It is not asked again, so it would seem to be fetching for good.
-  if (answer.state === 'fetching' && tracked.released.has(peer) && !isNamed && !target.includes(peer)) return undefined
+  // Its report has crossed its release. It is neither asked nor audited at once, so it would seem to be fetching for good.
+  const isPending = answer.state === 'fetching' || (answer.awaitsProof && answer.failedAudits === 0)
+  if (isPending && tracked.released.has(peer) && !isNamed && !target.includes(peer)) return undefined
   const { doneBytes, why } = answer
   if (answer.failedAudits > 0)
     return { peer, state: 'failing', doneBytes, why: 'it says that it holds everything, but could not prove it' }
