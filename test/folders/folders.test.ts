@@ -87,7 +87,7 @@ function emptyPool() {
   return {
     groups,
     open: () => set,
-    replicate: () => ({ ...set, worker, isActive: false, onCovered: () => () => {} }),
+    replicate: () => ({ ...set, worker, isActive: false, onCovered: () => () => {}, heldStates: async () => [] }),
     gate: () => handle,
     coordinatedFolders: () => [],
     upgrades: { pending: () => ['B'], isOutdated: () => true },
