@@ -67,8 +67,8 @@ export interface RemoveOptions extends Abortable {
   onChosen?: (() => void) | undefined
   /** For a key that is read strictly: with three or more voters, the write returns before it is copied to the replicas. */
   mayReturnChosen?: boolean | undefined
-  /** Called before a refusal if some of these voters may still have this write as their vote. */
-  onOutvoted?: ((voters: PeerId[]) => void) | undefined
+  /** Called before a refusal if a minority of the voters may still have this write as their vote. */
+  onOutvoted?: (() => void) | undefined
 }
 
 export interface RecoverOptions extends Abortable {
@@ -167,8 +167,8 @@ export interface Votes {
   readAlone(key: string): Found & { hasAllAcknowledged: boolean }
   /** This replica's record with this member's last vote, as a recovery on it alone would find it. */
   readVoted(key: string): Found
-  /** Replaces the votes for writes that have lost, so that no recovery applies one. Throws QUORUM_UNAVAILABLE unless `voters` answer. */
-  eraseOutvoted(key: string, voters: readonly PeerId[], options: Abortable): Promise<void>
+  /** Replaces the votes for writes that have lost, so that no recovery applies one. Throws QUORUM_UNAVAILABLE unless all owners answer. */
+  eraseOutvoted(key: string, options: Abortable): Promise<void>
   /** Moves the vote after a change of presence. Returns the members that this waits for, perhaps none; undefined when it is over. */
   followPresence(options: Abortable): Promise<PeerId[] | undefined>
   /** Names these absent machines, and the commands that end the wait for them. */

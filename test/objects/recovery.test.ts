@@ -132,6 +132,47 @@ test('a race has a definite loser while a voter is off', async (t) => {
   await assert.rejects(world.call(losing), /it exists/)
 })
 
+test('a condition does not fail while a voter that counts as dead may have been passed the write', async (t) => {
+  using world = await started()
+  world[2].cutOff()
+  await world.cluster.time.run(60_000)
+  const { ask } = Peers.prototype
+  const [hasProposed, hasWon] = [Promise.withResolvers(), Promise.withResolvers()]
+  let first = null
+  // To the writer, its own voter has accepted the write. The other two could then have read that vote, and chosen another.
+  t.mock.method(Peers.prototype, 'ask', async function (peer, request, options) {
+    if (request.type === 'propose') first ??= request
+    if (request === first && peer === world[0].peer.peer) return { type: 'done', isDone: true }
+    if (request === first) await Promise.all([hasProposed.resolve(), hasWon.promise])
+    return await ask.call(this, peer, request, options)
+  })
+  const ifAbsent = (present) => assert.ok(!present, 'it exists')
+  const losing = bucketAt(world[0]).put('lock', 'loser', ifAbsent)
+  await world.call(hasProposed.promise)
+  await world.call(bucketAt(world[1]).put('lock', 'winner', ifAbsent))
+  hasWon.resolve()
+  await assert.rejects(world.call(losing), { code: 'QUORUM_UNAVAILABLE' })
+})
+
+test('of two writers that race while a voter is off, one always wins and the other is refused', async () => {
+  using world = await started()
+  world[2].cutOff()
+  await world.cluster.time.run(60_000)
+  const ifAbsent = (present) => assert.ok(!present, 'it exists')
+  for (let lagMs = 0; lagMs < 20; lagMs++) {
+    const put = (at) =>
+      bucketAt(at)
+        .put(`lock${lagMs}`, 'x', ifAbsent)
+        .then(
+          () => 'won',
+          ({ message }) => message,
+        )
+    const first = put(world[0])
+    await world.cluster.time.run(lagMs)
+    assert.deepEqual((await world.call(Promise.all([first, put(world[1])]))).sort(), ['it exists', 'won'])
+  }
+})
+
 test('a salvaged vote never removes the write that won instead', () => {
   const written = (set, id, count) => issue(set, { id, context: versionOf(set) }, { store: '!old', count })
   const ids = ({ siblings }) => siblings.map(({ write }) => write.id)

@@ -29,8 +29,8 @@ export interface Waiting {
   done: PromiseWithResolvers<State>
   refusal?: { error: unknown } | undefined
   isIdle?: boolean
-  /** The voters that may still have a commit that included it and lost. */
-  outvotedAt?: PeerId[]
+  /** It was part of a commit that lost, and that a voter may still have. */
+  isOutvoted?: boolean
 }
 
 export async function decideAll(batch: readonly Waiting[], base: State): Promise<DraftPut[]> {
@@ -49,17 +49,13 @@ export async function decideAll(batch: readonly Waiting[], base: State): Promise
 }
 
 /** A refusal promises that the change is never applied, so `erase` first removes the votes from which a recovery could take it. */
-export async function answerAll(
-  batch: readonly Waiting[],
-  state: State,
-  erase: (voters: PeerId[]) => Promise<void>,
-): Promise<void> {
-  for (const { refusal, outvotedAt, done } of batch)
+export async function answerAll(batch: readonly Waiting[], state: State, erase: () => Promise<void>): Promise<void> {
+  for (const { refusal, isOutvoted, done } of batch)
     if (!refusal) done.resolve(state)
-    else if (!outvotedAt) done.reject(refusal.error)
-  const doubtful = batch.filter(({ refusal, outvotedAt }) => refusal && outvotedAt)
+    else if (!isOutvoted) done.reject(refusal.error)
+  const doubtful = batch.filter(({ refusal, isOutvoted }) => refusal && isOutvoted)
   if (doubtful.length === 0) return
-  const failure = await erase(doubtful.flatMap(({ outvotedAt }) => outvotedAt!)).catch((cause: unknown) => {
+  const failure = await erase().catch((cause: unknown) => {
     const why = `this write raced with another, and not all voters have confirmed the result; try again (${sentenceOf(cause)})`
     return new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause })
   })

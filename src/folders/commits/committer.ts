@@ -173,8 +173,8 @@ export class Committer {
         throw error
       }
       if (draft.state === draft.base || (await this.#commit(draft, accepted, read, signal).catch(explain)))
-        return await answerAll(batch, draft.state, (voters) =>
-          records.votes.eraseOutvoted(registerPrefix + this.view.id, voters, { signal }),
+        return await answerAll(batch, draft.state, () =>
+          records.votes.eraseOutvoted(registerPrefix + this.view.id, { signal }),
         )
       await sleep(clock, random.unit() * commitTimes.contentionMs * Math.min(attempt + 1, 30), signal)
     }
@@ -278,8 +278,8 @@ export class Committer {
       const onChosen = (): void => {
         early = adopt().catch(() => {})
       }
-      const onOutvoted: WriteOptions['onOutvoted'] = (voters) => {
-        for (const one of changes) one.outvotedAt = [...(one.outvotedAt ?? []), ...voters]
+      const onOutvoted = (): void => {
+        for (const one of changes) one.isOutvoted = true
       }
       const options = { signal, onChosen, onOutvoted, mayReturnChosen: true }
       const isEntered = await this.#append(commit, read, options).finally(() => early)

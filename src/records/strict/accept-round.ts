@@ -22,11 +22,11 @@ export class AcceptRounds {
     this.#deps = deps
   }
 
-  /** `isFinal`: nobody waits for the replicas, so voting first would only take longer. */
+  /** `isFinal`: nobody waits for the replicas, so voting first would only take longer. `onRejected` also reports late answers. */
   async run(
     quorum: Quorum,
     proposal: Proposal,
-    { signal, isFinal }: Abortable & { isFinal: boolean },
+    { signal, isFinal, onRejected }: Abortable & { isFinal: boolean; onRejected: () => void },
   ): Promise<Vote<'done'> & { early: EarlyCopies }> {
     const { membership, peers, rings } = this.#deps
     const { epoch } = rings
@@ -42,6 +42,7 @@ export class AcceptRounds {
       const answer = isOwn ? own : peers.ask(peer, request, options)
       if (request === deciding) stored.set(peer, () => isStored(answer))
       const given = await answer
+      if (given.type === 'rejected') onRejected()
       return given.type === 'chosen' ? { type: 'done', isDone: true } : given
     }
     return { ...(await vote(this.#deps, [quorum], ask, 'done', signal)), early: { epoch, stored } }

@@ -1,8 +1,6 @@
 // A strict write as a function from one register value to the next. It remembers its proposals, because another proposer may
 // complete one of them: the write must then succeed without being applied twice.
-
 import { limits } from '../../core/limits.ts'
-import type { PeerId } from '../../core/peer.ts'
 import { mismatch } from '../compare-and-set.ts'
 import { RecordsError, shownKey } from '../errors.ts'
 import { tooManySiblings } from '../replica.ts'
@@ -42,8 +40,8 @@ export function strictWrites({ seen }: SiblingSet, lineage: string): number {
 }
 
 export class Change {
-  /** The voters to which one of its ballots was sent. */
-  readonly sentTo = new Set<PeerId>()
+  /** How often it was sent to a voter that has not rejected it. At zero no voter has it, so no other proposer can pass it on. */
+  possibleVotes = 0
   readonly #rules: Rules
   readonly #request: WriteRequest
   readonly #proposals: { write: Write; value: SiblingSet }[] = []

@@ -76,12 +76,12 @@ export class StrictOperations {
       return outcomeOf(chosen, result)
     }
     if (!isPublished) await this.#publish(key, chosen, { ...asked, level: undefined })
-    if (change.wasProposed) onOutvoted?.([...change.sentTo])
+    if (change.possibleVotes > 0) onOutvoted?.()
     throw result
   }
 
-  async eraseOutvoted(key: string, voters: readonly PeerId[], signal: AbortSignal | undefined): Promise<void> {
-    await this.#proposer.run(key, undefined, signal, voters)
+  async eraseOutvoted(key: string, signal: AbortSignal | undefined): Promise<void> {
+    await this.#proposer.run(key, undefined, signal, { isUnanimous: true })
   }
 
   /** Reads every listed key that has a strict policy strictly. Throws QUORUM_UNAVAILABLE only if the prefix itself has one. */

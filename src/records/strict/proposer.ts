@@ -78,8 +78,8 @@ interface Operation {
   readonly change: Change | undefined
   readonly signal: AbortSignal | undefined
   readonly deadlineMs: number
-  /** If set, these owners and all that are up must accept the value, which replaces any vote that has lost. */
-  readonly erasesAt: readonly PeerId[] | undefined
+  /** Every owner must accept the value, which replaces any vote that has lost. */
+  readonly isUnanimous: boolean
   round: number
   /** A ballot of this operation that too many voters rejected for it ever to be chosen, and the value it was based on. */
   defeated?: Prepared
@@ -104,7 +104,7 @@ export class Proposer {
     key: string,
     change: Change | undefined,
     signal: AbortSignal | undefined,
-    erasesAt?: readonly PeerId[],
+    { isUnanimous = false } = {},
   ): Promise<Chosen> {
     const { layouts, clock, random } = this.#deps
     const operation: Operation = {
@@ -112,10 +112,10 @@ export class Proposer {
       change,
       signal,
       deadlineMs: clock.monotonicMs() + strictTimes.operationMs,
-      erasesAt,
+      isUnanimous,
       round: 0,
     }
-    if (!change && !erasesAt) {
+    if (!change && !isUnanimous) {
       const layout = layouts.current!
       const observed = await this.#observe(operation, layout, null)
       if (observed?.isChosen) return { ...observed, result: observed.value, need: this.#owners(layout, key).need }
@@ -135,10 +135,10 @@ export class Proposer {
 
   /** One ballot. Undefined if it was lost to another proposer or to a new layout. */
   async #attempt(operation: Operation, layout: Layout): Promise<Chosen | undefined> {
-    const { key, change, signal, erasesAt } = operation
+    const { key, change, signal, isUnanimous } = operation
     const { registers, clock } = this.#deps
     // The previous owners keep their votes until the transition ends.
-    if (erasesAt && layout.previous) return undefined
+    if (isUnanimous && layout.previous) return undefined
     const [stamp, quorum] = [stampOf(layout), this.#owners(layout, key)]
     const isFinal = change?.returnsChosen(quorum.owners.length) === true && this.#matchesRing(layout)
     // The writer of a commit has just reached a majority, so its ballot need not be recent.
@@ -152,7 +152,7 @@ export class Proposer {
     const { value, replicated } = observed
     const step = change ? await change.apply(value, replicated, layout.lineage) : { value, result: value }
     // An earlier proposal of this change could still be chosen, unless a higher ballot is.
-    if (observed.isChosen && !change?.wasProposed && !erasesAt) return { ...observed, ...step, need: quorum.need }
+    if (observed.isChosen && !change?.wasProposed && !isUnanimous) return { ...observed, ...step, need: quorum.need }
     const request: Request = {
       type: 'propose',
       stamp,
@@ -162,9 +162,12 @@ export class Proposer {
       isUnprepared: !!prepared,
       decidesIn: undefined,
     }
-    const asked = this.#asked(quorum, erasesAt, isFinal)
-    for (const peer of change?.wasProposed ? asked.owners : []) change!.sentTo.add(peer)
-    const accepted = await this.#accepting.run(asked, request, { signal, isFinal })
+    const asked = isUnanimous ? { ...quorum, need: quorum.owners.length } : isFinal ? this.#withoutDead(quorum) : quorum
+    const countVotes = (count: number): void => {
+      if (change && !(step.result instanceof RecordsError)) change.possibleVotes += count
+    }
+    countVotes(asked.owners.length)
+    const accepted = await this.#accepting.run(asked, request, { signal, isFinal, onRejected: () => countVotes(-1) })
     if (prepared && accepted.rejections.length > quorum.owners.length - quorum.need) operation.defeated = prepared
     if (!this.#isWon(operation, layout, accepted)) return undefined
     this.#prepared.set(key, { stamp, ballot: successor(ballot), value: step.value, atMs: clock.monotonicMs() })
@@ -179,12 +182,10 @@ export class Proposer {
     }
   }
 
-  /** A vote that a recovery would read is not sent to a dead voter, which then need not return before that vote can be erased. */
-  #asked(quorum: Quorum, erasesAt: Operation['erasesAt'], isFinal: boolean): Quorum {
-    if (!erasesAt && !isFinal) return quorum
-    const some = quorum.owners.filter((peer) => seemsUp(this.#deps.membership, peer) || erasesAt?.includes(peer))
-    const owners = some.length >= quorum.need ? some : quorum.owners
-    return { ...quorum, owners, need: erasesAt ? owners.length : quorum.need }
+  /** A dead voter cannot reject a proposal, so a write that was sent to it and lost could not be refused before it returns. */
+  #withoutDead(quorum: Quorum): Quorum {
+    const owners = quorum.owners.filter((peer) => seemsUp(this.#deps.membership, peer))
+    return owners.length >= quorum.need ? { ...quorum, owners } : quorum
   }
 
   #takePrepared(layout: Layout, key: string, ageMostMs: number): Prepared | undefined {

@@ -48,7 +48,7 @@ export function votesOf(deps: VotesDeps): Votes {
     }),
     readVoted: (key) =>
       foundOf(key, withVote(replica.read(key)?.set ?? emptySet, registers.voteOn(key), strictStoreOf(''))),
-    eraseOutvoted: (key, voters, { signal }) => deps.strict.eraseOutvoted(key, voters, signal),
+    eraseOutvoted: (key, { signal }) => deps.strict.eraseOutvoted(key, signal),
     followPresence: ({ signal }) => layoutWorker.followPresence(signal),
     advise: (absent) => absenceAdvice(deps, absent),
     useNames(names) {
