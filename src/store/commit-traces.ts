@@ -2,20 +2,29 @@
 // caller, so on a full disk the traces only bury the log. While a commit runs they are left out; all other output passes.
 
 let commits = 0
-let print = console.error
+let restore = (): void => {}
 
-const filtered: typeof console.error = (...given) => {
-  const [error] = given
-  // Only lmdb's errors have the system's number as their code.
-  const isTrace = given.length === 1 && error instanceof Error && 'code' in error && typeof error.code === 'number'
-  if (!isTrace || commits === 0) print(...given)
+/** Each filter has its own target, because an application may wrap or keep the one that it finds. A frozen console stays as it is. */
+function filterConsole(): () => void {
+  const print = console.error
+  const filtered: typeof print = (...given) => {
+    const [error] = given
+    // Only lmdb's errors have the system's number as their code.
+    const hasNumber = error instanceof Error && 'code' in error && typeof error.code === 'number'
+    const isTrace = given.length === 1 && hasNumber && error.constructor === Error
+    if (!isTrace || commits === 0) print.apply(console, given)
+  }
+  if (Object.isExtensible(console)) Reflect.set(console, 'error', filtered)
+  return () => {
+    if (console.error === filtered) console.error = print
+  }
 }
 
 export function withoutCommitTraces(): Disposable {
-  if (commits++ === 0 && console.error !== filtered) [print, console.error] = [console.error, filtered]
+  if (commits++ === 0) restore = filterConsole()
   return {
     [Symbol.dispose]: () => {
-      if (--commits === 0 && console.error === filtered) console.error = print
+      if (--commits === 0) restore()
     },
   }
 }

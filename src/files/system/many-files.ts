@@ -70,6 +70,9 @@ function perform(task: Task, transfer: ArrayBuffer[] = []): Promise<Done> {
 function begin(): Worker {
   const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
   return new Worker(new URL(`./file-thread.${extension}`, import.meta.url), {
+    // The flags of a host application, such as --input-type or --import, are meant for its own code.
+    execArgv: [],
+    env: { ...process.env, NODE_OPTIONS: '' },
     resourceLimits: { maxYoungGenerationSizeMb: 1 },
   })
 }
