@@ -4,10 +4,10 @@
 //   - a block written or touched after the start has the new generation and stays;
 //   - a block under a lease that was open at the start has at least that lease's generation and stays, even if the lease ends
 //     meanwhile, because its pin may come too late for the marking;
-//   - any other block stays only if it is marked, was recently read by a mount, may be below a lost node, or was rescued
+//   - any other block stays only if it is marked or loose, was recently read by a mount, may be below a lost node, or was rescued
 //     after the loss of the catalog.
 //
-// A block counts as held for the cluster if a held root reaches it, or a lease for held content protects it.
+// A block counts as held for the cluster if it is loose, a held root reaches it, or a lease for held content protects it.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
@@ -18,6 +18,7 @@ import type { Listed } from './catalog.ts'
 import { ownBytesOf } from './entry.ts'
 import type { GcRoots, Root } from './gc-roots.ts'
 import { storeLimits } from './limits.ts'
+import type { LooseBlocks } from './loose-blocks.ts'
 import { Marking, type MarkingDeps } from './marking.ts'
 import { seededHash } from './marks.ts'
 import type { RecentBlocks } from './recent-blocks.ts'
@@ -35,6 +36,7 @@ export interface Collected {
 export interface CollectDeps extends MarkingDeps {
   files: BlockFiles
   pins: GcRoots
+  loose?: Pick<LooseBlocks, 'keeps'>
   recent?: Pick<RecentBlocks, 'keeps'>
   /** The generation of the oldest lease; undefined if there is none. */
   oldestLease: () => number | undefined
@@ -43,7 +45,7 @@ export interface CollectDeps extends MarkingDeps {
 }
 
 export interface CollectOptions extends Abortable, Reporting {
-  /** The user has asked for it. Only then are blocks deleted whose roots were lost with a catalog. */
+  /** The user has asked for it. Only then are loose blocks deleted, and those whose roots were lost with a catalog. */
   isOrdered?: boolean
 }
 
@@ -176,10 +178,12 @@ class Sweep {
     const { catalog, count } = this.#deps
     const isMarked = this.#marking.isMarked(key)
     if (!isMarked && entry.since <= this.#marking.protectedUpTo) return 'keep'
-    const isKept = isMarked || this.#deps.recent?.keeps(key)
+    const isLoose = this.#deps.loose?.keeps(key) === true
+    const isKept = isMarked || isLoose || this.#deps.recent?.keeps(key)
     if (!isKept && entry.generation < this.#threshold && !catalog.isHeld(key)) return 'delete'
     const { held } = entry
-    const isHeld = this.#marking.isHeld(key) || (held?.isLeased === true && held.generation >= this.#threshold)
+    const isHeld =
+      isLoose || this.#marking.isHeld(key) || (held?.isLeased === true && held.generation >= this.#threshold)
     if (count && isHeld !== catalog.countsAsHeld(entry)) return isHeld ? 'set held' : 'clear held'
     return isKept ? 'keep' : 'keep for lease'
   }

@@ -42,6 +42,7 @@ import { type Garbage, GarbageEstimate } from './garbage.ts'
 import { GcRoots } from './gc-roots.ts'
 import { StoreLease } from './lease.ts'
 import { storeTimes } from './limits.ts'
+import { LooseBlocks } from './loose-blocks.ts'
 import { PassingReader } from './passing.ts'
 import { ReadableBlocks } from './readable.ts'
 import { StoreReferences } from './references.ts'
@@ -98,6 +99,7 @@ export async function openStore(deps: StoreDeps, { directory, wasUsed }: StorePl
 export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly pins: GcRoots
   readonly cache: Cache
+  readonly loose: LooseBlocks
   readonly aliases: Aliases
   readonly disks: Disks
   readonly diskChanges: DiskChanges
@@ -140,6 +142,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     this.#linksOf = deps.linksOf
     this.cache = new Cache({ catalog, clock: deps.clock, collect: () => this.gc({ signal: this.#closing.signal }) })
     this.aliases = new Aliases(this.table('aliases'), () => catalog.pause())
+    this.loose = new LooseBlocks(catalog)
     this.#garbage = new GarbageEstimate(catalog)
     this.pins = new GcRoots({ catalog, clock: deps.clock })
     this.references = new StoreReferences({ catalog, clock: deps.clock, userFiles: deps.userFiles ?? diskUserFiles })
@@ -258,8 +261,10 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       await adoptOrphans(deps, options)
       const [count, { recent }] = [jointCount(this.#counters), this.cache]
       if (options.isOrdered) recent.shrinkTo(0)
-      const { blocks, bytes, kept, incomplete } = await this.#garbage.collect(() =>
-        recent.during(() => collect({ ...deps, count, recent }, options)),
+      const { blocks, bytes, kept, incomplete } = await this.loose.during(options.isOrdered === true, () =>
+        this.#garbage.collect(() =>
+          recent.during(() => collect({ ...deps, count, recent, loose: this.loose }, options)),
+        ),
       )
       this.cache.isFull = false
       await tidyClones(deps, options)
