@@ -156,9 +156,11 @@ const house: Record<string, Room> = {
   webdav: { floor: 9, imports: adapted, vendors: [...words, 'node:*', 'sax', 'mime'] },
   bench: { floor: 9, imports: 'below', vendors: [...words, 'node:*', 'libp2p', '@libp2p/*'] },
   // Runs in a browser, and knows the peer only by its API.
-  page: { floor: 10, imports: [], vendors: ['preact', 'preact/hooks', 'htm/preact', 'uplot', 'uqr'] },
-  cli: { floor: 10, imports: 'below', vendors: [...words, 'commander', 'cli-progress', 'uqr', 'node:*'] },
-  '': { floor: 11, imports: 'below', vendors: [] },
+  page: { floor: 11, imports: [], vendors: ['preact', 'preact/hooks', 'htm/preact', 'uplot', 'uqr'] },
+  servers: { floor: 10, imports: 'below', vendors: ['node:crypto'] },
+  library: { floor: 11, imports: 'below', vendors: [...words, ...disk, 'node:os', 'node:stream', 'node:util/types'] },
+  cli: { floor: 11, imports: 'below', vendors: [...words, 'commander', 'cli-progress', 'uqr', 'node:*'] },
+  '': { floor: 12, imports: 'below', vendors: [] },
 }
 
 const inSource = (sources: Source[]) => sources.filter(({ path }) => folderOf(path) !== undefined)
@@ -174,7 +176,7 @@ export function floors(sources: Source[]): Finding[] {
       if (path === undefined) return []
       const other = folderOf(path)
       if (other === own) return []
-      const below = other !== undefined && (house[other]?.floor ?? 10) < room.floor
+      const below = other !== undefined && (house[other]?.floor ?? 12) < room.floor
       const allowed = room.imports === 'below' ? below : below && room.imports.includes(other!)
       if (allowed) return []
       return [

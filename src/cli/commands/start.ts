@@ -1,13 +1,10 @@
 // `potluck start`: a peer in the foreground, until SIGINT, SIGTERM or `potluck stop`. It opens the peer and its API, says in one line that
 // it is ready, and on the way out closes both in order.
 
-import { hkdfSync } from 'node:crypto'
 import { existsSync, fstatSync } from 'node:fs'
 import { systemClock } from '../../base/clock.ts'
-import { sentenceOf } from '../../base/errors.ts'
 import { leave } from '../../base/leave.ts'
 import { type LogForm, lineLog, logForms } from '../../base/log.ts'
-import { systemRandom } from '../../base/random.ts'
 import { Scope } from '../../base/scope.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { times } from '../../core/times.ts'
@@ -17,19 +14,14 @@ import { type Config, keepFlags, parseSetting, showSetting } from '../../home/co
 import { settingWarning } from '../../home/config-warnings.ts'
 import { exitCodes, NodeError } from '../../home/errors.ts'
 import { isTaken } from '../../home/lock.ts'
-import { version } from '../../home/version.ts'
-import { serveDevices } from '../../http/devices/serve.ts'
-import type { RoutingServer } from '../../http/routing-server.ts'
-import type { ApiServer } from '../../http/server.ts'
-import type { Sessions } from '../../http/sessions.ts'
 import type { LocalPeer } from '../../operations/local-peer.ts'
-import type { RoutingIndex } from '../../operations/routing-index.ts'
+import { openProtocols } from '../../servers/protocols.ts'
+import { openHubIndex, openServers } from '../../servers/servers.ts'
 import { openRunningPage, showPage } from '../browser.ts'
 import { type Context, Interrupted } from '../context.ts'
 import { define, type Register } from '../define.ts'
 import { loaded } from '../loaded.ts'
 import { type Output, visible } from '../output.ts'
-import { openProtocols } from '../protocols.ts'
 
 export const registerStart: Register = (parent) =>
   define(parent, {
@@ -119,7 +111,6 @@ async function start(
   const stop = new AbortController()
   const signal = AbortSignal.any([context.signal, stop.signal])
   const { openPeer } = await import('../../operations/open.ts')
-  const { openApiServer } = await import('../../http/server.ts')
   const log = lineLog('info', (line) => output.say(line), {
     form,
     now: () => new Date(systemClock.nowMs()).toISOString(),
@@ -129,32 +120,20 @@ async function start(
   if (!wasStarted) log.info(createdText(home.path, isNew, peer.settings))
   peer.shutDown = async () => stop.abort(new Interrupted('request'))
   await using scope = new Scope()
+  const deps = { peer, home, log, scope }
   // Before the flags are saved, so that one that cannot work is not.
-  const protocols = await openProtocols({ peer, log, scope }, flags)
+  const protocols = await openProtocols(deps, peer.settings, flags)
   await saveFlags(context, flags, peer)
-  const token = Buffer.from(systemRandom.bytes(32)).toString('base64url')
-  const index = peer.routing
-  const { api, 'api.published': published } = peer.settings
-  const page = { links: peer.page, sessions: await sessionsOf(home) }
-  const { rpc } = peer
-  const served = { published, token, version, index, page, rpc, hosts: () => peer.settings }
-  await using server = await openApiServer(peer, { ...hostPort(api), ...served })
-  peer.page.address = server.address
-  await using hub = peer.settings.hub ? await openIndex(index, peer.settings.routing) : undefined
-  await using gateway = await openReading(peer, token, output)
-  await using _links = gateway && (await serveLinks(peer, { gateway, server, output }))
-  // Who listens on all addresses answers at this one too.
-  peer.page.gateway = gateway?.address.replace('//0.0.0.0:', '//127.0.0.1:')
-  await serveDevices(peer)
-  await home.writeApi({ address: server.address, token, pid: process.pid })
+  const routing = peer.settings.hub ? await openHubIndex(deps) : null
+  const { api, gateway } = await openServers(deps, peer.settings)
   if (await home.exposesKeys()) log.warn(exposedText(home.path))
   const { peerId = '', addresses = [] } = peer.identity()
   const ready = {
     peerId,
     addresses,
-    api: server.address,
+    api: api!.address,
     gateway: gateway?.address ?? null,
-    routing: hub?.address ?? null,
+    routing,
     ...protocols.addresses,
     page: peer.page.link(),
     home: home.path,
@@ -163,13 +142,13 @@ async function start(
   const people = [
     `${peer.settings.name} is ready: peer ${peerId}`,
     ...addresses.map((address) => `  ${address}`),
-    `API ${server.address}, home ${home.path}`,
+    `API ${ready.api}, home ${home.path}`,
     ...(gateway ? [readingText(gateway, peer.page.gateway)] : []),
     ...protocols.lines,
     isLogged(form)
       ? "see it in a browser: 'potluck ui'"
       : `see it in a browser: ${ready.page} (once; later 'potluck ui')`,
-    ...(hub ? [`this is a hub: it answers light clients at ${hub.address}/routing/v1`] : []),
+    ...(routing ? [`this is a hub: it answers light clients at ${routing}/routing/v1`] : []),
   ]
   await output.result(ready, people.join('\n'))
   if (peer.settings.network === 'open' && peer.settings.bootstrap.length === 0)
@@ -177,7 +156,7 @@ async function start(
   if (opens) await showPage(output, peer.page.link())
   output.names = peer.machineNames
   loaded()
-  await runUntilStopped({ home, output, signal }, peer, token)
+  await runUntilStopped({ output, signal }, peer)
 }
 
 function exposedText(path: string): string {
@@ -202,11 +181,7 @@ async function saveFlags({ home, output }: Context, flags: Partial<Config>, peer
   }
 }
 
-async function runUntilStopped(
-  { home, output, signal }: Pick<Context, 'home' | 'output' | 'signal'>,
-  peer: LocalPeer,
-  token: string,
-): Promise<void> {
+async function runUntilStopped({ output, signal }: Pick<Context, 'output' | 'signal'>, peer: LocalPeer): Promise<void> {
   // It may have been told to stop while it was starting.
   const told = new Promise<void>((resolve) => {
     if (signal.aborted) resolve()
@@ -220,7 +195,6 @@ async function runUntilStopped(
     process.stderr.write(`${visible('potluck: stopped without waiting for the last connections')}\n`)
     leave(failure ? exitCodes.failed : late ? exitCodes.timedOut : exitCodes.done)
   })
-  await home.removeApi({ token })
   if (failure) throw failure
   // Being told to stop is how it ends well; a time that was up is told as by every other command.
   if (late) throw signal.reason
@@ -238,53 +212,4 @@ function isLogged(form: LogForm): boolean {
 function readingText({ showsContent }: Gateway, address: string | undefined): string {
   if (showsContent) return `content for browsers: ${address}/ipfs/CID`
   return `links for everybody who reaches this machine: 'potluck link' makes one, and ${address} serves it`
-}
-
-/** Browsers that were let in stay so when the peer is started anew: their passes follow from its identity. */
-async function sessionsOf(home: Context['home']): Promise<Sessions> {
-  const { Sessions } = await import('../../http/sessions.ts')
-  const identity = (await home.readSecret('identity.key')) ?? systemRandom.bytes(32)
-  return new Sessions(new Uint8Array(hkdfSync('sha256', identity, '', 'potluck page', 32)), systemClock)
-}
-
-/** Opens the gateway. A peer goes on without one: others count on what it keeps. */
-async function openReading(peer: LocalPeer, token: string, output: Output): Promise<Gateway | undefined> {
-  const { openGateway } = await import('../../gateway/server.ts')
-  const { reading, routing, links, settings } = peer
-  const { network, gateway } = settings
-  try {
-    const served = { ...hostPort(gateway), network, token }
-    const opened = await openGateway(
-      { reading, routing, links, thumbnails: peer.thumbnails, clock: systemClock },
-      served,
-    )
-    peer.opening.servedAt(opened.address)
-    return opened
-  } catch (error) {
-    output.say(`there is no gateway for browsers: ${sentenceOf(error)}`)
-    return undefined
-  }
-}
-
-/** Links are also served on the API's port, and to the home network if `links.home` is set. */
-async function serveLinks(
-  { opening, settings }: LocalPeer,
-  { gateway, server, output }: { gateway: Gateway; server: ApiServer; output: Output },
-): Promise<AsyncDisposable> {
-  server.serveLinks(gateway.answerLink)
-  await opening.home.start(gateway.listenAtHome, settings['links.home']).catch((error) => output.say(sentenceOf(error)))
-  return opening.home
-}
-
-/** Serves the index of a hub, and tells connected peers where. */
-async function openIndex(index: RoutingIndex, address: string): Promise<RoutingServer> {
-  const { openRoutingServer } = await import('../../http/routing-server.ts')
-  const server = await openRoutingServer({ index, clock: systemClock }, hostPort(address))
-  index.servedAt(server.port)
-  return server
-}
-
-function hostPort(text: string): { host: string; port: number } {
-  const [host = '', port = ''] = text.split(/:(?=\d+$)/)
-  return { host, port: Number(port) }
 }

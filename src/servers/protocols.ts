@@ -10,21 +10,29 @@ const adapters = {
   webdav: { what: 'WebDAV', load: async () => (await import('../webdav/server.ts')).openWebdav },
 }
 
-type Protocol = keyof typeof adapters
+export type Protocol = keyof typeof adapters
+
+export async function openProtocol(
+  protocol: Protocol,
+  peer: LocalPeer,
+  options: { address: string; log: Log },
+): Promise<{ address: string } & AsyncDisposable> {
+  return await (await adapters[protocol].load())(peer, options)
+}
 
 /** Throws only for a listener that a flag asks for. A peer goes on without a saved one: others count on what it keeps. */
 export async function openProtocols(
   { peer, log, scope }: { peer: LocalPeer; log: Log; scope: Scope },
+  wanted: Partial<Config>,
   flags: Partial<Config>,
 ): Promise<{ addresses: Record<Protocol, string | null>; lines: string[] }> {
   const addresses: Record<Protocol, string | null> = { s3: null, webdav: null }
-  const wanted = { s3: peer.settings.s3, webdav: peer.settings.webdav }
   const lines: string[] = []
   for (const protocol of Object.keys(adapters) as Protocol[]) {
-    const [{ what, load }, address] = [adapters[protocol], wanted[protocol]]
+    const [{ what }, address] = [adapters[protocol], wanted[protocol]]
     if (!address) continue
     try {
-      addresses[protocol] = scope.use(await (await load())(peer, { address, log })).address
+      addresses[protocol] = scope.use(await openProtocol(protocol, peer, { address, log })).address
       lines.push(`${what} at ${addresses[protocol]}; 'potluck key create NAME' makes the credentials`)
     } catch (error) {
       if (flags[protocol]) throw error
