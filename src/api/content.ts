@@ -36,6 +36,12 @@ export const keeping = {
 
 export type KeepOptions = ObjectOf<typeof keeping>
 
+export const copiesReport = {
+  copies: optional(count('requested replicas; present only for cluster pins')),
+  held: optional(count('members that hold a complete replica')),
+  note: optional(text('explanation if the request cannot be fully met yet')),
+}
+
 const added = object({
   cid: text(),
   path: text('the path as given; `-` for a stream'),
@@ -44,9 +50,7 @@ const added = object({
   skipped: count("entries skipped: pipes, sockets, devices and the peer's home directory"),
   hidden: count('entries left out because their names begin with a dot'),
   misnamed: count('files and folders left out because their names are not UTF-8'),
-  copies: optional(count('requested replicas; present only for cluster pins')),
-  held: optional(count('members that hold a complete replica')),
-  note: optional(text('explanation if the request cannot be fully met yet')),
+  ...copiesReport,
 })
 export type Added = TypeOf<typeof added>
 
@@ -68,6 +72,14 @@ const entry = object({
   type: text(),
 })
 export type Entry = TypeOf<typeof entry>
+
+const stat = object({
+  cid: text(),
+  type: word(['file', 'directory', 'symlink', 'node'], '`node` is anything that is not UnixFS, such as a record'),
+  size: nullable(count(), 'content bytes; null for directories and nodes'),
+  local: flag('every block is on this machine'),
+})
+export type Stat = TypeOf<typeof stat>
 
 export const addresses = (description?: string) => list(text(), description)
 
@@ -147,6 +159,14 @@ export const contentOperations = {
     gives: 'many',
     result: entry,
   }),
+  stat: operation({
+    path: 'stat',
+    summary: 'Show the type and size of content, and whether all of it is on this machine',
+    allows: 'read',
+    positional: byRef,
+    options: { offline: optional(flag('ask no other machine')) },
+    result: stat,
+  }),
   find: operation({
     path: 'find',
     summary: 'Find providers of content',
@@ -176,4 +196,5 @@ export const contentOperations = {
 export type AddOptions = OptionsOf<typeof contentOperations.add>
 export type GetOptions = OptionsOf<typeof contentOperations.get>
 export type CatOptions = OptionsOf<typeof contentOperations.cat>
+export type StatOptions = OptionsOf<typeof contentOperations.stat>
 export type ImportOptions = OptionsOf<typeof contentOperations.importCar>

@@ -98,6 +98,7 @@ export const nameOperations = {
     summary: 'Stream changes to names until the request is closed',
     allows: 'read',
     positional: byPrefix,
+    options: { initial: optional(flag('begin with the present values')) },
     gives: 'watch',
     result: name,
   }),

@@ -1,9 +1,11 @@
 // All that a peer can do, in one table. A new command is a row here, a method of the peer in src/operations/local-peer.ts, and a
 // file in src/cli/commands; the HTTP API, its description and the client of the commands come from the row.
+
 import { alertOperations } from './alerts.ts'
 import { serviceOperations } from './autostart.ts'
 import { clusterOperations } from './cluster.ts'
 import { contentOperations } from './content.ts'
+import { dagOperations } from './dag.ts'
 import { diskOperations } from './disks.ts'
 import { eventOperations } from './events.ts'
 import { folderOperations } from './folders.ts'
@@ -27,6 +29,7 @@ export const operations = {
   ...eventOperations,
   wait,
   setup,
+  dag: dagOperations,
   names: nameOperations,
   folders: folderOperations,
   keys: keyOperations,

@@ -72,6 +72,11 @@ export function optional<T>(value: Schema<T>): OptionalSchema<T> {
   return marked
 }
 
+/** Whether a caller of the library may leave it out. */
+export function mayBeOmitted(value: Schema): boolean {
+  return optionals.has(value)
+}
+
 /** Whether a request may leave it out. Never a path: the peer would take its own working folder, which means nothing to others. */
 function isOptional(value: Schema): boolean {
   return optionals.has(value) && value.format !== absolutePath

@@ -55,6 +55,8 @@ const programGroups: Groups = {
     get: 'fetch a file or directory to disk',
     cat: 'write a file to stdout',
     ls: 'list a directory',
+    stat: 'show the type and size of content',
+    dag: 'store and read records with links',
     find: 'list the peers that provide a CID',
     pin: 'manage pins, which keep content replicated',
     name: 'manage names for content and short texts',

@@ -14,6 +14,7 @@ import { registerBench } from './commands/bench.ts'
 import { registerCar } from './commands/car.ts'
 import { registerCluster } from './commands/cluster.ts'
 import { registerConfig } from './commands/config.ts'
+import { registerDag } from './commands/dag.ts'
 import { registerDisks } from './commands/disks.ts'
 import { registerFolders } from './commands/folders.ts'
 import { registerKeys } from './commands/keys.ts'
@@ -65,6 +66,7 @@ export function program(): Command {
     registerUpkeep,
     registerDisks,
     registerCar,
+    registerDag,
     registerNames,
     registerFolders,
     registerMounts,

@@ -21,6 +21,11 @@ export const keepFlags: [flag: string, explain: string][] = [
   ['--expires <time>', 'unpin after a duration or on a date: 30d, 2027-06-30'],
 ]
 
+export const offloadFlag: [flag: string, explain: string] = [
+  '--offload',
+  'drop the local copy once other members hold all replicas; if they cannot, keep it and exit with code 4',
+]
+
 /** Throws REQUEST_INVALID, TIME_INVALID. */
 export function keepOptions({ copies, wait, expires }: Record<string, unknown>, output?: Output): KeepOptions {
   return {

@@ -123,6 +123,11 @@ export function isSealed({ multihash }: CID): boolean {
   return multihash.code === sealedCode
 }
 
+/** True for the names under which the store has the blocks of private folders. */
+export function isPrivateBlock(cid: CID): boolean {
+  return isSealed(cid) || cid.multihash.code === hiddenCode
+}
+
 /** The digest by multihash code; undefined for hashes that we do not know. */
 export function digestOf(code: number, bytes: Uint8Array): Uint8Array | undefined {
   if (code === identityCode) return bytes.byteLength <= limits.identityBytesMax ? bytes : undefined

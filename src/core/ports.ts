@@ -234,6 +234,8 @@ export interface Channel {
   read(options?: Abortable): Promise<Uint8Array[] | undefined>
   /** Ends our side, after what was written. */
   close(options?: Abortable): Promise<void>
+  /** From now on only `close` ends our side cleanly. For protocols in which the end of the stream is the end of the message. */
+  resetUnlessClosed?(): void
   /** Drops the stream; pending reads and writes reject with the reason. */
   abort(reason: Error): void
 }

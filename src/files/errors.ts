@@ -18,6 +18,7 @@ export type FilesErrorCode =
   | 'PROFILE_UNKNOWN'
   | 'CODEC_UNSUPPORTED'
   | 'DAG_INVALID'
+  | 'VALUE_INVALID'
   | 'ARCHIVES_FULL'
   | 'DAG_TOO_LARGE'
   | 'PATH_NOT_FOUND'

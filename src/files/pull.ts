@@ -20,3 +20,24 @@ export class Source {
     Promise.resolve(this.#iterator.return?.()).catch(() => {})
   }
 }
+
+/** The whole stream in memory; undefined as soon as it exceeds `bytesMax`. */
+export async function readAtMost(
+  pieces: AsyncIterable<Uint8Array>,
+  bytesMax: number,
+  options: Abortable,
+): Promise<Uint8Array | undefined> {
+  const source = new Source(pieces)
+  const read: Uint8Array[] = []
+  let sizeBytes = 0
+  try {
+    for (let piece = await source.next(options); piece; piece = await source.next(options)) {
+      sizeBytes += piece.byteLength
+      if (sizeBytes > bytesMax) return undefined
+      read.push(piece)
+    }
+    return read.length === 1 ? read[0] : Buffer.concat(read)
+  } finally {
+    source.release()
+  }
+}

@@ -59,6 +59,12 @@ export class AllFolders implements AsyncDisposable {
     return route?.folders.get(route.name)
   }
 
+  /** The content of a folder that is open here, without asking anybody. */
+  pictureHere(name: string): { root: CID; space: PrivateFolder | undefined } | undefined {
+    const root = this.get(name)?.state.state.top?.picture
+    return root && { root, space: this.#openRoute(name)?.private }
+  }
+
   /** Throws FOLDER_UNKNOWN. */
   need(name: string): OpenFolder {
     return this.get(name) ?? this.plain.need(name)

@@ -14,6 +14,7 @@ import type { RoutingErrorCode } from '../routing/errors.ts'
 import type { StoreErrorCode } from '../store/errors.ts'
 
 export type NodeErrorCode =
+  | 'ABORTED'
   | 'ACCESS_DENIED'
   | 'ADD_INCOMPLETE'
   | 'ALERT_FAILED'
@@ -194,6 +195,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   OPTION_CONFLICT: [usage, 400],
   PROFILE_UNKNOWN: [usage, 400],
   CODEC_UNSUPPORTED: [failed, 422],
+  VALUE_INVALID: [usage, 400],
   DAG_INVALID: [corrupt, 422],
   ARCHIVES_FULL: [failed, 503],
   DAG_TOO_LARGE: [failed, 422],
@@ -283,6 +285,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   UPGRADE_NEEDED: [failed, 409],
   PINS_UNREACHED: [unavailable, 503],
 
+  ABORTED: [interrupted, 499],
   ACCESS_DENIED: [refused, 403],
   LOGINS_LIMITED: [refused, 429],
   REQUESTS_FULL: [failed, 409],

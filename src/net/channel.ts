@@ -50,6 +50,7 @@ export class StreamChannel implements Channel {
   /** Writes take turns, so that each is one run of bytes. */
   #lastWrite: Promise<void> = Promise.resolve()
   #writesWaiting = 0
+  #isClosing = false
 
   /** Takes over a stream at once: bytes that came early are kept, those that come late are not lost. */
   constructor(
@@ -103,12 +104,19 @@ export class StreamChannel implements Channel {
   async close({ signal }: Abortable = {}): Promise<void> {
     await abortable(this.#lastWrite, signal)
     if (this.#broken) throw this.#broken
+    this.#isClosing = true
     try {
       await this.#stream.close(signal ? { signal } : {})
     } catch (error) {
       signal?.throwIfAborted()
       throw this.#broken ?? broken(error)
     }
+  }
+
+  // When libp2p closes a connection, it first ends all its streams as if they were complete.
+  resetUnlessClosed(): void {
+    const close = this.#stream.close.bind(this.#stream)
+    this.#stream.close = async (options) => (this.#isClosing ? await close(options) : this.abort(connectionLost()))
   }
 
   abort(reason: Error): void {

@@ -35,6 +35,8 @@ export class Belonging implements AsyncDisposable {
   readonly #deps: OnlineDeps
   readonly #stop = new AbortController()
   readonly #appliers = new Map<ConfigKey, (config: Config) => unknown>()
+  /** Each with the function that detaches it from the present online part. */
+  readonly #followers = new Map<(online: Online) => () => void, (() => void) | undefined>()
   #config: Config
   #online: Online | undefined
   /** Ends with the online part. */
@@ -62,6 +64,15 @@ export class Belonging implements AsyncDisposable {
   /** Calls `apply` when this setting is changed. If it throws, the setting keeps its value. */
   onSetting(key: ConfigKey, apply: (config: Config) => unknown): void {
     this.#appliers.set(key, apply)
+  }
+
+  /** Calls `attach` with the online part, now and whenever it is opened again, until the returned function is called. */
+  follow(attach: (online: Online) => () => void): () => void {
+    this.#followers.set(attach, this.#online && attach(this.#online))
+    return () => {
+      this.#followers.get(attach)?.()
+      this.#followers.delete(attach)
+    }
   }
 
   get online(): Online | undefined {
@@ -102,6 +113,7 @@ export class Belonging implements AsyncDisposable {
     this.#session = new AbortController()
     this.#wayOnline = undefined
     this.#failure = undefined
+    for (const attach of this.#followers.keys()) this.#followers.set(attach, attach(this.#online))
     this.#deps.observer?.wake()
   }
 
@@ -308,6 +320,10 @@ export class Belonging implements AsyncDisposable {
   async #close(): Promise<void> {
     const online = this.#online
     this.#online = undefined
+    for (const [attach, detach] of this.#followers) {
+      detach?.()
+      this.#followers.set(attach, undefined)
+    }
     this.#session.abort(new NodeError('STOPPING', 'this peer has joined or left a cluster meanwhile'))
     await online?.[Symbol.asyncDispose]()
   }

@@ -13,7 +13,7 @@ import type { Home } from '../home/home.ts'
 import type { Pins } from '../pins/pins.ts'
 import { blockSpace } from '../store/disk-space.ts'
 import type { Store } from '../store/open.ts'
-import { addContent } from './content.ts'
+import { addContent, type Source } from './content.ts'
 import { OffloadingWriter } from './offloading.ts'
 import {
   copiesAdded,
@@ -35,7 +35,6 @@ export interface AddingDeps {
   collect: () => Promise<unknown>
 }
 
-type Source = string | AsyncIterable<Uint8Array>
 type Options = AddOptions & PinWish & { profile: string; except: string }
 
 interface Stored {

@@ -1,5 +1,6 @@
 // Content for one operation: blocks of the store and, when the peer is online, of whoever provides the root. Without a
 // running peer a block that is not here cannot be had, and the error says so.
+
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
@@ -25,6 +26,7 @@ import type {
 } from '../core/ports.ts'
 import type { Ref } from '../core/ref.ts'
 import { addPath, addStream, discardingWriter } from '../files/add/add.ts'
+import { addEntries, type MemoryEntry } from '../files/add/add-entries.ts'
 import { importCar } from '../files/read/car.ts'
 import { measureDag } from '../files/read/dag.ts'
 import { resolvePath } from '../files/read/resolve.ts'
@@ -48,6 +50,8 @@ export interface Content extends BlockReader, AsyncDisposable {
 export interface ContentDeps {
   store: BlockStore
   online: Online | undefined
+  /** The caller wants only what is here. */
+  offline?: boolean | undefined
   /** Default: the exchange. */
   fetcher?: Fetcher | undefined
 }
@@ -56,8 +60,8 @@ export function contentOf(
   deps: ContentDeps,
   { root, lease, ...options }: FetchOptions & { root: CID; lease: Lease },
 ): Content {
-  const { store, online } = deps
-  if (!online) return offlineContent(store, lease)
+  const { store, online, offline = false } = deps
+  if (!online || offline) return offlineContent(store, lease, offline)
   return new OnlineContent(store, () => (deps.fetcher ?? online.components.exchange).session(root, lease, options))
 }
 
@@ -121,12 +125,12 @@ class OnlineContent implements Content {
   }
 }
 
-function offlineContent(store: BlockStore, lease: Lease): Content {
+function offlineContent(store: BlockStore, lease: Lease, isChosen: boolean): Content {
   const get = async (cid: CID, options?: Abortable & Passing) => {
     try {
       return await store.get(cid, options)
     } catch (error) {
-      if (codeOf(error) !== 'NOT_FOUND') throw error
+      if (isChosen || codeOf(error) !== 'NOT_FOUND') throw error
       const why = `${cid} is not in this store, and no peer is running: start one with 'potluck start'`
       throw new NodeError('NO_PEER', why, { cause: error })
     }
@@ -166,11 +170,14 @@ export async function rootOf(content: Content, ref: Ref, signal: AbortSignal): P
   return ref.path.length === 0 ? ref.root : (await resolvePath(content, ref, { signal })).cid
 }
 
-/** Adds a path of this machine, or a stream. All of it is durable when it resolves. `except` is never taken. */
+/** A path of this machine, a stream, or a directory in memory. */
+export type Source = string | AsyncIterable<Uint8Array> | { directory: AsyncIterable<MemoryEntry> }
+
+/** All of it is durable when it resolves. `except` is never taken. */
 export async function addContent(
   store: Pick<BlockStore, 'writer'>,
   lease: Lease,
-  source: string | AsyncIterable<Uint8Array>,
+  source: Source,
   options: AddOptions & { profile: string; except: string },
 ): Promise<{ cid: CID; dagBytes: number; added: Omit<Added, 'cid'> }> {
   const { hidden = false, ignore = [], reference = false, onlyHash = false, except, signal, onProgress } = options
@@ -188,7 +195,9 @@ export async function addContent(
           preserveMode,
           preserveMtime,
         })
-      : await addStream({ writer }, source, common)
+      : Symbol.asyncIterator in source
+        ? await addStream({ writer }, source, common)
+        : await addEntries({ writer }, source.directory, common)
   await writer.flush({ signal })
   const { cid, dagBytes, sizeBytes: size, blocks, skipped, hidden: leftOut, misnamed } = added
   const path = typeof source === 'string' ? source : '-'

@@ -46,7 +46,8 @@ import type { Online, OnlineDeps } from '../node/online.ts'
 import { add } from './adding.ts'
 import { peerService } from './autostart/autostart.ts'
 import { beforeSnapshot, passOn } from './barrier.ts'
-import { importContent, rootOf, writeContent } from './content.ts'
+import { importContent, rootOf, type Source, writeContent } from './content.ts'
+import { Dag } from './dag.ts'
 import { Devices, wantsPairing } from './devices/devices.ts'
 import { peerDisks } from './disks.ts'
 import { findingInfos } from './findings/verdict.ts'
@@ -76,6 +77,7 @@ import { Lifecycle } from './served/lifecycle.ts'
 import { Uploads } from './served/uploads.ts'
 import { inviteFriend, previewFriend } from './setup/friend.ts'
 import { peerSetup, type SetupDeps } from './setup/setup.ts'
+import { stat } from './stat.ts'
 import { checkup, connectionsOf, type OwnFacts, wholeStatus } from './status.ts'
 import { Thumbnails, type ThumbnailsDeps } from './thumbnails/thumbnails.ts'
 import { peerTrash } from './trash.ts'
@@ -91,10 +93,8 @@ export class LocalPeer implements Peer {
   readonly routing: RoutingIndex
   readonly reading: Reading
   readonly thumbnails: Thumbnails
-  readonly names: PeerNames = peerNames({
-    operations: this.#operations,
-    needOnline: () => this.#needOnline().components,
-  })
+  readonly names: PeerNames
+  readonly dag: Dag
   readonly folders: PeerFolders
   readonly kits: Peer['kits']
   readonly keys: AccessKeys
@@ -144,6 +144,8 @@ export class LocalPeer implements Peer {
     }
     const settings = { config: () => this.#config, online: () => this.#online }
     const ofMounts = { ...parts, ...settings, reading: this.reading, onNews: () => this.#monitor.folderChanged() }
+    this.names = peerNames({ ...parts, follow: this.follow, needOnline: () => this.#needOnline().components })
+    this.dag = new Dag({ ...parts, reading: this.reading, pinning: () => this.#pinning })
     this.mounts = new Mounts(ofMounts)
     this.thumbnails = new Thumbnails({ ...deps, reading: this.reading })
     const uploading = () => ({ served: this.served, uploads: this.uploads })
@@ -192,6 +194,8 @@ export class LocalPeer implements Peer {
     this.ended = deps.store.homeGone.then((error) => this.#end(error))
   }
 
+  readonly follow: Belonging['follow'] = (attach) => this.#belonging.follow(attach)
+
   /** The settings in force. */
   get settings(): Config {
     return this.#belonging.config
@@ -218,7 +222,7 @@ export class LocalPeer implements Peer {
     return { peerId: network.self, addresses: network.addresses() }
   }
 
-  add(source: string | AsyncIterable<Uint8Array>, options: AddOptions = {}): Promise<Added> {
+  add(source: Source, options: AddOptions = {}): Promise<Added> {
     return this.#operations.run(options, async (signal) => {
       if (typeof source === 'string') await requireNoMount(this.#deps, source, 'add a copy that is outside it')
       const collect = () => this.#collect({ signal })
@@ -299,6 +303,8 @@ export class LocalPeer implements Peer {
         yield { name, cid: cid.toString(), size: sizeBytes ?? null, type }
     })
   }
+
+  readonly stat: Peer['stat'] = (ref, options = {}) => stat(this.reading, this.#deps.readable, ref, options)
 
   async *find(ref: string, options: LongOptions = {}): AsyncGenerator<Found> {
     const { findProviders } = this.#needOnline().components

@@ -9,19 +9,22 @@ import { parseRef } from '../core/ref.ts'
 import type { AllFolders } from '../folders/all-folders.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Components } from '../node/assemble.ts'
+import type { Belonging } from '../node/belonging.ts'
 import { requireMember } from '../node/membership.ts'
-import { parsePolicy } from '../records/names.ts'
+import type { OnlineDeps } from '../node/online.ts'
+import { parsePolicy, watchNames } from '../records/names.ts'
 import { ipnsInfo } from '../routing/ipns.ts'
 import type { Operations } from './operations.ts'
 import { type Namers, publishable } from './refs.ts'
 
-export interface NamesDeps {
+export interface NamesDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
+  follow: Belonging['follow']
   operations: Operations
   /** Throws NO_PEER while the peer is offline. */
   needOnline: () => Pick<Components, 'names' | 'ipns' | 'members'>
 }
 
-export function peerNames({ operations, needOnline }: NamesDeps): PeerNames {
+export function peerNames({ operations, needOnline, follow, clock, log }: NamesDeps): PeerNames {
   const needNames = () => requireMember(needOnline()).names
   return {
     publish: (ref, { lifetimeMs, ...options } = {}) =>
@@ -45,7 +48,15 @@ export function peerNames({ operations, needOnline }: NamesDeps): PeerNames {
       operations.run(options, (signal) => needNames().remove(name, { ...given(options), signal })),
     list: (prefix = '', options = {}) =>
       operations.stream(options, (signal) => needNames().list(prefix, { r: options.r, signal })),
-    watch: (prefix = '', options = {}) => operations.stream(options, (signal) => needNames().watch(prefix, { signal })),
+    watch: (prefix = '', options = {}) =>
+      operations.stream(options, (signal) => {
+        needNames()
+        return watchNames(
+          { clock, log, follow: (attach) => follow(({ components }) => attach(components.records)) },
+          prefix,
+          { initial: options.initial, signal },
+        )
+      }),
     history: (name, options = {}) =>
       operations.stream(options, (signal) => needNames().history(name, { r: options.r, signal })),
     policy: (prefix, policy, options = {}) =>
@@ -71,6 +82,14 @@ export function namersOf(
     names: { get: (name, options) => requireMember(components).names.get(name, options) },
     ipns: components.ipns,
   }
+}
+
+/** The same from what this machine has: its replica of the names, and the folders that are open here. */
+export function localNamers({ names }: Pick<Components, 'names'>, folder: NonNullable<Namers['folder']>): Namers {
+  const resolve = (): never => {
+    throw new NodeError('REQUEST_INVALID', 'an IPNS name cannot be resolved offline')
+  }
+  return { folder, names: { get: async (name) => names.peek(name) }, ipns: { resolve } }
 }
 
 /** Throws STILL_NAMED if a name shows this content, or something below it. */

@@ -11,7 +11,7 @@ import { dnslinksIn } from '../home/dnslinks.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Online } from '../node/online.ts'
 import { type Content, contentOf } from './content.ts'
-import { namersOf } from './names.ts'
+import { localNamers, namersOf } from './names.ts'
 import type { Operations } from './operations.ts'
 import { resolveRef } from './refs.ts'
 
@@ -35,6 +35,8 @@ export interface Resolved extends Ref {
 export interface ReadOptions extends LongOptions, Pick<FetchOptions, 'patienceMs'> {
   /** Whoever asks has not shown that it may use this peer, so a CID does not lead into a private folder. */
   isAnonymous?: boolean | undefined
+  /** No other machine is asked. */
+  offline?: boolean | undefined
   /** What the REF means, if the caller knows that already. */
   resolved?: Resolved
 }
@@ -63,7 +65,7 @@ export class Reading {
   /** Throws as `resolveRef` does. */
   async resolve(
     ref: string,
-    { isAnonymous = false, signal }: Abortable & Pick<ReadOptions, 'isAnonymous'>,
+    { isAnonymous = false, offline, signal }: Abortable & Pick<ReadOptions, 'isAnonymous' | 'offline'>,
   ): Promise<Resolved> {
     const online = this.#online()
     const folders = online?.folders
@@ -73,7 +75,14 @@ export class Reading {
       if (root) named = { root, path: [], space: await folders?.privateOf(name, options) }
       return root
     }
-    const namers = online && namersOf(online.components, folders && { picture })
+    const localPicture = async (name: string): Promise<CID | undefined> => {
+      const here = folders?.pictureHere(name)
+      if (here) named = { ...here, path: [] }
+      return here?.root
+    }
+    const namers =
+      online &&
+      (offline ? localNamers(online.components, localPicture) : namersOf(online.components, folders && { picture }))
     const resolved = await resolveRef(ref, namers, { signal, dnslinks: this.dnslinks })
     if (named?.root === resolved.root) return { ...resolved, space: named.space }
     // Looking for it among the plain content would tell other machines its CID.
@@ -116,12 +125,12 @@ export class Reading {
   async #open(
     ref: string,
     reason: string,
-    { signal, onProgress, patienceMs, isAnonymous, resolved: given }: ReadOptions,
+    { signal, onProgress, patienceMs, isAnonymous, offline, resolved: given }: ReadOptions,
   ): Promise<{ content: Content; resolved: Resolved } & AsyncDisposable> {
     const isPublishing = publishing.has(reason)
     // The CID of an existing pin means that pin, even if a private folder has the same file.
     const isAboutPin = isPublishing && reason !== 'pin add'
-    const resolved = given ?? (await this.resolve(ref, { signal, isAnonymous: isAnonymous || isAboutPin }))
+    const resolved = given ?? (await this.resolve(ref, { signal, offline, isAnonymous: isAnonymous || isAboutPin }))
     const { root, space } = resolved
     if (space && isPublishing)
       throw new NodeError(
@@ -130,7 +139,7 @@ export class Reading {
       )
     const store = space?.store.readable ?? this.#store
     const lease = store.lease(`${reason} ${ref}`, { isCache: passingReads.has(reason) })
-    const deps = { store, online: this.#online(), fetcher: space?.fetcher }
+    const deps = { store, online: this.#online(), offline, fetcher: space?.fetcher }
     const content = contentOf(deps, { root, lease, signal, onProgress, patienceMs })
     return {
       content,

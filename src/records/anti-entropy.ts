@@ -17,6 +17,7 @@ import type { Readiness } from './readiness.ts'
 import type { Replica } from './replica.ts'
 import type { Rings } from './rings.ts'
 import { expect, syncPartition } from './sync.ts'
+import type { Watchers } from './watchers.ts'
 
 export interface AntiEntropyDeps extends ActivityDeps {
   membership: Membership
@@ -24,6 +25,7 @@ export interface AntiEntropyDeps extends ActivityDeps {
   replica: Replica
   readiness: Readiness
   peers: Peers
+  watchers: Watchers
   random: Random
 }
 
@@ -92,10 +94,13 @@ export class AntiEntropyWorker implements Worker {
    * any change elsewhere. Earlier releases do not report whether they do.
    */
   #noteChanges(peer: PeerId, changes: number | undefined): void {
-    const { membership, rings, activities } = this.#deps
+    const { membership, rings, activities, watchers } = this.#deps
     const owners = membership.view().members.filter(({ capacity }) => capacity > 0)
     const ownsAll = owners.length <= rings.copies && rings.isOwner(0)
-    if (!ownsAll && (changes === undefined || changes !== this.#changes.get(peer))) activities?.members.note()
+    if (!ownsAll && (changes === undefined || changes !== this.#changes.get(peer))) {
+      activities?.members.note()
+      watchers.gaps.tell('possible')
+    }
     this.#changes.set(peer, changes)
   }
 

@@ -35,8 +35,13 @@ interface Page {
   more: boolean
 }
 
-/** Removed keys are included, without a winner. */
-export async function listRecords(deps: ListingDeps, prefix: string, options: ListOptions): Promise<Listed> {
+/** Removed keys are included, without a winner. Those for which `isHidden` holds are marked as stale. */
+export async function listRecords(
+  deps: ListingDeps,
+  prefix: string,
+  options: ListOptions,
+  isHidden?: (key: string, set: SiblingSet) => boolean,
+): Promise<Listed> {
   const { after = '', limit = limits.recordsListed, signal } = options
   const most = Math.min(Math.max(1, limit), limits.recordsListed)
   const request: Request = { type: 'list', prefix, after, limit: most }
@@ -55,7 +60,10 @@ export async function listRecords(deps: ListingDeps, prefix: string, options: Li
   const keys = [...sets.keys()].sort(compareByCodePoint)
   const shown = keys.slice(0, most)
   const next = shown.length < keys.length ? shown.at(-1) : end
-  const entries = shown.map((key) => foundOf(key, sets.get(key)!))
+  const entries = shown.map((key) => ({
+    ...foundOf(key, sets.get(key)!),
+    ...(isHidden?.(key, sets.get(key)!) && { stale: true }),
+  }))
   return { entries, next, unreached, ...(options.withCopies && { copies: copiesIn(pages, sets) }) }
 }
 

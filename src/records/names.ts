@@ -3,8 +3,13 @@
 // what a name may look like and how records are told to people; keeping them is the records' affair.
 import type { NameInfo, NamePolicy, PastValue } from '../api/names.ts'
 import type { Abortable } from '../base/abort.ts'
-import { Lru } from '../base/lru.ts'
+import type { Clock } from '../base/clock.ts'
+import type { Log } from '../base/log.ts'
+import { Scope } from '../base/scope.ts'
+import { runWorkers } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
+import { type ChangeSource, Changes } from './changes.ts'
+import { keyFault } from './encoding.ts'
 import { RecordsError } from './errors.ts'
 import type { Records } from './records.ts'
 import type {
@@ -79,36 +84,14 @@ export class Names {
     let after: string | undefined
     do {
       const page = await this.#records.list(prefix + start, { r, signal, ...(after !== undefined && { after }) })
-      for (const found of page.entries) yield infoOf({ ...found, acks: 0, wanted: 0 })
+      for (const found of page.entries) yield listed(found)
       after = page.next
     } while (after !== undefined)
   }
 
-  /** Every new version of names that begin with the prefix, until the signal aborts or the caller stops. */
-  async *watch(start: string, { signal }: Abortable = {}): AsyncGenerator<NameInfo> {
-    // A reader that is slow misses versions in between; the last one of a name it misses only when very much has changed.
-    const changed = new Lru<string, Found>(limits.watchedBytes, weightOfFound)
-    let wake = Promise.withResolvers<void>()
-    const stop = this.#records.watch(prefix + start, (found) => {
-      changed.set(found.key, found)
-      wake.resolve()
-    })
-    const onAbort = () => wake.resolve()
-    signal?.addEventListener('abort', onAbort, { once: true })
-    try {
-      while (!signal?.aborted) {
-        await wake.promise
-        wake = Promise.withResolvers<void>()
-        for (const [key, found] of changed) {
-          changed.delete(key)
-          yield infoOf({ ...found, acks: 0, wanted: 0 })
-        }
-      }
-      signal.throwIfAborted()
-    } finally {
-      stop()
-      signal?.removeEventListener('abort', onAbort)
-    }
+  /** The value in this member's replica, which may be outdated or absent. */
+  peek(name: string): NameInfo {
+    return listed(this.#records.peek(keyOf(name)))
   }
 
   /** Replaced values, newest first: as many as the replicas keep. */
@@ -116,6 +99,29 @@ export class Names {
     for (const { value, author, atMs } of await this.#records.history(keyOf(name), options))
       yield { name, value: value ? textOf(value) : null, author, at: timeOf(atMs) }
   }
+}
+
+interface WatchDeps {
+  clock: Clock
+  log: Log
+  /** Attaches to the peer's records, now and after each join, until the returned function is called. */
+  follow(attach: (records: ChangeSource) => () => void): () => void
+}
+
+/** The changes of names that begin with `start`, from the first call of `next` on. Throws KEY_INVALID. */
+export async function* watchNames(
+  { clock, log, follow }: WatchDeps,
+  start: string,
+  { initial, signal }: { initial: boolean | undefined; signal: AbortSignal },
+): AsyncGenerator<NameInfo> {
+  const keys = prefix + start.normalize('NFC')
+  if (keyFault(keys) !== undefined) throw new RecordsError('KEY_INVALID', `no name can begin with ${shown(start)}`)
+  await using scope = new Scope()
+  const changes = new Changes(clock, keys)
+  scope.defer(follow((records) => changes.attach(records)))
+  if (initial) for await (const found of changes.present(signal)) yield listed(found)
+  runWorkers(scope, { clock, log }, [changes])
+  for (;;) yield listed(await changes.take(signal))
 }
 
 /** Throws NAME_NOT_FOUND for a name without a value. */
@@ -189,8 +195,8 @@ function infoOf(found: Found & { acks: number; wanted: number; older?: string[] 
   }
 }
 
-function weightOfFound({ siblings }: Found): number {
-  return siblings.reduce((sum, { value }) => sum + (value?.byteLength ?? 0), 1_024)
+function listed(found: Found): NameInfo {
+  return infoOf({ ...found, acks: 0, wanted: 0 })
 }
 
 function written({ key, version, siblings, acks, wanted, older }: PutResult): NameInfo {

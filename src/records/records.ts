@@ -23,7 +23,7 @@ import { Gossip, type News } from './gossip.ts'
 import { GroupCommitTable } from './group-commit.ts'
 import { HandOffWorker } from './hand-off.ts'
 import { HintDelivery } from './hint-delivery.ts'
-import { historyOf } from './listing.ts'
+import { historyOf, listRecords } from './listing.ts'
 import { Peers } from './peers.ts'
 import { Ticker } from './quorum-call.ts'
 import { Readiness } from './readiness.ts'
@@ -47,6 +47,7 @@ import type {
   GetOptions,
   GetResult,
   Listed,
+  ListedVersions,
   ListOptions,
   LocalRecord,
   PastWrite,
@@ -63,7 +64,7 @@ import type {
 } from './types.ts'
 import { Verifier } from './verifier.ts'
 import { emptySet, type Version, versionOf, type Write } from './version.ts'
-import { Watchers } from './watchers.ts'
+import { type Gap, Watchers } from './watchers.ts'
 
 const protocol = '/potluck/records/1.0.0'
 const writeIdBytes = 12
@@ -156,6 +157,7 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
       hints.wake()
       catchUp.wake()
       layoutWorker.wake({ view })
+      storage.watchers.gaps.tell('likely')
     }),
   )
   const all = { ...components, coordinator, handOff, catchUp, reconfigurer, layoutWorker }
@@ -284,6 +286,27 @@ export class Records implements AsyncDisposable {
   /** Calls back with every new version of keys that begin with `prefix`, once each; the returned function stops that. */
   watch(prefix: string, listener: (found: Found) => void): () => void {
     return this.#components.watchers.add(prefix, listener)
+  }
+
+  /** Calls back when `watch` may have missed versions; the returned function stops that. */
+  onGap(listener: (gap: Gap) => void): () => void {
+    return this.#components.watchers.gaps.add(listener)
+  }
+
+  /** A page of what the replicas have, with removals and without a vote. Plain writes under a strict policy are marked as stale. */
+  async listVersions(prefix: string, options: ListOptions): Promise<ListedVersions> {
+    const { membership, watchers, rings } = this.#components
+    const page = await listRecords(this.#components, prefix, options, watchers.isHidden)
+    return {
+      ...page,
+      isComplete: page.unreached.length === 0 && rings.earlier.length === 0,
+      isWorthRepeating: page.unreached.some((peer) => membership.member(peer)?.liveness === 'alive'),
+    }
+  }
+
+  /** What this replica has of a key, without asking anybody. */
+  peek(key: string): Found {
+    return foundOf(key, this.#components.replica.read(key)?.set ?? emptySet)
   }
 
   isOwner(key: string): boolean {

@@ -236,3 +236,10 @@ export interface RecordsStatus {
   /** This peer was invited, and has not heard of any other member yet. */
   hasMetNobody: boolean
 }
+
+export interface ListedVersions extends Listed {
+  /** A key that is not listed does not exist. */
+  isComplete: boolean
+  /** A member that seems to be here did not answer. */
+  isWorthRepeating: boolean
+}

@@ -1,5 +1,6 @@
 // Who wants to hear of new versions, and what they have heard: each version is told once, in whatever way this peer learns of
 // it, and never an older one after a newer. What was told is remembered for some keys; past that a version may be told twice.
+import { Listeners } from '../base/listeners.ts'
 import type { Log } from '../base/log.ts'
 import { Lru } from '../base/lru.ts'
 import { limits } from '../core/limits.ts'
@@ -9,7 +10,11 @@ import type { Rules } from './rules.ts'
 import type { Found } from './types.ts'
 import { type SiblingSet, sameVersion, versionOf, weightOf } from './version.ts'
 
+/** Versions may have gone unreported: `likely` when members come or go, `possible` when any record changes elsewhere. */
+export type Gap = 'likely' | 'possible'
+
 export class Watchers {
+  readonly gaps: Listeners<Gap>
   readonly #rules: Rules
   readonly #listeners: PrefixListeners
   readonly #told = new Lru<string, SiblingSet>(limits.recordsToldBytes, weightOf)
@@ -17,6 +22,7 @@ export class Watchers {
   isHidden: (key: string, set: SiblingSet) => boolean = () => false
 
   constructor(deps: { log: Log; rules: Rules }) {
+    this.gaps = new Listeners(deps.log, 'gaps')
     this.#rules = deps.rules
     this.#listeners = new PrefixListeners(deps.log)
   }

@@ -10,7 +10,7 @@ import { addEach } from '../../operations/add-each.ts'
 import { requireName } from '../../records/names.ts'
 import { define, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
-import { copiesText, keepFlags, keepOptions } from '../pin-text.ts'
+import { copiesText, keepFlags, keepOptions, offloadFlag } from '../pin-text.ts'
 
 interface AddFlags {
   reference?: boolean
@@ -32,10 +32,7 @@ export const registerAdd: Register = (parent) =>
     summary: "add and replicate files or directories, and print a CID for each; '-' reads stdin",
     flags: [
       ...keepFlags,
-      [
-        '--offload',
-        'drop the local copy once other members hold all replicas; if they cannot, keep it and exit with code 4',
-      ],
+      offloadFlag,
       ['--reference', 'reference the files in place instead of copying them (they must not change)'],
       ['--profile <name>', 'unixfs-v1-2025 (default), or unixfs-v0-2015 to match the CIDs of older Kubo releases'],
       ['--name <name>', 'point this cluster-wide name at the added content; requires a single path'],

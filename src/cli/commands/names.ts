@@ -67,9 +67,11 @@ export const registerNames: Register = (parent) => {
     name: 'watch',
     args: '[prefix]',
     summary: 'print changes to names that begin with a prefix, until interrupted',
+    flags: [['--initial', 'print the present values first']],
     examples: ['potluck name watch', 'potluck --json name watch team/ | while read -r change; do …; done'],
-    action: onPeer(async ({ peer, output, signal }, [prefix = '']) => {
-      for await (const info of peer.names.watch(prefix, { signal })) await output.result(info, line(info))
+    action: onPeer(async ({ peer, output, signal }, [prefix = ''], flags) => {
+      const initial = flags.initial as true | undefined
+      for await (const info of peer.names.watch(prefix, { initial, signal })) await output.result(info, line(info))
     }),
   })
   define(name, {

@@ -1,4 +1,4 @@
-// `potluck get`, `cat`, `ls` and `find`: content out of the store, or from whoever has it.
+// `potluck get`, `cat`, `ls`, `stat` and `find`: content out of the store, or from whoever has it.
 import { resolve } from 'node:path'
 import { lastName } from '../../core/ref.ts'
 import { formatSize, formatTime, parseSize } from '../../core/units.ts'
@@ -11,6 +11,7 @@ export const registerRead: Register = (parent) => {
   registerGet(parent)
   registerCat(parent)
   registerLs(parent)
+  registerStat(parent)
   registerFind(parent)
 }
 
@@ -114,6 +115,21 @@ const registerLs: Register = (parent) =>
           `${entry.cid}  ${(entry.size === null ? '-' : formatSize(entry.size)).padStart(10)}  ${name}`,
         )
       }
+    }),
+  })
+
+const registerStat: Register = (parent) =>
+  define(parent, {
+    name: 'stat',
+    args: '<ref>',
+    summary: 'show the CID, type and size of content, and whether all of it is on this machine',
+    flags: [['--offline', 'ask no other machine; fail if the content is unknown here']],
+    examples: ['potluck stat bafy…/notes.txt', 'potluck --json stat bafy… --offline'],
+    action: onReadingPeer('stat', async ({ peer, output, signal }, [ref = ''], flags) => {
+      const stat = await peer.stat(ref, { offline: flags.offline === true, signal })
+      const size = stat.size === null ? '' : `, ${formatSize(stat.size)}`
+      const where = `${stat.local ? 'complete' : 'not complete'} on this machine`
+      await output.result(stat, `${stat.cid}  ${stat.type}${size}, ${where}`)
     }),
   })
 

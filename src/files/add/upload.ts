@@ -1,9 +1,11 @@
 // An upload is a sequence of files, directories and links with paths. It becomes one DAG for each top-level entry, or one for all
 // if it is wrapped, with the CIDs that Kubo gives. Nothing is read from this machine's disk, and nothing is flushed.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { inlineBytes } from '../../core/block.ts'
 import type { BlockWriter } from '../../core/ports.ts'
+import type { Reporting } from '../../core/progress.ts'
 import { FilesError } from '../errors.ts'
 import { attributeBytes, type KeptAttributes } from '../unixfs/attributes.ts'
 import { putDirectory } from '../unixfs/change-directory.ts'
@@ -25,7 +27,7 @@ export type UploadEntry = {
   | { type: 'directory' }
 )
 
-export interface UploadOptions extends Abortable {
+export interface UploadOptions extends Abortable, Reporting {
   profile: Profile
   wrap: boolean
   keepsEmptyDirectories: boolean
@@ -39,6 +41,7 @@ export interface UploadOptions extends Abortable {
 export interface UploadRoot {
   name: string
   cid: CID
+  sizeBytes: number
   dagBytes: number
   blocks: number
 }
@@ -108,12 +111,13 @@ class Upload {
     this.#addRoot(name, await this.#putDirectory(run, directory, name), run)
   }
 
-  #addRoot(name: string, { cid }: Part, { dagBytes, blocks }: AddRun): void {
-    this.roots.push({ name, cid, dagBytes, blocks })
+  #addRoot(name: string, { cid }: Part, { sizeBytes, dagBytes, blocks }: AddRun): void {
+    this.roots.push({ name, cid, sizeBytes, dagBytes, blocks })
   }
 
   #newRun(): AddRun {
-    return new AddRun(this.#writer, { profile: this.#options.profile, signal: this.#options.signal })
+    const { profile, signal, onProgress } = this.#options
+    return new AddRun(this.#writer, { profile, signal, onProgress })
   }
 
   #newDirectory(attributes = this.#options.attributes): Directory {

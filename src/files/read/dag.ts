@@ -137,6 +137,8 @@ function onceEach<Given>({
 }
 
 function below(block: Block, depth: number): Item[] {
+  // A chain of records is as deep as it is long.
+  if (block.cid.code === codecs.dagCbor) return linksOf(block).map((cid) => ({ cid, depth }))
   if (depth > limits.dagDepthMax)
     throw new FilesError('DAG_INVALID', `block ${block.cid} is more than ${limits.dagDepthMax} levels below its root`)
   return linksOf(block).map((cid) => ({ cid, depth: depth + 1 }))

@@ -1,5 +1,6 @@
 // From a REF to what it names, one name at a time: through directories, HAMTs (a few blocks, however many entries) and
 // maps and lists of dag-cbor and dag-json. Symbolic links are content and are not followed.
+
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { type Block, codecs } from '../../core/block.ts'
@@ -10,6 +11,7 @@ import type { Link } from '../unixfs/dag-pb.ts'
 import { nameHash, slotAt, slotDigits } from '../unixfs/hamt.ts'
 import { dataIn } from '../unixfs/links.ts'
 import { unixfsOf } from '../unixfs/unixfs.ts'
+import { valueOfBlock } from '../unixfs/values.ts'
 import { type ContentType, contentOf } from './list.ts'
 
 export interface Resolved {
@@ -34,6 +36,22 @@ export async function resolvePath(reader: BlockReader, ref: Ref, options: Aborta
     depth += used
   }
   return { cid: block.cid, block, way, ...contentOf(unixfsOf(block)) }
+}
+
+/** The record that a REF names, or a value inside one. Throws as `resolvePath` does, except for PATH_TO_VALUE. */
+export async function resolveValue(reader: BlockReader, ref: Ref, options: Abortable): Promise<unknown> {
+  let block = await reader.get(ref.root, options)
+  for (let depth = 0; depth < ref.path.length; ) {
+    const parent = formatRef({ root: ref.root, path: ref.path.slice(0, depth) })
+    const step =
+      block.cid.code === codecs.dagPb
+        ? await follow(reader, block, ref, depth, options)
+        : descend(valueOfBlock(block), ref.path.slice(depth), parent)
+    if ('value' in step) return step.value
+    block = await reader.get(step.cid, options)
+    depth += step.used
+  }
+  return valueOfBlock(block)
 }
 
 /** The link that the next names lead to, and how many names that took. */
@@ -86,7 +104,15 @@ async function findInShards(
 }
 
 function followValue(block: Block, names: string[], parent: string): { cid: CID; used: number } {
-  let value = dataIn(block)
+  const step = descend(dataIn(block), names, parent)
+  if ('cid' in step) return step
+  const why = `${[parent, ...names].join('/')} is a value inside ${block.cid}, not content of its own`
+  throw new FilesError('PATH_TO_VALUE', why)
+}
+
+/** Follows names inside a value, up to the first link. */
+function descend(start: unknown, names: string[], parent: string): { cid: CID; used: number } | { value: unknown } {
+  let value = start
   for (const [index, name] of names.entries()) {
     if (typeof value !== 'object' || value === null || value instanceof Uint8Array || !Object.hasOwn(value, name))
       throw notFound(`there is no '${name}' in ${[parent, ...names.slice(0, index)].join('/')}`)
@@ -94,8 +120,7 @@ function followValue(block: Block, names: string[], parent: string): { cid: CID;
     const cid = CID.asCID(value)
     if (cid) return { cid, used: index + 1 }
   }
-  const why = `${[parent, ...names].join('/')} is a value inside ${block.cid}, not content of its own`
-  throw new FilesError('PATH_TO_VALUE', why)
+  return { value }
 }
 
 function notFound(sentence: string): FilesError {

@@ -2,7 +2,7 @@
 // and no caller reaches a private folder.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
-import { hiddenCode, isSealed } from '../../core/block.ts'
+import { isPrivateBlock } from '../../core/block.ts'
 import { formatRef, parseRef, type Ref } from '../../core/ref.ts'
 import { type Resolved, resolvePath } from '../../files/read/resolve.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -23,7 +23,7 @@ export async function resolveIpfsPath({ deps, caller, signal }: RpcContext, path
     signal,
     isAnonymous: caller.keyId !== undefined,
   })
-  if (space || isSealed(resolved.root) || resolved.root.multihash.code === hiddenCode)
+  if (space || isPrivateBlock(resolved.root))
     throw new NodeError('REQUEST_INVALID', 'private folders are not available through this API')
   return resolved
 }

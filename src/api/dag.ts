@@ -1,0 +1,33 @@
+// Operations on records with links. They are stored as DAG-CBOR, and travel as DAG-JSON, in which a link is `{ "/": CID }`.
+// The library takes and returns the values themselves (library.ts).
+import { byRef, contentOperations, copiesReport, keeping } from './content.ts'
+import { type OptionsOf, operation, positional } from './operation.ts'
+import { bytes, object, optional, type TypeOf, text } from './schema.ts'
+
+const stored = object({ cid: text(), ...copiesReport })
+export type DagStored = TypeOf<typeof stored>
+
+export const dagOperations = {
+  put: operation({
+    path: 'dag/put',
+    summary: 'Store a value as DAG-CBOR, and pin it with everything that it links to',
+    allows: 'write',
+    positional: positional<[json: AsyncIterable<Uint8Array>]>({ json: bytes('the value as DAG-JSON') }),
+    body: 'json',
+    options: {
+      ...keeping,
+      offload: contentOperations.add.options.offload,
+      label: optional(text('label in pin listings')),
+    },
+    result: stored,
+  }),
+  get: operation({
+    path: 'dag/get',
+    summary: 'Read a record, or a value inside one, as DAG-JSON',
+    allows: 'read',
+    positional: byRef,
+    gives: 'bytes',
+  }),
+}
+
+export type DagPutOptions = OptionsOf<typeof dagOperations.put>

@@ -1,0 +1,34 @@
+// `potluck dag`: records with links, read and written as DAG-JSON. They are stored as DAG-CBOR.
+import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
+import { keepFlags, keepOptions, offloadFlag } from '../pin-text.ts'
+import { sourceAt } from '../source.ts'
+
+export const registerDag: Register = (parent) => {
+  const dag = parent.command('dag').description('store and read records with links')
+  define(dag, {
+    name: 'put',
+    args: '[file]',
+    summary: 'store a DAG-JSON value from a file or stdin, replicate it with what it links to, and print its CID',
+    flags: [...keepFlags, offloadFlag],
+    examples: [
+      'potluck dag put post.json --wait 2',
+      `echo '{"title": "Beach", "photo": {"/": "bafy…"}}' | potluck dag put`,
+    ],
+    action: onPeer(async ({ peer, output, signal }, [file = '-'], flags) => {
+      const options = { ...keepOptions(flags, output), offload: flags.offload === true }
+      const stored = await peer.dag.put(await sourceAt(file), { ...options, signal, onProgress: output.progress })
+      await output.result(stored, stored.cid)
+      if (stored.note) output.say(stored.note)
+    }),
+  })
+  define(dag, {
+    name: 'get',
+    args: '<ref>',
+    summary: 'print a record as DAG-JSON; a path selects a value inside it, and follows links',
+    examples: ['potluck dag get bafy…', 'potluck dag get bafy…/previous/title'],
+    action: onReadingPeer('dag get', async ({ peer, output, signal }, [ref = '']) => {
+      for await (const bytes of peer.dag.get(ref, { signal })) await output.bytes(bytes)
+      await output.bytes(Buffer.from('\n'))
+    }),
+  })
+}
