@@ -1,7 +1,7 @@
 // Builds `dist`: the library with its type declarations, and the bundle that the command runs. `npm run check` checks the types.
 // `--no-types` omits the declarations, which take most of the time and which the command does not need.
 import { execFileSync } from 'node:child_process'
-import { readdirSync, rmSync } from 'node:fs'
+import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { installFuse } from './fuse.js'
 import { root } from './npm.js'
@@ -13,6 +13,10 @@ installFuse()
 rmSync(join(root, 'dist'), { recursive: true, force: true })
 for (const args of [compile, ['tools/bundle.js']])
   execFileSync(process.execPath, args, { cwd: root, stdio: ['ignore', 2, 2] })
+
+// Node.js can require an ES module, but TypeScript does not know that with `"module": "node16"`.
+writeFileSync(join(root, 'dist/index.cjs'), "module.exports = require('./index.js')\n")
+if (hasTypes) writeFileSync(join(root, 'dist/index.d.cts'), "// @ts-ignore\nexport * from './index.js'\n")
 
 // Only dist/index.js can be imported, so the declarations that it does not lead to would just take space in every installation.
 const list = [

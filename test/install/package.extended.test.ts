@@ -1,5 +1,6 @@
 // What is made from a checkout: the README's test line, the tarball, a git URL, the library and the single executable.
 // The versions of npm and Node.js vary between the tests. The main job runs once with the package and once with the executable.
+
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { cp, glob, lstat, mkdir, readdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises'
@@ -8,6 +9,7 @@ import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import manifest from '../../package.json' with { type: 'json' }
 import { globalPath } from '../../tools/npm.js'
+import { noClients } from '../library/clients/load.ts'
 import { noFuse } from '../mount/fuse.ts'
 import { giveToUser } from '../twins/ordinary-user.ts'
 import {
@@ -127,6 +129,20 @@ test('a typed library from the tarball with npm 10 and Node.js 24, within the si
   t.diagnostic(`${packages} packages, ${Math.ceil(megabytes)} MB`)
   assert.ok(packages <= maxPackages, `${packages} packages`)
   assert.ok(megabytes <= maxMegabytes, `${megabytes} MB`)
+})
+
+test('publint and attw accept the tarball', { skip: noClients }, async () => {
+  const bin = join(root, 'test/library/clients/node_modules/.bin')
+  await run(join(bin, script('publint')), ['run', tarball, '--strict'])
+  await run(join(bin, script('attw')), [tarball])
+})
+
+test('the library can be required, and gives an old Node.js one sentence', async () => {
+  const project = join(home, 'tarball user')
+  const program = "require('potluck').createPeer({ temporary: true }).then((peer) => peer.close())"
+  type(`node --input-type=commonjs --eval "${program}"`, await userWith({ npm: 10, node: 24 }), project)
+  const { output } = attempt(`node --eval "import('potluck')"`, await userWith({ npm: 12, node: 22 }), project)
+  assert.match(output, /Error: potluck needs Node.js 24 or newer, and this is 22/)
 })
 
 test('a package without its own Node.js prints the command that downloads one', { skip: isWindows }, async () => {

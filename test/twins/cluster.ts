@@ -9,6 +9,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { seededRandom } from '../../src/base/random.ts'
 import { Home } from '../../src/home/home.ts'
 import { createPeer } from '../../src/index.ts'
+import { partsOf } from '../../src/library/open.ts'
 import { decodeSecrets } from '../../src/net/secrets/secrets.ts'
 import { openPeer } from '../../src/operations/open.ts'
 import { deadlineMs, until } from './until.ts'
@@ -33,6 +34,17 @@ function filesIn(directory) {
   return entries.filter((entry) => entry.isFile()).map(({ parentPath, name }) => join(parentPath, name))
 }
 
+/** Calls go through the library, as an application's do. Tests also reach the parts that it hides. */
+function withWiring(shown, local) {
+  return new Proxy(shown, {
+    get(_, key) {
+      if (['keys', 'links', 'mounts', 'overview'].includes(key)) return withWiring(shown[key], local[key])
+      if (key in shown) return shown[key]
+      return typeof local[key] === 'function' ? local[key].bind(local) : local[key]
+    },
+  })
+}
+
 export class Machine {
   peer
   id
@@ -43,8 +55,9 @@ export class Machine {
   }
 
   async start() {
-    const local = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
-    this.peer = await createPeer({ home: this.at('home'), ...local, ...this.settings })
+    const local = { listen: ['/ip4/127.0.0.1/tcp/0'], routing: '127.0.0.1:0', mdns: false, upnp: false }
+    const peer = await createPeer({ home: this.at('home'), ...local, ...this.settings })
+    this.peer = withWiring(peer, partsOf(peer).local)
     this.id = (await this.peer.status()).peerId
   }
 

@@ -2,9 +2,10 @@
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import test from 'node:test'
+import { libraryOperations } from '../../../src/api/library.ts'
 import { named } from '../../../src/api/operation.ts'
-import { operations } from '../../../src/api/operations.ts'
 import { roles } from '../../../src/core/rights.ts'
+import { rawBlock } from '../../library/peers.ts'
 import { Cluster, type Machine, offline } from '../../twins/cluster.ts'
 
 /** `listed`: as `members`, but a storage machine answers with an empty list. */
@@ -32,6 +33,7 @@ const directory = ({ machine }: Context, name: string) => {
   mkdirSync(machine.at(name), { recursive: true })
   return machine.at(name)
 }
+const block = rawBlock('a block')
 const cancelled = () => [{ signal: AbortSignal.abort({ code: 'CANCELLED' }) }]
 const folder = ({ own }: Context) => [own]
 const ref = ({ cid }: Context) => [cid]
@@ -43,9 +45,24 @@ const rows: Record<string, Row> = {
   get: ['members', ({ cid, machine }) => [cid, { output: machine.at('got') }]],
   cat: ['members', ref],
   ls: ['members', ref, 'NOT_DIRECTORY'],
+  stat: ['members', ref],
+  'dag.put': ['members', ({ own }) => [{ own }]],
+  'dag.get': ['members', ref, 'CODEC_UNSUPPORTED'],
   find: ['members', ref],
   exportCar: ['members', ref],
   importCar: ['members', () => [content('')], 'CAR_INVALID'],
+  addAll: ['members', () => [[]]],
+  'blockstore.put': ['members', () => [block.cid, block.bytes]],
+  'blockstore.putMany': ['members', () => [[block]]],
+  'blockstore.has': ['members', () => [block.cid]],
+  'blockstore.get': ['members', () => [block.cid]],
+  'blockstore.getMany': ['members', () => [[block.cid]]],
+  'blockstore.getAll': ['members'],
+  'blockstore.delete': ['members', () => [block.cid]],
+  'blockstore.deleteMany': ['members', () => [[block.cid]]],
+  'topics.publish': ['members', () => ['news', '']],
+  'topics.subscribe': ['members', () => ['news']],
+  'protocols.dial': ['members', ({ founder }) => [founder.id, '/none'], 'PROTOCOL_UNSUPPORTED'],
   wait: ['all'],
   pinAdd: ['members', ref],
   'status of a REF': ['members', ref],
@@ -83,7 +100,7 @@ const rows: Record<string, Row> = {
   'folders.uploadWrite': ['members', ({ own, cid }) => [own, 'u', cid, 1, 0, content('u')]],
   'folders.uploadCancel': ['members', ({ own, cid }) => [own, 'u', cid, 1]],
   'folders.uploadFinish': ['members', ({ own }) => [own, []]],
-  'folders.settle': ['members', ({ own }) => [own, 'none', 'none'], 'REQUEST_INVALID'],
+  'folders.settle': ['members', ({ own }) => [own, 'none', 'both'], 'FOLDER_PATH_UNKNOWN'],
   'folders.versions': ['members', ({ own }) => [own, 'b']],
   'folders.diff': ['members', ({ own }) => [own, 0]],
   'folders.snapshot': ['members', ({ own }) => [own, 'kept']],
@@ -177,7 +194,7 @@ const rows: Record<string, Row> = {
   stop: ['all'],
 }
 
-const declared = new Map(named(operations).map(({ name, operation }) => [name.join('.'), operation]))
+const declared = new Map(named(libraryOperations).map(({ name, operation }) => [name.join('.'), operation]))
 
 /** 'done', 'empty' for a list without items, or the code of the error. */
 async function outcomeOf(peer: object, key: string, given: unknown[]): Promise<string> {

@@ -1,0 +1,50 @@
+// The methods that only the library has, or has in another form. They are declared like the other operations, so their arguments are
+// checked and tested in the same way, but they have no route. Their types are in src/library/types.ts.
+import { contentOperations, keeping } from './content.ts'
+import { dagOperations } from './dag.ts'
+import { type Gives, type Operation, operation, positional } from './operation.ts'
+import { operations } from './operations.ts'
+import { type Fields, flag, optional, type Schema, text } from './schema.ts'
+
+/** Arguments that JSON does not have. The method checks a `value` itself. */
+export type Kind = 'bytes' | 'block' | 'cid' | 'iterable' | 'entries' | 'value'
+
+const kind = (name: Kind): Schema => ({ 'x-kind': name })
+
+function method(gives: Gives, fields: Fields, options: Fields = {}): Operation {
+  return operation({ path: '', summary: '', allows: 'write', gives, positional: positional(fields), options })
+}
+
+const { offload, profile, pin, label, onlyHash } = contentOperations.add.options
+export const addAllOptions = { ...keeping, offload, profile, pin, label, onlyHash }
+
+const cid = kind('cid')
+const offline = optional(flag())
+
+export const libraryOperations = {
+  ...operations,
+  // A setting also takes its value as a number, a flag or a list.
+  config: method('one', { key: optional(text()), value: optional(kind('value')) }),
+  addAll: method('one', { entries: kind('entries') }, addAllOptions),
+  dag: {
+    put: method('one', { value: kind('value') }, dagOperations.put.options),
+    get: method('one', { ref: text() }),
+  },
+  blockstore: {
+    has: method('one', { cid }),
+    put: method('one', { cid, bytes: kind('block') }),
+    get: method('bytes', { cid }, { offline }),
+    delete: method('one', { cid }),
+    putMany: method('many', { pairs: kind('iterable') }),
+    getMany: method('many', { cids: kind('iterable') }, { offline }),
+    deleteMany: method('many', { cids: kind('iterable') }),
+    getAll: method('many', {}),
+  },
+  topics: {
+    publish: method('one', { topic: text(), data: kind('bytes') }),
+    subscribe: method('watch', { topic: text() }),
+  },
+  protocols: {
+    dial: method('one', { peerId: text(), id: text() }),
+  },
+}

@@ -1,0 +1,12 @@
+// Loads the packages of this directory, which `npm ci --prefix test/library/clients` installs.
+import { existsSync } from 'node:fs'
+
+export const noClients =
+  !existsSync(new URL('./node_modules', import.meta.url)) && "needs 'npm ci --prefix test/library/clients'"
+
+export async function loadHelia() {
+  return Object.assign(
+    {},
+    ...(await Promise.all(['unixfs', 'dag-cbor', 'json'].map((name) => import(`@helia/${name}`)))),
+  )
+}
