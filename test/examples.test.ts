@@ -2,7 +2,7 @@
 // one has to be added here, with the words that show that it did its work.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -31,6 +31,9 @@ const expected: Record<string, { words: RegExp[] }> = {
       /Every step held, in .*\./,
     ],
   },
+  'feed.ts': { words: [/^(post .*\n){4}$/, /1 of the first.*2 of the first/s, /1 of the second.*2 of the second/s] },
+  'file-drop.ts': { words: [/^\/ipfs\/baf\w+\n200 hello, potluck\n206 hello\n206 potluck\n416 \n$/] },
+  'open-network.ts': { words: [/^.*got: hello, everybody\n.*provides it: true\n.*serves: hello, everybody\n$/] },
   'names.ts': {
     words: [
       /^set on (\d) of \1\nthe other reads the same: true\nBe kind\.\ntoo late: VERSION_MISMATCH\nclosed for today\n$/,
@@ -66,28 +69,35 @@ for (const [name, { words }] of Object.entries(expected))
     assert.deepEqual(await readdir(temporary), [])
   })
 
-test('the examples of the library reference run on a fresh home and print what their comments say', {
-  timeout: timeoutMs,
-}, async () => {
-  const page = await readFile(new URL('../docs/reference/library.md', import.meta.url), 'utf8')
-  const example = [...page.matchAll(/```ts\n([\s\S]*?)```/g)].map((match) => match[1]).join('\n')
-  const printed = [...example.matchAll(/console\.log.* \/\/ (.*)/g)].map((match) => match[1])
-  const folder = join(temporary, 'library')
-  await mkdir(join(folder, 'photos'), { recursive: true })
-  await mkdir(join(folder, 'data'))
-  await writeFile(join(folder, 'photos/beach.jpg'), 'sand')
-  // Others may use the usual ports of this machine.
-  const local = { version: 1, listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
-  await writeFile(join(folder, 'data/config.json'), JSON.stringify(local))
-  const library = new URL('../src/index.ts', import.meta.url).href
-  await writeFile(join(folder, 'first.ts'), example.replaceAll("'potluck'", `'${library}'`))
-  const running = promisify(execFile)(process.execPath, ['first.ts'], { cwd: folder, timeout: timeoutMs })
-  const { stdout, stderr } = await running
-  assert.match(stdout, /^beach.jpg 4\n12D3KooW\w+\n/)
-  assert.deepEqual(stdout.trim().split('\n').slice(2), printed)
-  assert.equal(stderr, '')
-  await rm(folder, { recursive: true })
-})
+for (const path of ['README.md', 'docs/library-tutorial.md', 'docs/reference/library.md'])
+  test(`the examples of ${path} run on a fresh home and print what their comments say`, {
+    timeout: timeoutMs,
+  }, async () => {
+    const page = await readFile(new URL(`../${path}`, import.meta.url), 'utf8')
+    const example = [...page.matchAll(/```ts\n([\s\S]*?)```/g)].map((match) => match[1]).join('\n')
+    const printed = [...example.matchAll(/console\.log.* \/\/ (.*)/g)].map((match) => match[1])
+    const folder = join(temporary, 'library')
+    await mkdir(join(folder, 'photos'), { recursive: true })
+    await mkdir(join(folder, 'data'))
+    await writeFile(join(folder, 'photos/beach.jpg'), 'sand')
+    // Others may use the usual ports of this machine.
+    const local = { version: 1, listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
+    await writeFile(join(folder, 'data/config.json'), JSON.stringify(local))
+    const library = new URL('../src/index.ts', import.meta.url).href
+    await symlink(join(examples, '../node_modules'), join(folder, 'node_modules'), 'junction')
+    await writeFile(join(folder, 'first.ts'), example.replaceAll("'potluck'", `'${library}'`))
+    const running = promisify(execFile)(process.execPath, ['first.ts'], { cwd: folder, timeout: timeoutMs })
+    const { stdout, stderr } = await running
+    assert.deepEqual(
+      stdout
+        .trim()
+        .replace(/12D3KooW\w+/, '12D3KooW…')
+        .split('\n'),
+      printed,
+    )
+    assert.equal(stderr, '')
+    await rm(folder, { recursive: true })
+  })
 
 test('the demo takes files of your own, and says which one is missing', { timeout: timeoutMs }, async () => {
   const path = join(temporary, 'my own file')
