@@ -265,6 +265,8 @@ export interface Network {
   connect(target: string | PeerInfo, options?: Abortable): Promise<PeerId>
   /** Opens a stream, dialing if need be; of several protocols the first that the peer speaks. Throws PROTOCOL_UNSUPPORTED, DIAL_FAILED. */
   open(peer: PeerId | PeerInfo, protocols: string[], options?: Abortable): Promise<Channel>
+  /** The streams of a protocol that this peer has opened to another, and that one of the two has not closed yet. */
+  openStreams?(peer: PeerId, protocol: string): number
   /** Serves a protocol; the stream is aborted if the handler throws. Returns the way to stop. */
   handle(
     protocol: string,

@@ -1,6 +1,7 @@
 // Reads the arguments of a call by its declaration, before anything changes. The result is a plain copy with only the declared options,
 // so getters, prototypes and later changes of the caller's objects have no effect.
 
+import { isDate } from 'node:util/types'
 import { CID } from 'multiformats/cid'
 import { keeping } from '../api/content.ts'
 import type { Kind } from '../api/library.ts'
@@ -64,14 +65,19 @@ export function readFields(fields: Fields, given: Options): Options {
 }
 
 function read(schema: Schema, value: unknown, name: string): unknown {
-  if ((value === undefined || value === null) && mayBeOmitted(schema)) return undefined
+  // A choice decides too much to be taken from a null.
+  if ((value === undefined || (value === null && !schema.enum)) && mayBeOmitted(schema)) return undefined
   const choices = (schema.anyOf as Schema[] | undefined) ?? [schema]
   const { items, properties } = choices.find(({ type }) => type === (Array.isArray(value) ? 'array' : 'object')) ?? {}
   if (items) return Array.from(value as unknown[], (item) => read(items as Schema, item, `each of ${name}`))
   if (properties && isOptions(value)) return readFields(properties as Fields, value)
   if (name === 'ref' && isObject(value) && CID.asCID(value)) return cidFrom(value, name).toString()
+  // An unset variable must not stand for the working directory.
+  if (value === '' && schema.format) throw new ArgumentError('REQUEST_INVALID', `${name} must not be empty`)
   // The times of files have fractions.
-  const plain = typeof value === 'number' && name.endsWith('Ms') ? Math.floor(value) : value
+  const isTime =
+    name.endsWith('Ms') && (typeof value === 'number' || (isDate(value) && schema['x-text'] !== 'duration'))
+  const plain = isTime ? Math.floor(Number(value)) : value
   // Unlike a request, a program can give a relative path, Infinity for no limit, and any number of results.
   const lenient = { ...schema, format: undefined, ...(name === 'most' && { minimum: 0, maximum: undefined }) }
   const fault = faultOf(lenient, plain === Infinity ? Number.MAX_SAFE_INTEGER : plain, name)
@@ -97,7 +103,7 @@ function entriesFrom(value: unknown, what: string, signal: AbortSignal): AsyncIt
     if (path.endsWith('/') && content === undefined) return { path: path.slice(0, -1), content }
     return { path, content: contentFrom(content, `the content of '${path.slice(0, 80)}'`, signal) }
   }
-  // The streams of a list are open already, and may fail before their turn.
+  // A list is checked and copied at once.
   const listed = Array.isArray(value) ? Array.from(value, entryFrom) : undefined
   const items = itemsFrom(value, what, signal)
   return (async function* () {

@@ -67,7 +67,7 @@ export function itemsFrom(value: unknown, what: string, signal: AbortSignal): As
   const protocol = [Symbol.asyncIterator, Symbol.iterator].find((name) => hasMethod(value, name))
   if (!protocol || isChunk(value)) throw wrongArgument(what, 'iterable', value)
   const source = value as Record<symbol, () => Iterator<unknown> | AsyncIterator<unknown>>
-  const stream = hasMethod(value, 'on') && hasMethod(value, 'pause') ? (value as Readable) : undefined
+  const stream = nodeStreamIn(value)
   const requireUnread = (): void => {
     const hasEnded =
       Readable.isDisturbed(value as Readable) && isReadable(value as Readable) === false && !stream?.errored
@@ -75,19 +75,39 @@ export function itemsFrom(value: unknown, what: string, signal: AbortSignal): As
       throw new NodeError('REQUEST_INVALID', `${what} has been read already; pass a new stream`)
   }
   requireUnread()
-  // Until reading begins, a failure would crash the process, and a flowing stream would lose chunks. Reading reports the failure.
-  stream?.on('error', () => {})
+  holdErrors(stream)
+  // It would lose chunks until reading begins.
   if (stream?.readableFlowing) stream.pause()
   return (async function* () {
     requireUnread()
-    if (stream || hasMethod(source, 'throw')) consumed.add(source)
-    const iterator = source[protocol]!()
+    const iterator = hasMethod(source, 'getReader') ? readerOf(value as ReadableStream) : source[protocol]!()
+    if (stream || iterator === value) consumed.add(source)
     const next = (): Promise<IteratorResult<unknown>> => abortable(Promise.resolve(iterator.next()), signal)
     try {
       for (let item = await next(); !item.done; item = await next()) yield item.value
     } finally {
       // Not awaited: a source that hangs would not answer this either.
-      Promise.try(() => iterator.return?.()).catch(() => {})
+      Promise.try(async () => iterator.return?.()).catch(() => {})
+      // Destroying an HTTP request would also take the socket for its answer.
+      if (signal.aborted && stream && !('socket' in stream)) stream.destroy()
     }
   })()
+}
+
+/** The stream's own iterator cancels only after a pending read. */
+function readerOf(stream: ReadableStream): { next(): Promise<IteratorResult<unknown>>; return(): Promise<void> } {
+  const reader = stream.getReader()
+  return { next: () => reader.read(), return: () => reader.cancel().finally(() => reader.releaseLock()) }
+}
+
+function nodeStreamIn(value: unknown): Readable | undefined {
+  return hasMethod(value, 'on') && hasMethod(value, 'pause') ? (value as Readable) : undefined
+}
+
+const ignore = (): void => {}
+
+/** A Node.js stream that fails before it is read would crash the process; reading it reports the failure. Takes any argument. */
+export function holdErrors(value: unknown): void {
+  const candidates = Array.isArray(value) ? value.map((entry) => entry?.content ?? entry?.bytes) : [value]
+  for (const candidate of candidates) nodeStreamIn(candidate)?.on('error', ignore)
 }

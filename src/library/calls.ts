@@ -5,7 +5,7 @@ import type { LongOptions, Operation } from '../api/operation.ts'
 import type { Fields } from '../api/schema.ts'
 import { CodedError } from '../base/errors.ts'
 import { readFields, readPositional, splitOptions } from './arguments.ts'
-import { hasMethod, ownCopy } from './bytes.ts'
+import { hasMethod, holdErrors, ownCopy } from './bytes.ts'
 import { abortErrorOf, wrongArgument } from './errors.ts'
 import type { Options } from './options.ts'
 
@@ -78,6 +78,7 @@ class Call {
   prepare(operation: Operation, method: Method, given: unknown[]): () => unknown {
     const { signal } = this.#controller
     try {
+      for (const value of given) holdErrors(value)
       const { first, options } = splitOptions(operation, given)
       const values = readPositional(operation, first, signal)
       const read = { ...readFields(operation.options as Fields, options), ...this.#progressOf(options), signal }

@@ -8,42 +8,35 @@ export type ErrorCode = AnyErrorCode
 /** Every error of potluck is an instance of this class. */
 export abstract class PotluckError extends CodedError<ErrorCode> {
   static override [Symbol.hasInstance](value: unknown): value is PotluckError {
-    return value instanceof CodedError || value instanceof Cancellation
+    return value instanceof CodedError || reasons.get(value as object) === true
   }
 }
 
 type CancellationCode = 'ABORTED' | 'TIMED_OUT'
 
-class Cancellation extends DOMException {
-  constructor(code: CancellationCode, cause: Error) {
-    super(cause.message, cause.name)
-    Object.defineProperties(this, {
-      code: { value: code, enumerable: true },
-      retryable: { value: code === 'TIMED_OUT', enumerable: true },
-      cause: { value: cause },
-    })
-  }
-}
-
 class CancelledError extends CodedError<CancellationCode> {}
 
-/** Reasons that callers have given to `abort`. They are thrown unchanged, so that callers can recognize them. */
-const ownReasons = new WeakSet<object>()
+/** The reasons with which callers' signals have aborted, and whether each has been given a code. */
+const reasons = new WeakMap<object, boolean>()
 
-/** What a call throws when its signal aborts with this reason. */
+/**
+ * What a call throws when its signal aborts. It is the reason itself, which callers compare by identity. A standard one gets a code
+ * in place of its legacy number; a reason of the caller's own stays as it is.
+ */
 export function abortErrorOf(reason: unknown = new DOMException('This operation was aborted', 'AbortError')): unknown {
-  const isStandard = Object.prototype.toString.call(reason) === '[object DOMException]'
-  if (isStandard) return new Cancellation(cancellationCodeOf(reason) ?? 'ABORTED', reason as Error)
-  if (typeof reason === 'object' && reason !== null) ownReasons.add(reason)
+  if (typeof reason !== 'object' || reason === null || reasons.has(reason)) return reason
+  const isStandard = Object.prototype.toString.call(reason) === '[object DOMException]' && Object.isExtensible(reason)
+  reasons.set(reason, isStandard)
+  const code = cancellationCodeOf(reason)
+  for (const [name, value] of isStandard ? Object.entries({ code, retryable: code === 'TIMED_OUT' }) : [])
+    Reflect.defineProperty(reason, name, { value, configurable: true, writable: true })
   return reason
 }
 
 function cancellationCodeOf(error: unknown): CancellationCode | undefined {
   const name = (error as Partial<Error> | null | undefined)?.name
   if (name === 'TimeoutError') return 'TIMED_OUT'
-  return name === 'AbortError' || error instanceof Cancellation || ownReasons.has(error as object)
-    ? 'ABORTED'
-    : undefined
+  return name === 'AbortError' || reasons.has(error as object) ? 'ABORTED' : undefined
 }
 
 /** The code, message, exit code and HTTP status of anything thrown. An error that is not potluck's has the code INTERNAL. */

@@ -19,7 +19,7 @@ const protocolLimits = {
   /** All IDs must fit into libp2p's identify message of 8 KiB, beside potluck's own and the addresses. */
   idCharactersMax: 100,
   handlersMax: 32,
-  /** Of one protocol, from one connection. */
+  /** Of one protocol, to one peer. */
   streamsMax: 64,
 }
 
@@ -35,6 +35,7 @@ interface ProtocolsDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
 export class Protocols {
   readonly #deps: ProtocolsDeps
   readonly #handlers = new Map<string, Disposable>()
+  readonly #dialing = new Set<{ peer: PeerId; id: string }>()
   /** A handler is registered only after the one before it has been removed. */
   readonly #turns = new TurnsByKey<string>()
 
@@ -68,9 +69,22 @@ export class Protocols {
     requireId(id)
     const online = requireTakingPart(this.#deps.needOnline())
     if (peer === online.host.network.self) throw new NetError('DIAL_FAILED', 'a peer cannot dial itself')
+    const dial = { peer, id }
+    const dialing = this.#dialing
+      .values()
+      .filter((other) => other.peer === peer && other.id === id)
+      .toArray().length
+    if (dialing + (online.host.network.openStreams?.(peer, id) ?? 0) >= protocolLimits.streamsMax) {
+      const why = `${protocolLimits.streamsMax} streams of ${id} to this peer are open; one ends when both sides have closed their writable`
+      throw new NodeError('REQUESTS_FULL', why, { retryable: true })
+    }
     requireMayTalkTo(online, peer)
+    this.#dialing.add(dial)
     const addresses = [...(online.components.members.member(peer)?.addresses ?? [])]
-    return streamOf(online, await online.host.network.open({ peer, addresses }, [id], { signal }))
+    return streamOf(
+      online,
+      await online.host.network.open({ peer, addresses }, [id], { signal }).finally(() => this.#dialing.delete(dial)),
+    )
   }
 
   #register(online: Online, id: string, handler: Handler): () => void {
@@ -87,7 +101,9 @@ export class Protocols {
         throw error
       }
     }
-    const handling = this.#turns.run(id, () => admitting.handle(id, protocolLimits, serve))
+    // A stream ends here a little later than at its dialer, which reports the limit more clearly.
+    const streamsMax = 2 * protocolLimits.streamsMax
+    const handling = this.#turns.run(id, () => admitting.handle(id, { streamsMax }, serve))
     handling.catch((error) => log.warn(`${id} is not served: ${sentenceOf(error)}`))
     return () => void this.#turns.run(id, async () => (await handling)()).catch(() => {})
   }

@@ -76,7 +76,7 @@ export interface Undocumented extends Pick<LocalPeer, 'goOnline' | 'machineNames
   readonly overview: Pick<LocalPeer['overview'], 'spaceSamples'>
 }
 
-type Inherited = Declared & Undocumented
+type Inherited = Declared & Undocumented & { [Symbol.asyncDispose](): Promise<void> } & AsyncDisposable
 
 export interface Peer extends Inherited {
   readonly status: Operations['status']
@@ -111,7 +111,6 @@ export interface Peer extends Inherited {
   readonly ended: Promise<Error>
   /** Ends all calls with STOPPING, and frees the home. It may be called twice. */
   close(): Promise<void>
-  [Symbol.asyncDispose](): Promise<void>
 }
 
 export interface CreatePeerOptions extends Partial<Config> {

@@ -67,7 +67,8 @@ export class StreamChannel implements Channel {
     stream.addEventListener('message', this.#onMessage)
     stream.addEventListener('remoteCloseWrite', this.#onEnd)
     stream.addEventListener('close', this.#onClose)
-    if (stream.status !== 'open') this.#break(connectionLost())
+    if (stream.status !== 'open')
+      this.#break(stream.status === 'reset' ? broken({ name: 'StreamResetError' }) : connectionLost())
   }
 
   get protocol(): string {

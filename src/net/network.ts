@@ -137,6 +137,11 @@ export class Libp2pNetwork implements Network {
     }
   }
 
+  openStreams(peer: PeerId, protocol: string): number {
+    const streams = this.#node.getConnections(libp2pPeerId(peer)).flatMap((connection) => connection.streams)
+    return streams.filter((stream) => stream.direction === 'outbound' && stream.protocol === protocol).length
+  }
+
   async handle(
     protocol: string,
     { streamsMax }: HandlerOptions,

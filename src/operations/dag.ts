@@ -1,15 +1,12 @@
 // Records with links. A record is one block of DAG-CBOR, pinned with everything that it links to.
 // The declared operations carry DAG-JSON; the library passes values.
-import type { CID } from 'multiformats/cid'
 import type { DagPutOptions, DagStored } from '../api/dag.ts'
 import type { LongOptions } from '../api/operation.ts'
-import { type Block, isPrivateBlock } from '../core/block.ts'
+import type { Block } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import { readAtMost } from '../files/pull.ts'
 import { resolveValue } from '../files/read/resolve.ts'
-import { linksOf } from '../files/unixfs/links.ts'
 import { blockOfValue, jsonOfValue, valueOfJson, valueTooLarge } from '../files/unixfs/values.ts'
-import { NodeError } from '../home/errors.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { contentOf } from './content.ts'
 import type { Operations } from './operations.ts'
@@ -67,29 +64,17 @@ export class Dag {
   }
 
   async #pin(block: Block, options: DagPutOptions): ReturnType<typeof pinContent> {
-    const { readable: store, needOnline, pinning } = this.#deps
+    const { readable: store, needOnline, pinning, reading } = this.#deps
     const { signal, onProgress } = options
-    const [first, ...others] = this.#plainLinks(block)
+    const [first, ...others] = reading.plainLinks(block)
     using lease = store.lease('dag put')
     if (first) {
       await using content = contentOf({ store, online: needOnline() }, { root: first, lease, signal, onProgress })
-      await content.bringAll!([first, ...others], { signal, linksOf: (linked) => this.#plainLinks(linked) })
+      await content.bringAll!([first, ...others], { signal, linksOf: reading.plainLinks })
     }
     await using writer = store.writer(lease)
     await writer.put(block, { signal })
     await writer.flush({ signal })
     return await pinContent(pinning(), block.cid, options, { signal })
-  }
-
-  /** Looking for a private folder's block among the plain content would tell other machines its CID. */
-  #plainLinks(block: Block): CID[] {
-    const { readable, needOnline } = this.#deps
-    const links = linksOf(block)
-    const hidden = links.find(
-      (cid) => isPrivateBlock(cid) || (!readable.has(cid) && needOnline().folders?.privateWith(cid)),
-    )
-    if (!hidden) return links
-    const why = `${hidden} is in a private folder, so a record cannot link to it; adding the file publishes it unencrypted`
-    throw new NodeError('REQUEST_INVALID', why)
   }
 }

@@ -25,6 +25,7 @@ import { Turns } from '../base/turns.ts'
 import { runWorkers } from '../base/worker.ts'
 import { Activities } from '../core/activities.ts'
 import type { PeerId } from '../core/peer.ts'
+import type { LinksOf } from '../core/ports.ts'
 import { fetchingAndWriting } from '../core/progress.ts'
 import { lastName } from '../core/ref.ts'
 import { times } from '../core/times.ts'
@@ -241,7 +242,11 @@ export class LocalPeer implements Peer {
       requireWish(this.#pinning, options)
       const { cid, info } = await this.reading.run(ref, 'pin add', kept, async (content, resolved, signal) => {
         const { cid } = await resolvePath(content, resolved, { signal })
-        await content.bring(cid, { signal })
+        // Content from elsewhere may include a file that a private folder has too; a block that was put here must not reveal one.
+        const { loose } = this.#deps.store
+        const linksOf: LinksOf = (block) =>
+          loose.keeps(block.cid.multihash.bytes) ? this.reading.plainLinks(block) : this.#deps.linksOf(block)
+        await content.bring(cid, { signal, ...(this.#online && loose.keeps(cid.multihash.bytes) && { linksOf }) })
         const label = calledBy(ref)
         return { cid, info: await pinContent(this.#pinning, cid, { ...options, label }, { signal }) }
       })

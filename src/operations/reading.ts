@@ -1,10 +1,13 @@
 // Reading content by REF, each time as one operation of the peer: what the REF means is found out, a lease keeps what is read from a
 // collection, and blocks that are not here are fetched. It ends with the caller's signal, and when the peer stops.
+
 import type { CID } from 'multiformats/cid'
 import type { LongOptions } from '../api/operation.ts'
 import type { Abortable } from '../base/abort.ts'
+import { type Block, isPrivateBlock } from '../core/block.ts'
 import type { BlockStore, FetchOptions } from '../core/ports.ts'
 import type { Ref } from '../core/ref.ts'
+import { linksOf } from '../files/unixfs/links.ts'
 import type { Space } from '../folders/private/private-folder.ts'
 import type { Config } from '../home/config.ts'
 import { dnslinksIn } from '../home/dnslinks.ts'
@@ -88,6 +91,15 @@ export class Reading {
     // Looking for it among the plain content would tell other machines its CID.
     const space = isAnonymous || this.#store.has(resolved.root) ? undefined : folders?.privateWith(resolved.root)
     return space ? { ...resolved, space } : resolved
+  }
+
+  /** The links of a block that is to be pinned. Looking for a private folder's block would tell other machines its CID. */
+  readonly plainLinks = (block: Block): CID[] => {
+    const [links, folders] = [linksOf(block), this.#online()?.folders]
+    const hidden = links.find((cid) => isPrivateBlock(cid) || (!this.#store.has(cid) && folders?.privateWith(cid)))
+    if (!hidden) return links
+    const why = `${hidden} is in a private folder, so a pin cannot link to it; adding the file publishes it unencrypted`
+    throw new NodeError('REQUEST_INVALID', why)
   }
 
   /** Whether a block can be read without asking anybody. */

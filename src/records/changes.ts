@@ -14,7 +14,7 @@ import type { Found, ListedVersions } from './types.ts'
 import { covers, emptySet, sameVersion } from './version.ts'
 import type { Gap } from './watchers.ts'
 
-export type ChangeSource = Pick<Records, 'watch' | 'onGap' | 'listVersions'>
+export type ChangeSource = Pick<Records, 'get' | 'watch' | 'onGap' | 'listVersions'>
 
 /** The pause after a listing, as a multiple of its duration. In a busy cluster a gap is always `possible`. */
 const pauseFactors: Record<Gap, number> = { likely: 2, possible: 100 }
@@ -64,8 +64,10 @@ export class Changes extends WakeableWorker {
     this.#source = source
     const stopWatching = source.watch(this.#prefix, (found) => {
       // The first listing may have taken this change for an old value.
-      if (this.#seen.get(found.key)?.isDelivered === false) this.#seen.delete(found.key)
-      this.#offer(found)
+      const seen = this.#seen.get(found.key)
+      if (seen?.isDelivered === false) this.#seen.delete(found.key)
+      if (seen?.isDelivered === false && isNewer(seen.version, found.context)) this.#noteGap('likely')
+      else this.#offer(found)
     })
     const stopListening = source.onGap((gap) => this.#noteGap(gap))
     this.#noteGap('likely')
@@ -83,7 +85,9 @@ export class Changes extends WakeableWorker {
     this.#gap = undefined
     for await (const { entries, isComplete } of this.#pages(signal)) {
       if (!isComplete) this.#gap ??= 'likely'
-      for (const found of entries) {
+      for (const listed of entries) {
+        // Under a strict policy, only a strict read tells a value from before the policy from a write that it excludes.
+        const found = listed.stale && this.#source ? await this.#source.get(listed.key, { signal }) : listed
         const unread = this.#unread.get(found.key)
         if (unread && !isNewer(unread.context, found.context)) this.#unread.delete(found.key)
         this.#note(found, true)
@@ -134,7 +138,8 @@ export class Changes extends WakeableWorker {
       hasAll = next === undefined
       for (const found of entries) {
         unlisted.delete(found.key)
-        if (this.#isBaseline && !this.#seen.has(found.key) && !this.#isRecent(found)) this.#note(found, false)
+        const isNotified = this.#seen.has(found.key) || this.#unread.get(found.key) !== undefined
+        if (this.#isBaseline && !isNotified && !this.#isRecent(found)) this.#note(found, false)
         else if (found.stale) continue
         else if (this.#isBaseline) this.#offer(found)
         else await this.#offerInTurn(found, signal)

@@ -1,5 +1,6 @@
 // Blocks that an application has put through the blockstore. They belong to no root, count as held, and outlast automatic collections.
 // Deleting one only withdraws that protection: a collection alone knows whether anything else keeps it.
+
 import type { CID } from 'multiformats/cid'
 import type { PreparedRows, Table, TransactionalTable } from '../core/ports.ts'
 import type { Catalog } from './catalog.ts'
@@ -14,8 +15,10 @@ export class LooseBlocks {
   /** Deleted since the last collection. */
   readonly #deleted: TransactionalTable
   #mayKeepAny: boolean | undefined
+  readonly #oldestLease: () => number | undefined
 
-  constructor(catalog: Catalog) {
+  constructor(catalog: Catalog, oldestLease: () => number | undefined) {
+    this.#oldestLease = oldestLease
     this.#catalog = catalog
     this.#kept = new CatalogTable(catalog, 'loose-blocks')
     this.#deleted = new CatalogTable(catalog, 'deleted-blocks')
@@ -28,7 +31,9 @@ export class LooseBlocks {
 
   /** True if the next collection may delete this block, or without a CID any block, at the application's request. */
   awaitsCollection(cid?: CID): boolean {
-    return cid ? this.#deleted.get(rowOf(cid.multihash.bytes)) !== undefined : hasRows(this.#deleted)
+    if (!cid) return hasRows(this.#deleted)
+    const row = rowOf(cid.multihash.bytes)
+    return this.#deleted.get(row) !== undefined && !this.#isLeased(row, this.#oldestLease())
   }
 
   /** For the transaction that stores the block. */
@@ -47,12 +52,20 @@ export class LooseBlocks {
   }
 
   /** Runs a collection. One that the user has asked for ends the protection of all. */
-  async during<T>(isOrdered: boolean, collect: () => Promise<T>): Promise<T> {
+  async during<T extends { leased: { threshold: number } }>(isOrdered: boolean, collect: () => Promise<T>): Promise<T> {
     if (isOrdered) await remove(this.#kept, batchesOf(this.#kept))
     const deleted = [...batchesOf(this.#deleted)]
     const collected = await collect()
-    await remove(this.#deleted, deleted)
+    const isSettled = ([row]: Batch[number]): boolean => !this.#isLeased(row, collected.leased.threshold)
+    await remove(
+      this.#deleted,
+      deleted.map((batch) => batch.filter(isSettled)),
+    )
     return collected
+  }
+
+  #isLeased(row: string, threshold = Number.POSITIVE_INFINITY): boolean {
+    return (this.#catalog.listed(Buffer.from(row, 'base64url'))?.generation ?? -1) >= threshold
   }
 }
 

@@ -142,7 +142,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     this.#linksOf = deps.linksOf
     this.cache = new Cache({ catalog, clock: deps.clock, collect: () => this.gc({ signal: this.#closing.signal }) })
     this.aliases = new Aliases(this.table('aliases'), () => catalog.pause())
-    this.loose = new LooseBlocks(catalog)
+    this.loose = new LooseBlocks(catalog, () => this.#oldestLease())
     this.#garbage = new GarbageEstimate(catalog)
     this.pins = new GcRoots({ catalog, clock: deps.clock })
     this.references = new StoreReferences({ catalog, clock: deps.clock, userFiles: deps.userFiles ?? diskUserFiles })

@@ -19,12 +19,25 @@ test('a block outlasts restarts and automatic collections, until it is deleted o
   for (const { cid } of blocks.slice(1)) await machine.peer.blockstore.delete(cid)
   await machine.stop()
   await machine.start()
+  await machine.peer.wait()
   const present = () => Promise.all(blocks.map(({ cid }) => machine.peer.blockstore.has(cid)))
   assert.deepEqual(await present(), [true, false, true, true])
   await storeOf(machine.peer).gc()
   assert.deepEqual(await present(), [true, false, true, true])
   await machine.peer.gc()
   assert.deepEqual(await present(), [false, false, true, true])
+})
+
+test('a deletion that a running write delays takes effect after it', async () => {
+  await using peer = await temporary()
+  const { cid, bytes } = rawBlock('deleted')
+  {
+    using _lease = storeOf(peer).lease('a write')
+    await peer.blockstore.delete(await peer.blockstore.put(cid, bytes))
+    await storeOf(peer).gc()
+    assert.equal(await peer.blockstore.has(cid), true)
+  }
+  assert.equal(await peer.blockstore.has(cid), false)
 })
 
 test('blocks are verified, and count against the capacity until they are deleted', async () => {

@@ -48,10 +48,16 @@ test('text gives the same bytes wherever it is cut', async () => {
 test('a source that is wrong, broken or used up leaves the file as it was', async () => {
   await using peer = await temporary()
   await peer.folders.create('docs')
-  const used = [chunks('kept'), Readable.from(['kept']), ReadableStream.from(['kept'])]
+  const used = [
+    new Blob(['kept']).stream().values(),
+    chunks('kept'),
+    Readable.from(['kept']),
+    ReadableStream.from(['kept']),
+  ]
   for (const source of used) await peer.folders.put('docs', 'note', source)
   const [drained, detached] = [Readable.from(['x']), encode('x')]
   await text(drained)
+  await assert.rejects(peer.add(''), { code: 'REQUEST_INVALID' })
   detached.buffer.transfer()
   for (const source of [...used, drained, detached, chunks('a', 1), chunks(undefined, 'a'), chunks({}), [], null])
     await assert.rejects(peer.folders.put('docs', 'note', source), { code: 'REQUEST_INVALID' })
@@ -102,6 +108,7 @@ test('a directory from memory has the CID that it has on a disk, and one pin', a
   for (const path of ['a', 'a/below', 'b', '../up', 'x//y', '', '\ud800'])
     await assert.rejects(peer.addAll([...entries, { path, content: '' }]), { code: 'NAME_INVALID' }, path)
   await assert.rejects(peer.addAll([{ path: 'a', contents: 'misspelled' }]), { code: 'REQUEST_INVALID' })
+  await assert.rejects(peer.addAll([{}, { content: createReadStream('/no/such/file') }]), { code: 'REQUEST_INVALID' })
   const late = [...entries, { path: 'late', content: createReadStream('/no/such/file') }]
   await assert.rejects(peer.addAll(late), { code: 'ENOENT' })
   assert.deepEqual(await Array.fromAsync(peer.pinList(), (pin) => pin.cid), [cid])

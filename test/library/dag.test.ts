@@ -21,7 +21,7 @@ test('a record is replicated with what it links to, and paths lead through it', 
   assert.deepEqual(await second.dag.get(link(earlier)), value)
   assert.equal(await second.dag.get(`${cid}/earlier/list/0`), 1.5)
   assert.equal(await text(second.cat(`${cid}/earlier/file`)), 'only on the second')
-  await assert.rejects(second.dag.get(`${cid}/constructor`), { code: 'PATH_NOT_FOUND' })
+  await assert.rejects(second.dag.get(`${cid}/earlier/list/length`), { code: 'PATH_NOT_FOUND' })
   await assert.rejects(second.dag.get(file.cid), { code: 'CODEC_UNSUPPORTED' })
 })
 
@@ -39,7 +39,17 @@ test('values that cannot be read again, and links into private folders, are refu
   await using peer = await temporary()
   const circle = []
   circle.push(circle)
-  for (const value of [circle, { a: undefined }, new Map([[1, 1]]), 2n ** 70n, Infinity])
+  for (const value of [
+    circle,
+    { a: undefined },
+    new Map([[1, 1]]),
+    new (class {})(),
+    { '/': 'text' },
+    [new Float32Array(1)],
+    '\ud800',
+    2n ** 70n,
+    Infinity,
+  ])
     await assert.rejects(peer.dag.put(value), { code: 'VALUE_INVALID' })
   await assert.rejects(peer.dag.put(new Uint8Array(2 ** 21)), { code: 'BLOCK_TOO_LARGE' })
   await peer.folders.create('diary', { private: true })
@@ -47,6 +57,7 @@ test('values that cannot be read again, and links into private folders, are refu
   const between = blockOfValue({ secret })
   await peer.blockstore.put(between.cid, between.bytes)
   for (const cid of [secret, between.cid]) await assert.rejects(peer.dag.put([cid]), /is in a private folder/)
+  await assert.rejects(peer.pinAdd(`${between.cid}`), /is in a private folder/)
   assert.deepEqual(await Array.fromAsync(peer.pinList()), [])
   assert.deepEqual(await Array.fromAsync(peer.blockstore.getAll(), ({ cid }) => `${cid}`), [`${between.cid}`])
   assert.deepEqual(await peer.stat('diary/page', { offline: true }), {

@@ -66,7 +66,7 @@ async function errorOf(title, answer) {
 }
 
 function wrongValues(schema) {
-  const never = [Symbol('x'), () => {}, Number.NaN, new Date(), [Symbol('x')], Promise.resolve('x')]
+  const never = [Symbol('x'), () => {}, Number.NaN, new Date(Number.NaN), [Symbol('x')], Promise.resolve('x')]
   const missing = mayBeOmitted(schema) ? [] : [undefined]
   if (schema['x-kind'] === 'value') return [...never, ...missing]
   const types = (schema.anyOf ?? [schema]).map(({ type }) => type)
@@ -117,8 +117,7 @@ test('an aborted signal ends every call with its own code and name, and changes 
     for (const method of methods) {
       const signal = AbortSignal.abort(new DOMException('enough', name))
       const error = await errorOf(method.title, call(method, argumentsFor(method, { signal })))
-      assert.deepEqual([error?.name, error?.code, error?.cause], [name, code, signal.reason], method.title)
-      assert.ok(error instanceof DOMException)
+      assert.deepEqual([error?.name, error?.code, error === signal.reason], [name, code, true], method.title)
     }
   assert.deepEqual(await stateOf(peer), before)
 })

@@ -5,7 +5,8 @@ import { execFile } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { test } from 'node:test'
+import { Readable } from 'node:stream'
+import { mock, test } from 'node:test'
 import { promisify } from 'node:util'
 import { createPeer, describeError, serveS3, serveWebdav } from '../../src/index.ts'
 import { partsOf } from '../../src/library/open.ts'
@@ -83,9 +84,15 @@ test('a source that hangs and a listener that is left open do not hold up the cl
     peer.importCar(hanging),
     peer.folders.put('docs', 'a', hanging),
   ]
-  calls.push(peer.blockstore.putMany(hanging).next())
+  const cancel = mock.fn()
+  const stalled = [
+    new Readable({ read: () => reads++ }),
+    new ReadableStream({ pull: () => reads++, cancel }, { highWaterMark: 0 }),
+  ]
+  calls.push(...stalled.map((stream) => peer.add(stream)), peer.blockstore.putMany(hanging).next())
   await until('all sources are read', () => reads === calls.length)
   await Promise.all([...calls.map((call) => assert.rejects(call, { code: 'STOPPING' })), peer.close()])
+  assert.deepEqual([stalled[0].destroyed, cancel.mock.callCount()], [true, 1])
   await assert.rejects(fetch(address))
   await assert.rejects(serveS3(peer, { address: free }), { code: 'STOPPING' })
 })

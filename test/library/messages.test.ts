@@ -102,6 +102,12 @@ test('a writer waits for its reader, and a stream that breaks never ends as if i
     { code: 'STREAM_BROKEN' },
   )
 
+  second.protocols.handle('/echo', echo)
+  const many = await Promise.allSettled(Array.from({ length: 65 }, () => dial('/echo')))
+  assert.equal(many.pop().reason.code, 'REQUESTS_FULL')
+  await Promise.all(many.map(({ value }) => text(ReadableStream.from(['x']).pipeThrough(value))))
+  await dial('/echo')
+
   let [megabytes, sending] = [0, undefined]
   const endless = () => new ReadableStream({ pull: (controller) => controller.enqueue(Buffer.alloc(1e6, megabytes++)) })
   second.protocols.handle('/endless', ({ writable }) => (sending = endless().pipeTo(writable)))

@@ -77,3 +77,18 @@ test('a reader that falls behind by more than the queue holds gets every name, a
   await world.cluster.clock.advance(300_000)
   assert.equal(listing.mock.callCount(), 0)
 })
+
+test('an old version that is reported after the first listing is not the last word', async (t) => {
+  await using world = await started()
+  const { cluster } = world
+  await world.set('feed/x', 'old')
+  const old = await cluster.run(cluster.records('a').get('name/feed/x'))
+  await world.set('feed/x', 'new')
+  await cluster.clock.advance(300_000)
+  const watching = t.mock.method(cluster.records('watcher'), 'watch')
+  const heard = reading(world.watch(false))
+  await cluster.clock.advance(1_000)
+  watching.mock.calls[0].arguments[1](old)
+  await cluster.clock.advance(1_000)
+  assert.deepEqual(heard, [['feed/x', 'new']])
+})

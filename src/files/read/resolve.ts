@@ -114,7 +114,12 @@ function followValue(block: Block, names: string[], parent: string): { cid: CID;
 function descend(start: unknown, names: string[], parent: string): { cid: CID; used: number } | { value: unknown } {
   let value = start
   for (const [index, name] of names.entries()) {
-    if (typeof value !== 'object' || value === null || value instanceof Uint8Array || !Object.hasOwn(value, name))
+    if (
+      typeof value !== 'object' ||
+      value === null ||
+      value instanceof Uint8Array ||
+      !Object.getOwnPropertyDescriptor(value, name)?.enumerable
+    )
       throw notFound(`there is no '${name}' in ${[parent, ...names.slice(0, index)].join('/')}`)
     value = (value as Record<string, unknown>)[name]
     const cid = CID.asCID(value)

@@ -1,7 +1,9 @@
 // Records with links: a value as one block of DAG-CBOR, and as DAG-JSON for commands and HTTP.
 // Decoded values share no memory with the store.
+
 import * as dagCbor from '@ipld/dag-cbor'
 import * as dagJson from '@ipld/dag-json'
+import { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../base/errors.ts'
 import { Block, CoreError, codecs } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
@@ -11,11 +13,27 @@ import { decodedAs } from './links.ts'
 
 /** Throws VALUE_INVALID and BLOCK_TOO_LARGE. */
 export function blockOfValue(value: unknown): Block {
+  orInvalid('this value cannot be stored', () => requirePlain(value))
   const bytes = orInvalid('this value cannot be stored', () => new Uint8Array(dagCbor.encode(value)))
   if (bytes.byteLength > limits.blockBytesMax) throw valueTooLarge()
   // The encoder accepts some values that no decoder does.
   orInvalid('this value could not be read again', () => dagCbor.decode(bytes))
   return Block.of(codecs.dagCbor, bytes)
+}
+
+/** The encoder would change these silently: it drops private fields and getters, and stores any typed array as bytes. */
+function requirePlain(value: unknown): void {
+  if (typeof value === 'string' && !value.isWellFormed()) throw new Error('it has text that is not valid Unicode')
+  if (typeof value !== 'object' || value === null) return
+  if (Object.prototype.toString.call(value) === '[object Uint8Array]') return
+  const prototype = Object.getPrototypeOf(value)
+  const isPlain = Array.isArray(value) || prototype === null || Object.getPrototypeOf(prototype) === null
+  if ('multihash' in value && CID.asCID(value)) return
+  if (isPlain && '/' in value && (Object.keys(value).length === 1 || 'bytes' in value))
+    throw new Error("an object with the key '/' would be taken for a link; a link is a CID object")
+  if (!isPlain)
+    throw new Error(`it has an instance of ${value.constructor?.name}; use plain objects, arrays and Uint8Array`)
+  for (const inner of Array.isArray(value) ? value : Object.entries(value).flat()) requirePlain(inner)
 }
 
 export function valueTooLarge(): CoreError {
