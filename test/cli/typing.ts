@@ -35,7 +35,7 @@ interface Line {
 }
 
 function linesOf(page: string): Line[] {
-  const blocks = [...page.matchAll(/^```\n([\s\S]*?)^```$/gm)].map((match) => match[1]!)
+  const blocks = [...page.matchAll(/^```\w*\n([\s\S]*?)^```$/gm)].map((match) => match[1]!)
   return blocks.flatMap((block) =>
     [...block.matchAll(/^\$ (.*)$/gm)].map(([, line = '']) => {
       const [text = '', ...comment] = line.split(/\s+#\s/)
