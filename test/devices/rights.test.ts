@@ -63,7 +63,7 @@ const allowed: Record<string, Row> = {
 }
 
 const denied = `
-  add get cat ls find export import pin/add pin/rm pin/restore pin/ls pin/orphans gc verify wait
+  add get cat stat ls find export import dag/put dag/get pin/add pin/rm pin/restore pin/ls pin/orphans gc verify wait
   peers connect members machines leave forget recover invite role join join/preview invite/preview setup/apply rotate doctor config stop ui
   name/get name/set name/rm name/ls name/watch name/history name/policy name/policies name/publish name/resolve
   folder/put folder/places folder/grant folder/revoke folder/key folder/recover folder/select folder/pause folder/resume

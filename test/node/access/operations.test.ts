@@ -158,7 +158,7 @@ const rows: Record<string, Row> = {
   'disks.add': ['all', ({ machine }) => [machine.at('no disk')], 'DISK_REFUSED'],
   'disks.list': ['all'],
   'disks.remove': ['all', ({ machine }) => [machine.at('no disk')], 'DISK_UNKNOWN'],
-  'mounts.add': ['members', ({ own }) => [own, ''], 'REQUEST_INVALID'],
+  'mounts.add': ['members', ({ machine }) => ['none', machine.at('no mount')], 'FOLDER_UNKNOWN'],
   'mounts.list': ['all'],
   'mounts.remove': ['all', ({ machine }) => [machine.at('no mount')], 'MOUNT_UNKNOWN'],
   'service.status': ['all'],
