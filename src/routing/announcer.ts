@@ -31,7 +31,7 @@ export interface AnnouncerDeps extends ExploreDeps {
 }
 
 export interface Announcer {
-  /** Resolves when it is durable that this root is ours to announce; the worker announces it as soon as there are servers. */
+  /** The worker announces it as soon as there are servers. That is durable with the next commit; after a crash, announce it again. */
   announce(cid: CID, options?: Abortable): Promise<void>
   /** Resolves when it is durable that this root is not announced again. */
   withdraw(cid: CID, options?: Abortable): Promise<void>
@@ -53,8 +53,10 @@ export async function openAnnouncer(ports: AnnouncerDeps): Promise<Announcer> {
     const position = positionOf(key)
     const nowMs = deps.clock.nowMs()
     // Roots that come in a stream are due together, so that each server is told of many at a time.
-    const batchMs = Math.ceil(nowMs / newRootEveryMs) * newRootEveryMs
-    if (newRoots.hasRoom) await newRoots.add(position, roots.add(key, position, nowMs + 2 * times.newRootMs))
+    // Without a server they would pile up under as many times as there are seconds.
+    const periodMs = Math.floor(nowMs / times.newRootMs) * times.newRootMs
+    const batchMs = deps.dht.size() > 0 ? Math.ceil(nowMs / newRootEveryMs) * newRootEveryMs : periodMs
+    if (newRoots.hasRoom) await newRoots.add(position, roots.add(key, position, periodMs + 2 * times.newRootMs))
     else if (await roots.add(key, position, batchMs)) worker.wake()
   }
   return {

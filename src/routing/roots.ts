@@ -3,7 +3,7 @@
 // a region are due together, so finding the due ones of a region is a range scan per time. Changes are made one after the
 // other, so that each decides by what the one before left.
 import { Turns } from '../base/turns.ts'
-import type { Table, TableOperation } from '../core/ports.ts'
+import type { Deferrable, Table, TableOperation } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { hexOf, hexRange, type Prefix } from './keyspace.ts'
 import type { Root } from './sweep.ts'
@@ -36,14 +36,12 @@ export class Roots {
   }
 
   /**
-   * A new root. Nothing happens if it is known. Resolves when durable, together with others added meanwhile; gives whether any
-   * of them was new.
+   * A new root. Nothing happens if it is known. Gives whether any of those added with it was new. Roots of one time are found
+   * together, so the caller rounds `dueMs`.
    */
   add(key: Uint8Array, position: Uint8Array, dueMs: number): Promise<boolean> {
     this.#adding ??= this.#addTogether()
-    // Roots of one time are found together: many that are added one by one must not have as many times.
-    const roundMs = Math.floor(dueMs / times.newRootMs) * times.newRootMs
-    this.#adding.roots.push({ key, position, dueMs: roundMs, attempt: 1 })
+    this.#adding.roots.push({ key, position, dueMs, attempt: 1 })
     return this.#adding.done
   }
 
@@ -133,16 +131,27 @@ export class Roots {
       const added = new Map<string, Root>()
       for (const root of roots) if (!this.#table.get(rootRow(root.position))) added.set(rootRow(root.position), root)
       if (added.size === 0) return false
-      await this.#write([...added.values()].flatMap(putRoot), { total: added.size, waiting: added.size })
+      await this.#write(
+        [...added.values()].flatMap(putRoot),
+        { total: added.size, waiting: added.size },
+        { isDeferred: true },
+      )
       return true
     })
     return { roots, done }
   }
 
-  async #write(operations: TableOperation[], changed: { total: number; waiting: number }): Promise<void> {
+  async #write(
+    operations: TableOperation[],
+    changed: { total: number; waiting: number },
+    options?: Deferrable,
+  ): Promise<void> {
     const total = this.#total + changed.total
     const waiting = this.#waiting + changed.waiting
-    await this.#table.write([...operations, { put: countsRow, value: Buffer.from(JSON.stringify({ total, waiting })) }])
+    await this.#table.write(
+      [...operations, { put: countsRow, value: Buffer.from(JSON.stringify({ total, waiting })) }],
+      options,
+    )
     this.#total = total
     this.#waiting = waiting
   }

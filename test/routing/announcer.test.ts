@@ -408,3 +408,16 @@ test('a steady stream of new roots does not cost a lookup each, and all are anno
   assert.ok(roots.every((root) => toldMs(root) !== undefined))
   assert.ok(dht.lookups < 30, `${dht.lookups} lookups`)
 })
+
+test('roots that come in a stream share the streams to the servers, and are announced within seconds', async () => {
+  const { clock, dht, announcer, newRoot, toldMs } = await setUp({ servers: 3 })
+  const loops = start(clock, announcer)
+  const roots = Array.from({ length: 1_000 }, newRoot)
+  for (const [at, root] of roots.entries()) {
+    await announcer.announce(root)
+    await clock.advance(10)
+    if (at >= 300) assert.ok(toldMs(roots[at - 300]), `root ${at - 300} is announced after three seconds`)
+  }
+  await Promise.all(loops.map((loop) => loop.stop()))
+  assert.ok(dht.streams < roots.length / 2, `${dht.streams} streams`)
+})
