@@ -556,7 +556,7 @@ export const limits = {
   lostPathsNamed: 100,
   /** Members, in ring order, that are considered first as holders of a pin: nearly always they are enough, and all 500 cost time. */
   pinCandidatesFirst: 16,
-  /** Records of pins being written, or compared with what is here, at a time. */
+  /** Records of pins that are compared with what is here, or written by others than their coordinator, at a time. */
   pinWritesInFlight: 16,
   /** Refused pins that a holder remembers, so that it need not measure again how much of them is here. */
   holdRefusalsMax: 10_000,

@@ -1,4 +1,5 @@
 // The exchange of blocks with others: serves both protocols, and fetches over whichever a peer speaks, potluck's own first.
+
 import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
@@ -29,9 +30,11 @@ import { ExchangeError } from './errors.ts'
 import { Session } from './fetch-session.ts'
 import { newHeld } from './held.ts'
 import { IdleSuppliers } from './idle-suppliers.ts'
+import { LastSupplier } from './last-supplier.ts'
 import { MovingSupplier } from './moving-supplier.ts'
 import { Pacing } from './pacing.ts'
 import { Siblings } from './siblings.ts'
+import { withStreamSlots } from './stream-slots.ts'
 import type { Supplier, SupplierEvents } from './supplier.ts'
 import { Throttle } from './throttle.ts'
 import { type Throttles, throttledNetwork } from './throttled-network.ts'
@@ -100,12 +103,13 @@ export async function openExchange(given: ExchangeDeps, options: ExchangeOptions
   const handling = { streamsMax: limits.blocksStreamsMax }
   scope.defer(await network.handle(blocksProtocol, handling, (channel) => serveBlocks(channel, serving(channel.peer))))
   const pacing = new Pacing(deps, { bytesPerSecond: options.backgroundRate })
-  return new Exchange({ ...deps, pacing }, bitswap, status, scope.move())
+  return new Exchange({ ...deps, network: withStreamSlots(network), pacing }, bitswap, status, scope.move())
 }
 
 type Parts = ExchangeDeps & Throttles & { pacing: Pacing }
 
 export class Exchange implements Fetcher, AsyncDisposable {
+  readonly lastSupplier: LastSupplier
   readonly #deps: Parts
   readonly #bitswap: Bitswap
   readonly #status: ExchangeStatus
@@ -119,6 +123,18 @@ export class Exchange implements Fetcher, AsyncDisposable {
     this.#status = status
     this.#scope = scope
     this.#idle = scope.use(new IdleSuppliers(deps.clock))
+    this.lastSupplier = scope.use(
+      new LastSupplier({
+        ...deps,
+        // Under a download limit, a session decides how much may be asked for.
+        mayAsk: (peer, cid) => !isSealed(cid) && this.#mayAsk(peer, cid) && !deps.pacing.isDownloadLimited,
+        connect: (peer, events) => {
+          const asked = deps.network.connected().slice(0, limits.askedPeersMax)
+          const found = asked.find((one) => one.peer === peer && one.protocols.includes(blocksProtocol))
+          return found && this.#connect(found, events, {})
+        },
+      }),
+    )
   }
 
   /** Other settings from now on. */

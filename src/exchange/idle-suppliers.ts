@@ -1,5 +1,5 @@
-// Keeps the streams of finished fetches for a moment, for the next fetch from the same peer. A holder of many small pins fetches each
-// by itself, and opening, negotiating and resetting a stream costs both sides more than the block. A fetch that is not one of
+// Keeps the streams of finished fetches for a moment, for the next fetch from the same peer. When many small DAGs are fetched
+// one by one, opening, negotiating and resetting a stream costs both sides more than the block. A fetch that is not one of
 // a series leaves nothing open.
 import type { Clock } from '../base/clock.ts'
 import { Lru } from '../base/lru.ts'

@@ -12,6 +12,11 @@ export const exchangeLimits = {
   idleStreamMs: 30_000,
   /** Only after so many fetches from one peer at shorter intervals. */
   seriesFetchesMin: 8,
+  /** After so many small reads from one peer in a row, it is asked without a search. */
+  guessAfterReads: 4,
+  smallReadBytesMax: 64 * 1024,
+  /** Blocks of such reads that wait for the cache's commit. Beyond this the reads wait too. */
+  uncachedBytesMax: 8 * 1024 * 1024,
   /** Consecutive wants that are assumed to have the same holders. One sample per run costs each supplier a byte per block. */
   runBlocks: 32,
   /** Unanswered presence queries with one supplier: 36 KiB, enough to sample half of the largest frontier. */

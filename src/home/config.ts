@@ -283,7 +283,7 @@ export const configKeys: KeyDocs = {
   'repair.concurrency': {
     atOnce: true,
     fallback: 3,
-    explain: 'number of pins or groups of blocks that this machine replicates at a time',
+    explain: 'number of pins, batches of small pins or groups of blocks that this machine replicates at a time',
     parse: countTo(limits.repairConcurrencyMax),
   },
   'limit.upload': {

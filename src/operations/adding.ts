@@ -7,10 +7,12 @@ import type { Added, AddOptions } from '../api/content.ts'
 import type { PinInfo } from '../api/pins.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Progress } from '../core/progress.ts'
+import { discardingWriter } from '../files/add/add.ts'
 import type { Config } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Home } from '../home/home.ts'
 import type { Pins } from '../pins/pins.ts'
+import { smallPins } from '../pins/small-pins.ts'
 import { blockSpace } from '../store/disk-space.ts'
 import type { Store } from '../store/open.ts'
 import { addContent, type Source } from './content.ts'
@@ -72,8 +74,14 @@ async function store(
   isPinned: boolean,
 ): Promise<Stored> {
   using lease = store.lease('add')
-  const { cid, dagBytes, added } = await addContent(store, lease, source, options)
-  const size = { dagBytes, blocks: added.blocks, signal: options.signal }
+  await using writer = options.onlyHash ? discardingWriter : store.writer(lease)
+  const { cid, dagBytes, added } = await addContent(writer, source, options)
+  const { signal } = options
+  // The blocks of a small pin share the transaction of its root.
+  const sharesCommit = isPinned && dagBytes <= smallPins.bytesMax
+  if (!sharesCommit) await writer.flush({ signal })
+  signal?.throwIfAborted()
+  const size = { dagBytes, blocks: added.blocks, signal, ...(sharesCommit && { writer }) }
   return { cid, added, kept: isPinned ? await pinContent(pinning, cid, options, size) : undefined }
 }
 
@@ -89,10 +97,11 @@ async function stream(deps: AddingDeps, pins: Pins, source: Source, options: Opt
   const builder = pins.pool.builder({ copies, offload: true, setBytes: () => totalBytes, roomBytes, signal })
   const writer = new OffloadingWriter({ ...deps, builder })
   try {
-    const { cid, dagBytes, added } = await addContent({ writer: () => writer }, writer.lease, source, {
+    const { cid, dagBytes, added } = await addContent(writer, source, {
       ...options,
       onProgress,
     })
+    await writer.flush({ signal })
     await writer.finish()
     const streamed = writer.isStreaming ? builder : undefined
     return { cid, added, kept: await pinContent(pinning, cid, options, { dagBytes, streamed, signal }) }

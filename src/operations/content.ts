@@ -10,10 +10,11 @@ import type { Abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import type { Random } from '../base/random.ts'
-import type { Block } from '../core/block.ts'
+import { type Block, codecs } from '../core/block.ts'
 import type {
   BlockReader,
   BlockStore,
+  BlockWriter,
   DagOptions,
   Fetcher,
   FetchOptions,
@@ -25,7 +26,8 @@ import type {
   Using,
 } from '../core/ports.ts'
 import type { Ref } from '../core/ref.ts'
-import { addPath, addStream, discardingWriter } from '../files/add/add.ts'
+import type { LastSupplier } from '../exchange/last-supplier.ts'
+import { addPath, addStream } from '../files/add/add.ts'
 import { addEntries, type MemoryEntry } from '../files/add/add-entries.ts'
 import { importCar } from '../files/read/car.ts'
 import { measureDag } from '../files/read/dag.ts'
@@ -52,6 +54,8 @@ export interface ContentDeps {
   online: Online | undefined
   /** The caller wants only what is here. */
   offline?: boolean | undefined
+  /** What is fetched is only cached. */
+  isPassing?: boolean | undefined
   /** Default: the exchange. */
   fetcher?: Fetcher | undefined
 }
@@ -62,30 +66,45 @@ export function contentOf(
 ): Content {
   const { store, online, offline = false } = deps
   if (!online || offline) return offlineContent(store, lease, offline)
-  return new OnlineContent(store, () => (deps.fetcher ?? online.components.exchange).session(root, lease, options))
+  const { exchange } = online.components
+  // A file or directory of several blocks is worth a search for all its providers.
+  const mayGuess = deps.isPassing && !deps.fetcher && root.code !== codecs.dagPb
+  const open = (): FetchSession => (deps.fetcher ?? exchange).session(root, lease, options)
+  return new OnlineContent(store, open, mayGuess ? { root, lastSupplier: exchange.lastSupplier } : undefined)
+}
+
+interface Guess {
+  root: CID
+  lastSupplier: LastSupplier
 }
 
 /** What is here is read without a session with others, which costs more than a small file: the first block that is missing opens it. */
 class OnlineContent implements Content {
   readonly #store: BlockStore
   readonly #open: () => FetchSession
+  readonly #guess: Guess | undefined
+  #guessed: Block | undefined
   #session: FetchSession | undefined
   readonly #ahead: Promise<void>[] = []
   #isOver = false
 
-  constructor(store: BlockStore, open: () => FetchSession) {
+  constructor(store: BlockStore, open: () => FetchSession, guess: Guess | undefined) {
+    this.#guess = guess
     this.#store = store
     this.#open = open
   }
 
   async get(cid: CID, options: Abortable & Passing = {}): Promise<Block> {
+    if (this.#guessed?.cid.equals(cid)) return this.#guessed
     if (this.#session) return await this.#session.get(cid, options)
     try {
       return await this.#store.get(cid, options)
     } catch {
       // Whatever is wrong with the block, another one may come from somebody.
       options.signal?.throwIfAborted()
-      return await this.#opened().get(cid, options)
+      if (!this.#guess?.root.equals(cid)) return await this.#opened().get(cid, options)
+      this.#guessed = await this.#guess.lastSupplier.get(cid, options)
+      return this.#guessed ?? (await this.#opened().get(cid, options))
     }
   }
 
@@ -113,6 +132,7 @@ class OnlineContent implements Content {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isOver = true
+    if (this.#session) this.#guess?.lastSupplier.searched(this.#session.report())
     await this.#session?.[Symbol.asyncDispose]()
     await Promise.all(this.#ahead)
   }
@@ -173,16 +193,14 @@ export async function rootOf(content: Content, ref: Ref, signal: AbortSignal): P
 /** A path of this machine, a stream, or a directory in memory. */
 export type Source = string | AsyncIterable<Uint8Array> | { directory: AsyncIterable<MemoryEntry> }
 
-/** All of it is durable when it resolves. `except` is never taken. */
+/** The caller flushes the writer. `except` is never taken. */
 export async function addContent(
-  store: Pick<BlockStore, 'writer'>,
-  lease: Lease,
+  writer: BlockWriter,
   source: Source,
   options: AddOptions & { profile: string; except: string },
 ): Promise<{ cid: CID; dagBytes: number; added: Omit<Added, 'cid'> }> {
-  const { hidden = false, ignore = [], reference = false, onlyHash = false, except, signal, onProgress } = options
+  const { hidden = false, ignore = [], reference = false, except, signal, onProgress } = options
   const { preserveMode, preserveMtime } = options
-  await using writer = onlyHash ? discardingWriter : store.writer(lease)
   const common = { profile: profileNamed(options.profile), signal, onProgress }
   const added =
     typeof source === 'string'
@@ -198,7 +216,6 @@ export async function addContent(
       : Symbol.asyncIterator in source
         ? await addStream({ writer }, source, common)
         : await addEntries({ writer }, source.directory, common)
-  await writer.flush({ signal })
   const { cid, dagBytes, sizeBytes: size, blocks, skipped, hidden: leftOut, misnamed } = added
   const path = typeof source === 'string' ? source : '-'
   return { cid, dagBytes, added: { path, size, blocks, skipped, hidden: leftOut, misnamed } }

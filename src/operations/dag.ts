@@ -74,6 +74,8 @@ export class Dag {
     }
     await using writer = store.writer(lease)
     await writer.put(block, { signal })
+    if (!first)
+      return await pinContent(pinning(), block.cid, options, { dagBytes: block.bytes.byteLength, writer, signal })
     await writer.flush({ signal })
     return await pinContent(pinning(), block.cid, options, { signal })
   }

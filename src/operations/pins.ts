@@ -1,6 +1,7 @@
 // What is kept, and by whom. On a member a pin is a wish of the whole cluster, which src/pins fulfils; on a hub, in an open
 // network and without a running peer it is a root of the own store. This file turns the wishes of a caller into either, and
 // tells both in the same shape. It copies nothing itself.
+
 import { CID } from 'multiformats/cid'
 import type { Added, KeepOptions } from '../api/content.ts'
 import type { LongOptions } from '../api/operation.ts'
@@ -12,6 +13,7 @@ import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Progress } from '../core/progress.ts'
 import { lastName, parseRef } from '../core/ref.ts'
+import { superseded } from '../core/roots.ts'
 import { times } from '../core/times.ts'
 import { formatSize, lastDateMs } from '../core/units.ts'
 import { measureDag } from '../files/read/dag.ts'
@@ -80,12 +82,15 @@ export async function pinContent(
   pinning: PinningDeps,
   cid: CID,
   wish: PinWish,
-  { dagBytes, ...options }: Abortable & { dagBytes?: number } & Pick<PinOptions, 'blocks' | 'streamed' | 'tag'>,
+  {
+    dagBytes,
+    ...options
+  }: Abortable & { dagBytes?: number } & Pick<PinOptions, 'blocks' | 'streamed' | 'tag' | 'writer'>,
 ): Promise<PinInfo> {
   const { signal } = options
   const pins = clusterPins(pinning)
   if (!pins) {
-    await rootsIn(pinning).add(cid)
+    await rootsIn(pinning).add(cid, { edits: [], reason: superseded, writer: options.writer })
     const isForgotten = pinning.components?.members.standing === 'forgotten'
     const note = isForgotten && `only this machine keeps it: ${pinning.components!.members.status()}`
     return { ...localInfo(pinning, cid), ...(note && { note }) }

@@ -150,8 +150,9 @@ export class Reading {
         `'${ref}' is in a private folder, which has no pins; 'potluck folder status' shows its copies, and 'potluck add' publishes a file unencrypted`,
       )
     const store = space?.store.readable ?? this.#store
-    const lease = store.lease(`${reason} ${ref}`, { isCache: passingReads.has(reason) })
-    const deps = { store, online: this.#online(), offline, fetcher: space?.fetcher }
+    const isPassing = passingReads.has(reason)
+    const lease = store.lease(`${reason} ${ref}`, { isCache: isPassing })
+    const deps = { store, online: this.#online(), offline, isPassing, fetcher: space?.fetcher }
     const content = contentOf(deps, { root, lease, signal, onProgress, patienceMs })
     return {
       content,

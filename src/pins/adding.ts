@@ -9,7 +9,18 @@ import { PinsError } from './errors.ts'
 import { isUneven } from './groups/placement.ts'
 import type { SetBuilder } from './groups/set-builder.ts'
 import type { Parts } from './parts.ts'
-import { cutLabel, encodePin, type Pin, pinKey, pinOf, type Wish, withLabel, withoutWishes, withWish } from './pin.ts'
+import {
+  cutLabel,
+  encodePin,
+  hasRequest,
+  type Pin,
+  pinKey,
+  pinOf,
+  type Wish,
+  withLabel,
+  withoutWishes,
+  withWish,
+} from './pin.ts'
 import type { PinOptions } from './types.ts'
 
 const wishIdBytes = 12
@@ -30,7 +41,7 @@ export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promi
   const wished = (pin: Pin | undefined) => withLabel(withWish(pin, cid, sizeBytes, wish, series), label)
   const pending = streamed ? undefined : { key, id, before: holdings.ownPin(key), hadRoot: holdings.hasRoot(key, cid) }
   // First here: should the process end before it is known that the record was written, that is found out later.
-  if (pending) await holdings.addOwn(cid, wished(pending.before), pending)
+  if (pending) await holdings.addOwn(cid, wished(pending.before), pending, options.writer)
   let built: SetBuilder | undefined
   try {
     let record = await parts.groups.read(key, { signal })
@@ -54,7 +65,9 @@ export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promi
     built?.requireUnexpired()
     await records.put(key, encodePin(pin), { context: record.context, signal })
     const noted = (error: unknown) => log.debug(sentenceOf(error))
-    if (pending) await holdings.requestWritten(pending).catch(noted)
+    // If the record is on this disk, the next start finds the request there.
+    const isDeferred = hasRequest(parts.coordinator.get(key)?.pin, id)
+    if (pending) await holdings.requestWritten(pending, { isDeferred }).catch(noted)
     // If this fails, the pin's driver does it.
     if (pin.set) await parts.pinSets.align(pin, pin.set, { signal }).catch(noted)
     await holdings.notePlacement(key, pin).catch(noted)

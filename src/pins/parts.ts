@@ -26,7 +26,7 @@ import { KeptCopies } from './kept-copies.ts'
 import { lockTimes } from './locks/limits.ts'
 import { Locks } from './locks/locks.ts'
 import { Peers } from './peers.ts'
-import { pinPrefix } from './pin.ts'
+import { hasRequest, pinPrefix } from './pin.ts'
 import { Pool } from './pool.ts'
 import type { PinsDeps, PinsSettings } from './ports.ts'
 import { Presence } from './presence.ts'
@@ -120,6 +120,7 @@ export async function openParts(
     workers,
   }
   connect(parts, scope)
+  await holdings.settleInterrupted(({ key, id }) => hasRequest(coordinator.get(key)?.pin, id))
   return parts
 }
 

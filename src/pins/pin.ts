@@ -350,3 +350,8 @@ function newestOf(ended: EndedWish[]): EndedWish[] {
   const byAge = ended.toSorted((a, b) => b.atMs - a.atMs || (a.id < b.id ? -1 : 1))
   return byAge.slice(0, limits.pinEndedWishesMax)
 }
+
+/** True if the record has this pin request, ended or not. */
+export function hasRequest(pin: Pin | undefined, id: string): boolean {
+  return pin !== undefined && [...pin.wishes, ...pin.ended].some((request) => request.id === id)
+}

@@ -4,8 +4,7 @@
 
 import { CID } from 'multiformats/cid'
 import type { PinInfo } from '../api/pins.ts'
-import type { Abortable } from '../base/abort.ts'
-import { sleep } from '../base/clock.ts'
+import { type Abortable, abortable } from '../base/abort.ts'
 import { Scope } from '../base/scope.ts'
 import type { Worker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
@@ -27,7 +26,7 @@ import { isPlenty, isWaitingWorthIt, lookAhead } from './outlook.ts'
 import { openParts, type Parts } from './parts.ts'
 import { decodePinOf, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf, pinPrefix } from './pin.ts'
 import type { Pool } from './pool.ts'
-import type { Change, PinsDeps, PinsSettings, PinsSummary, Preview, Shortage } from './ports.ts'
+import type { Change, PinRecord, PinsDeps, PinsSettings, PinsSummary, Preview, Shortage } from './ports.ts'
 import { reasonToDrop } from './reconcile/release-proof.ts'
 import { restore, unpin } from './removing.ts'
 import type { GroupState } from './safety/verdict.ts'
@@ -125,6 +124,18 @@ export class Pins implements AsyncDisposable {
     await Promise.allSettled([membership.self, ...groups.here()].map(ask))
     signal?.throwIfAborted()
     return found
+  }
+
+  /** The pin that a set of groups belongs to. Not every group names it, so this reads all pins. Throws PINS_UNREACHED. */
+  async pinOfSet(id: string, { signal }: Abortable): Promise<string | undefined> {
+    for (let after: string | undefined = pinPrefix; after !== undefined; ) {
+      const { entries, next, unreached } = await this.#parts.records.list(pinPrefix, { after, signal })
+      const pin = entries.map((entry) => pinOf(entry)).find((one) => one?.set?.id === id)
+      if (pin) return pin.cid
+      this.#requireAll(new Set(unreached))
+      after = next
+    }
+    return undefined
   }
 
   /**
@@ -249,7 +260,11 @@ export class Pins implements AsyncDisposable {
 
   /** Resolves when `count` members hold it. Throws COPIES_UNAVAILABLE when so many never can, NOT_KEPT when it is unpinned. */
   async wait(cid: CID, count: number, { signal, onProgress, onStalled }: WaitOptions = {}): Promise<PinInfo> {
-    const { clock } = this.#parts
+    const { clock, records } = this.#parts
+    let recorded = Promise.withResolvers<void>()
+    // The record changes when the copies are confirmed. Polling remains for progress, for groups, and for a change that is not heard of.
+    const onRecord = (record: PinRecord): unknown => (pinOf(record)?.proven?.length ?? 0) >= count && recorded.resolve()
+    using _watching = { [Symbol.dispose]: records.watch(pinKey(cid), onRecord) }
     let possibleAtMs = clock.monotonicMs()
     let last = { done: -1, atMs: possibleAtMs, patienceMs: 0 }
     for (;;) {
@@ -273,7 +288,9 @@ export class Pins implements AsyncDisposable {
       }
       const note = `${held} of ${count} copies${why ? `; ${why}` : ''}`
       onProgress?.({ phase: 'copying', done: Math.min(done, total), total, unit: 'bytes', note })
-      await sleep(clock, bytesPerSecond > 0 ? times.pinWaitMs : times.pinWaitMs / 2, signal)
+      const cancel = clock.timer(bytesPerSecond > 0 ? times.pinWaitMs : times.pinWaitMs / 2, recorded.resolve)
+      await abortable(recorded.promise, signal).finally(cancel)
+      recorded = Promise.withResolvers()
     }
   }
 

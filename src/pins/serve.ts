@@ -59,6 +59,7 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
       coordinator.reported(from, request.progress)
       return noted()
     case 'tell':
+      for (const key of request.keys) coordinator.askedAbout(key)
       return { ...head(), kind: 'told', reports: reportsFor(deps, request) }
     case 'audit': {
       const hashes = await answerAudit(store, request.blocks, request.nonce)

@@ -3,6 +3,7 @@
 import type { PinInfo } from '../api/pins.ts'
 import type { Abortable } from '../base/abort.ts'
 import type { Reporting } from '../core/progress.ts'
+import type { RootsChange } from '../core/roots.ts'
 import type { SetBuilder } from './groups/set-builder.ts'
 import type { Series } from './ports.ts'
 
@@ -11,6 +12,8 @@ export interface PinOptions extends Abortable {
   copies?: number | undefined
   /** Bytes of all its blocks, each counted once. */
   sizeBytes: number
+  /** It has the last blocks, which become durable with the root. */
+  writer?: RootsChange['writer']
   /** Their number, if it is known. */
   blocks?: number | undefined
   /** Its groups, if they were published while it was added. Its blocks need not be here then, and none are kept. */

@@ -46,7 +46,7 @@ test('a crash at any write leaves no root without its row, and no claim without 
     const store = await openMemoryStore({ disk, linksOf })
     const [own, replica] = ['kept/', 'held/'].map((prefix) => store.table('replicas').get(prefix + key))
     assert.equal(store.pins.get(root) !== undefined, Boolean(own ?? (replica && crashAt > 1)), `write ${crashAt}`)
-    assert.ok(!isDone || crashAt === 5)
+    assert.ok(!isDone || crashAt === 4)
   }
 })
 

@@ -1,6 +1,7 @@
 // The coordinator of a pin or group is the first owner of its record that is alive. It asks members to hold it, records them as
 // holders, releases the surplus ones, and ends expired pin requests. This class schedules that: each step takes the pins that are
 // due, gets a decision for each from decide.ts, and has round.ts execute them together.
+
 import { abortable } from '../../base/abort.ts'
 import { SleepWatch } from '../../base/sleep.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
@@ -15,9 +16,10 @@ import { isGroupKey } from '../group-keys.ts'
 import type { Told } from '../messages.ts'
 import { copiesOf, firstEndOf, isTrash, type Pin, pinOf } from '../pin.ts'
 import type { PinRecord, PinsSettings } from '../ports.ts'
+import { isSmall, smallPins } from '../small-pins.ts'
 import type { PassedTime } from '../time/proven-time.ts'
 import { type Upgrades, upgradeText } from '../upgrades.ts'
-import { type Decision, decide } from './decide.ts'
+import { type Decision, decide, type QueuePosition } from './decide.ts'
 import type { Plan } from './plan.ts'
 import { execute, type Outcome, type RoundDeps } from './round.ts'
 import { type ClusterState, planFor, possibleHolders } from './situation.ts'
@@ -51,6 +53,12 @@ export class Coordinator extends WakeableWorker {
   #due = new Set<string>()
   readonly #unsettled = new Set<string>()
   readonly #unproven = new Set<string>()
+  /** New small pins, which become due together, and when the next of them may. */
+  readonly #gathered: string[] = []
+  #gatherUntilMs = Number.NEGATIVE_INFINITY
+  readonly #queues = new Map<PeerId, QueuePosition>()
+  /** When the unsettled small pins were last due. */
+  #backlogAtMs = Number.NEGATIVE_INFINITY
   #unsettledEveryMs: number = times.pinsUnsettledMs
   /** Monotonic times: when the unsettled pins were last due, and when all were. */
   #unsettledAtMs = Number.NEGATIVE_INFINITY
@@ -89,17 +97,33 @@ export class Coordinator extends WakeableWorker {
     if (known) noteRecord(known, current, this.#deps.clock.monotonicMs())
     else this.#pins.set(key, track(key, current))
     this.#nextEndMs = Math.min(this.#nextEndMs, firstEndOf(pin))
-    this.recheck(key)
+    if (known || !isSmall(pin) || pin.holders.length > 0) this.recheck(key)
+    else if (this.#gathered.push(key) === 1) this.wake()
   }
 
   /** Takes in the progress that a member has sent unasked. */
   reported(from: PeerId, progress: readonly Told[]): void {
+    const nowMs = this.#deps.clock.monotonicMs()
+    const answers = progress.map(({ key }) => this.#pins.get(key)?.answers.get(from))
+    const accepted = answers.flatMap((answer) => (answer?.isQueued ? answer.advancedAtMs : []))
+    if (accepted.length > 0) this.#queues.set(from, { reportedAtMs: nowMs, acceptedAtMs: Math.min(...accepted) })
     for (const { key, ...given } of progress) {
       const tracked = this.#pins.get(key)
       if (!tracked) continue
-      noteAnswer(tracked, from, given, this.#deps.clock.monotonicMs())
+      noteAnswer(tracked, from, given, nowMs)
       this.recheck(key)
     }
+  }
+
+  /** Somebody may be waiting for fewer copies than are wanted, and a copy counts only once it is recorded. */
+  askedAbout(key: string): void {
+    const tracked = this.#pins.get(key)
+    if (!tracked) return
+    const { pin, unrecordedAtMs = Number.POSITIVE_INFINITY } = tracked
+    const isLate = this.#deps.clock.monotonicMs() - unrecordedAtMs >= smallPins.awaitedRecordMs
+    if (!isLate || !isSmall(pin) || pin.holders.length > 0) return
+    noteDecision(tracked, { unrecordedAtMs: Number.NEGATIVE_INFINITY }, [])
+    this.recheck(key)
   }
 
   /** Decides on a pin now, and often for a while. */
@@ -183,12 +207,18 @@ export class Coordinator extends WakeableWorker {
     const decisions = this.#decide(this.#takeDue(), mayExpire)
     this.#learn(await abortable(execute(this.#deps, decisions, signal), signal))
     if (this.#due.size > 0) return { next: 'now' }
+    if (this.#gathered.length > 0)
+      return { next: 'later', delayMs: Math.max(1, this.#gatherUntilMs - this.#deps.clock.monotonicMs()) }
     if (this.#unsettled.size === 0) return { next: 'later', delayMs: times.pinsPollMs, idleMs: times.idlePollMs }
     return { next: 'later', delayMs: Math.min(this.#unsettledEveryMs, times.pinsPollMs) }
   }
 
   #takeDue(): Set<string> {
     const [due, nowMs] = [this.#due, this.#deps.clock.monotonicMs()]
+    if (this.#gathered.length > 0 && nowMs >= this.#gatherUntilMs) {
+      this.#gatherUntilMs = nowMs + smallPins.gatherMs
+      for (const key of this.#gathered.splice(0)) this.#changed(key)
+    }
     this.#due = new Set()
     const isSweep =
       this.#sweptAtMs === undefined ||
@@ -200,15 +230,32 @@ export class Coordinator extends WakeableWorker {
     if (nowMs - this.#unsettledAtMs >= this.#unsettledEveryMs) {
       this.#unsettledAtMs = nowMs
       this.#unsettledEveryMs = Math.min(2 * this.#unsettledEveryMs, times.pinsUnsettledMostMs)
-      for (const key of this.#unsettled) due.add(key)
+      for (const key of this.#unsettledDue(nowMs)) due.add(key)
     }
     return due
+  }
+
+  /** Small pins wait a millisecond for each pin of the backlog, so deciding on them takes a bounded share of the time. */
+  #unsettledDue(nowMs: number): Iterable<string> {
+    if (nowMs - this.#backlogAtMs < this.#unsettled.size)
+      return this.#unsettled.values().filter((key) => this.#pins.has(key) && !isSmall(this.#pins.get(key)!.pin))
+    this.#backlogAtMs = nowMs
+    return this.#unsettled
   }
 
   #decide(due: Iterable<string>, mayExpire: boolean): Map<TrackedPin, Decision> {
     const [{ membership, presence, upgrades, clock, time, passed }, trashMs] = [this.#deps, this.#trashMs]
     const deadline = { nowMs: time.nowMs(), provenMs: passed.expiredBeforeMs(trashMs) + trashMs }
-    const input = { membership, presence, upgrades, nowMs: clock.monotonicMs(), deadline, trashMs, mayExpire }
+    const input = {
+      membership,
+      presence,
+      upgrades,
+      nowMs: clock.monotonicMs(),
+      deadline,
+      trashMs,
+      mayExpire,
+      queues: this.#queues,
+    }
     const decisions = new Map<TrackedPin, Decision>()
     for (const key of due) {
       const tracked = this.#pins.get(key)

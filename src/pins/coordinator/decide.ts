@@ -1,5 +1,6 @@
 // Decides the next step for one pin or group: whom to ask, whom to release, and what to write into its record. It changes nothing
 // and sends nothing; coordinator.ts executes the decision. plan.ts chooses the holders.
+
 import type { CopyEvent } from '../../core/copy-log.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -7,6 +8,7 @@ import { times } from '../../core/times.ts'
 import { hasExpiredWish, mayBeRemoved } from '../expiry.ts'
 import type { HoldRequest } from '../messages.ts'
 import { copiesOf, encodePin, isTrash, type Pin } from '../pin.ts'
+import { isSmall, smallPins } from '../small-pins.ts'
 import { afterEnds, type Deadline } from '../trash.ts'
 import { holderChanges, removalOfAll } from './holder-changes.ts'
 import type { Plan, Standing } from './plan.ts'
@@ -21,6 +23,13 @@ export interface DecisionInput extends ClusterState {
   trashMs: number
   /** False while this machine is cut off. It may know an old record, which would name former holders if it were written again. */
   mayExpire: boolean
+  queues?: ReadonlyMap<PeerId, QueuePosition>
+}
+
+/** When a member last reported on queued small pins, and when it had accepted the first of those. */
+export interface QueuePosition {
+  reportedAtMs: number
+  acceptedAtMs: number
 }
 
 export interface Decision {
@@ -82,15 +91,37 @@ function decideRequested(tracked: TrackedPin, input: DecisionInput): Decision {
   const isSurplus = (peer: PeerId): boolean =>
     !isNeeded(peer) && answers.get(peer)!.state !== 'full' && !released.has(peer) && presence.seesPeer(peer)
   const standing = (peer: PeerId): Standing => standingOf(input, tracked, peer, { nowMs })
+  const awaitsRecord = (peer: PeerId): boolean =>
+    isSmall(pin) && pin.holders.length === 0 && !released.has(peer) && isConfirmed(tracked, peer, nowMs)
+  const isExpected = (peer: PeerId): boolean =>
+    (awaitsRecord(peer) && !refreshes) || isReportExpected(tracked, peer, input)
+  const ask = requestsTo(
+    present.filter((peer) => !isExpected(peer)),
+    tracked,
+    { nowMs, refreshes },
+  )
+  const tellsAll = isSmall(pin) && ask.size === present.length
   return {
     isSettled: hasCopies && toAdd.length === 0 && plan.toRemove.length === 0,
-    ask: requestsTo(present, tracked, { nowMs, refreshes }),
+    ask,
     release: plan.isHeld ? [...answers.keys()].filter(isSurplus) : [],
     write,
     changes: write && holderChanges(tracked, write, { plan, standing }),
     needsAudit: present.some((peer) => awaitsAudit(tracked, peer)),
-    timers: { unrecordedAtMs, settledAtMs: refreshes ? nowMs : tracked.settledAtMs },
+    timers: { unrecordedAtMs, settledAtMs: refreshes || tellsAll ? nowMs : tracked.settledAtMs },
   }
+}
+
+function isReportExpected({ answers }: TrackedPin, peer: PeerId, { nowMs, queues }: DecisionInput): boolean {
+  const [answer, queue] = [answers.get(peer), queues?.get(peer)]
+  if (!answer?.isQueued) return false
+  const { atMs, advancedAtMs } = answer
+  // The member has gone on to later pins, so this one's report may have been lost.
+  if (queue && queue.acceptedAtMs > atMs) return nowMs - atMs < smallPins.silenceMs
+  // One that has confirmed that the pin is still queued is slow, and has not lost its report.
+  const silenceMs = smallPins.silenceMs + 10 * Math.max(0, atMs - advancedAtMs)
+  const heardAtMs = Math.max(atMs, queue?.reportedAtMs ?? atMs)
+  return nowMs - heardAtMs < silenceMs && nowMs - atMs < smallPins.answerCountsMs
 }
 
 function awaitsAudit({ answers }: TrackedPin, peer: PeerId): boolean {
@@ -137,6 +168,8 @@ function nextRecord(
   const isRefuted = pin.proven?.some((peer) => !proven.includes(peer))
   const isDue =
     unrecordedAtMs !== undefined && (plan.isHeld || isRefuted || nowMs - unrecordedAtMs >= times.pinsUnsettledMs)
-  const isChanged = accepted.length > 0 || plan.toRemove.length > 0 || isSplit
+  // The first holders of a small pin are recorded with their proofs, in one write.
+  const mayWait = pin.holders.length === 0 && plan.target.some((peer) => answers.get(peer)?.isQueued)
+  const isChanged = (accepted.length > 0 && !mayWait) || plan.toRemove.length > 0 || isSplit
   return { write: isChanged || isDue ? { ...pin, holders, proven } : undefined, unrecordedAtMs }
 }

@@ -8,8 +8,9 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Context } from '../context.ts'
 import type { HolderProgress, HoldRequest } from '../messages.ts'
 import { encodePin } from '../pin.ts'
+import { smallPins } from '../small-pins.ts'
 import type { Decision } from './decide.ts'
-import { forgetAnswers, isWorthAsking, noteAnswer, noteReleased, type TrackedPin } from './tracked-pin.ts'
+import { forgetAnswers, isWorthAsking, noteAnswer, noteQueued, noteReleased, type TrackedPin } from './tracked-pin.ts'
 
 export interface Outcome {
   /** Members that were asked to hold something, in order, and whether they answered. */
@@ -49,7 +50,7 @@ export async function execute(
     ...Array.from(byPeer(asks), ([peer, list]) => ask(round, peer, list)),
     ...Array.from(byPeer(releases), ([peer, list]) => release(round, peer, list)),
   ])
-  for (const some of chunksOf(writes, limits.pinWritesInFlight)) await Promise.all(some.map((one) => write(round, one)))
+  for (const some of chunksOf(writes, smallPins.writesAtOnce)) await Promise.all(some.map((one) => write(round, one)))
   return outcome
 }
 
@@ -66,6 +67,7 @@ async function ask({ peers, clock, log, outcome, signal }: Round, peer: PeerId, 
         if (!given) continue
         const answer = unlessOvertaken(given, before === known[index] ? undefined : before)
         noteAnswer(tracked, peer, answer, clock.monotonicMs(), request.pin)
+        if (before === known[index]) noteQueued(tracked, peer)
         if (answer.state !== before?.state) outcome.changed.add(tracked.key)
         else if (isWorthAsking(before, clock.monotonicMs())) outcome.refused.add(tracked.key)
         else if (answer.doneBytes !== before.doneBytes) outcome.isMoving = true

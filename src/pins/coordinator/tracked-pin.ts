@@ -1,5 +1,6 @@
 // What a coordinator knows about one pin or group: its record, and what each member last answered. Only the functions of this file
 // change it. None of it is stored: another owner that takes over asks again.
+
 import { partitionOf } from '../../core/keyspace.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -7,6 +8,7 @@ import { times } from '../../core/times.ts'
 import { hasNewNotice, type Notice } from '../locks/notices.ts'
 import type { HolderProgress } from '../messages.ts'
 import { decodePin, type Pin } from '../pin.ts'
+import { isSmall } from '../small-pins.ts'
 
 /** Times are monotonic, here and below. */
 export interface HolderAnswer extends Readonly<HolderProgress> {
@@ -20,6 +22,8 @@ export interface HolderAnswer extends Readonly<HolderProgress> {
   readonly failedAudits: number
   /** It claims a revision of a group, and has not been audited for that one yet. */
   readonly awaitsProof?: boolean
+  /** It has accepted a small pin, and will report when it has the copy. */
+  readonly isQueued?: boolean
   /** It has proven an earlier revision. */
   readonly hadEarlier?: boolean
   /** The locks in the last request that it has answered. */
@@ -66,7 +70,9 @@ export function noteRecord(tracked: TrackedPin, record: TrackedRecord, nowMs: nu
   const [before, { cid, group, wishes }] = [tracked.pin, record.pin]
   // A member that was released is told again when the pin ends, and may be asked again before that.
   const released = before.wishes.length + wishes.length > 0 ? nobody : tracked.released
-  change(tracked, { ...record, released, settledAtMs: undefined })
+  // The holders of a small pin need to hear only of other pin requests.
+  const isKnown = isSmall(record.pin) && JSON.stringify(before.wishes) === JSON.stringify(wishes)
+  change(tracked, { ...record, released, settledAtMs: isKnown ? tracked.settledAtMs : undefined })
   if (!group || (before.cid === cid && !hasNewNotice(group.locks, before.group?.locks))) return
   for (const answer of tracked.answers.values()) {
     if (answer.state === 'full') continue
@@ -115,6 +121,12 @@ export function noteAnswer(
     failedAudits: state === 'held' ? (before?.failedAudits ?? 0) : 0,
     ...(group && { awaitsProof: state === 'held' && isUnaudited === true, hadEarlier: before?.hadEarlier === true }),
   })
+}
+
+/** After an answer that no report has overtaken. Any other progress may be the last that is heard without asking. */
+export function noteQueued({ pin, answers }: TrackedPin, peer: PeerId): void {
+  const answer = answers.get(peer)
+  if (isSmall(pin) && answer?.state === 'fetching' && answer.doneBytes === 0) change(answer, { isQueued: true })
 }
 
 /** Of one member, or of all. */

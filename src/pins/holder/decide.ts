@@ -27,6 +27,8 @@ export interface FetchState {
   /** Attempts in a row that have waited for space, and that have failed. */
   readonly waits: number
   readonly failures: number
+  /** A batch that included it has failed. */
+  readonly isAlone?: boolean
   readonly retryAtMs: number
   /** When every byte was last read or received. */
   readonly readAtMs: number

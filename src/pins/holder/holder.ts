@@ -35,6 +35,7 @@ import {
   retryNow,
 } from './decide.ts'
 import { type Attempt, fetchGroup, fetchPin } from './fetch.ts'
+import { fetchBatch } from './fetch-batch.ts'
 import type { Replica } from './holdings.ts'
 import { type Gate, HoldObstacles } from './obstacles.ts'
 import { FetchQueue } from './queue.ts'
@@ -51,7 +52,8 @@ export class Holder extends WakeableWorker {
   readonly queue: FetchQueue
   readonly #deps: HolderDeps
   readonly #states = new WeakMap<Replica, FetchState>()
-  readonly #fetching = new Map<Replica, AbortController>()
+  readonly #fetching = new Map<Replica, Pick<AbortController, 'abort'>>()
+  /** Each takes one of the queue's places. */
   readonly #running = new Set<Promise<void>>()
   /** Replicas that may lack a block, since the store has lost one. */
   readonly #toRecheck = new Set<Replica>()
@@ -77,7 +79,7 @@ export class Holder extends WakeableWorker {
 
   status(): string {
     const { holdings, room } = this.#deps
-    const waiting = [...holdings.all()].filter(({ isHeld }) => !isHeld)
+    const waiting = [...holdings.open()]
     const holds = `holds ${counted(holdings.size - waiting.length, 'pin')}, ${formatSize(room.usedBytes)}`
     if (waiting.length === 0) return holds
     const failing = waiting.find((replica) => this.isFailing(replica))
@@ -156,14 +158,17 @@ export class Holder extends WakeableWorker {
 
   async step(): Promise<StepResult> {
     const nowMs = this.#deps.clock.monotonicMs()
+    if (this.#running.size >= this.queue.places) return { next: 'later', delayMs: times.holdPollMs }
     if (this.queue.isEmpty || nowMs - this.#queuedAtMs >= times.holdQueueMs) this.#fillQueue(nowMs)
-    while (this.#fetching.size < this.queue.places && !this.#isClosed) {
-      const replica = this.queue.next(this.#fetching.keys())
-      if (!replica) break
-      if (this.#isWaiting(replica) || this.#toRecheck.has(replica)) this.#start(replica)
+    while (this.#running.size < this.queue.places && !this.#isClosed) {
+      const next = this.queue.next(this.#fetching.keys())
+      if (next.length === 0) break
+      const due = next.filter((replica) => this.#isWaiting(replica) || this.#toRecheck.has(replica))
+      if (due.length > 1) this.#startBatch(due)
+      else if (due[0]) this.#start(due[0])
     }
     if (this.#toRecheck.size === 0 && this.#fetching.size === 0 && !this.#cancelRecheck) this.#storeRecheck(false)
-    const isBusy = this.#fetching.size >= this.queue.places
+    const isBusy = this.#running.size >= this.queue.places
     return { next: 'later', delayMs: isBusy ? times.holdPollMs : this.#untilNextMs(nowMs) }
   }
 
@@ -290,7 +295,7 @@ export class Holder extends WakeableWorker {
   #fillQueue(nowMs: number): void {
     const isDue = (replica: Replica): boolean =>
       this.stateOf(replica).retryAtMs <= nowMs && !this.#fetching.has(replica)
-    const missing = [...this.#deps.holdings.all()].filter((replica) => this.#isWaiting(replica) && isDue(replica))
+    const missing = [...this.#deps.holdings.open()].filter((replica) => this.#isWaiting(replica) && isDue(replica))
     this.queue.fill({ missing, toRecheck: [...this.#toRecheck].filter((replica) => replica.isHeld && isDue(replica)) })
     this.#queuedAtMs = nowMs
   }
@@ -302,7 +307,7 @@ export class Holder extends WakeableWorker {
   /** Until the next retry, but not before the queue may be filled again. */
   #untilNextMs(nowMs: number): number {
     let nextMs: number = times.holdPollMs
-    for (const replica of this.#deps.holdings.all())
+    for (const replica of this.#deps.holdings.open())
       if (this.#isWaiting(replica)) nextMs = Math.min(nextMs, Math.max(0, this.stateOf(replica).retryAtMs - nowMs))
     return Math.max(nextMs, this.#queuedAtMs + times.holdQueueMs - nowMs)
   }
@@ -318,6 +323,33 @@ export class Holder extends WakeableWorker {
       })
       .finally(() => {
         this.#fetching.delete(replica)
+        this.#running.delete(running)
+        this.wake()
+      })
+    this.#running.add(running)
+  }
+
+  /** It goes on until all its replicas have been called off. */
+  #startBatch(replicas: readonly Replica[]): void {
+    const { log, clock } = this.#deps
+    const [stop, aborted] = [new AbortController(), new Set<Replica>()]
+    for (const replica of replicas)
+      this.#fetching.set(replica, { abort: (why) => aborted.add(replica).size === replicas.length && stop.abort(why) })
+    const sources = new Map(replicas.flatMap((one) => this.#sourcesOf(one)).map((source) => [source.peer, source]))
+    const batch = {
+      replicas,
+      sources: [...sources.values()],
+      isAborted: (one: Replica) => aborted.has(one),
+      signal: stop.signal,
+    }
+    const running = fetchBatch(this.#deps, batch)
+      .catch((error: unknown) => log.debug(`${replicas.length} pins are fetched one by one: ${sentenceOf(error)}`))
+      .finally(() => {
+        for (const replica of replicas) {
+          this.#fetching.delete(replica)
+          this.#update(replica, replica.isHeld ? { readAtMs: clock.monotonicMs() } : { isAlone: true })
+        }
+        void this.#report(replicas.filter(({ isHeld }) => isHeld))
         this.#running.delete(running)
         this.wake()
       })

@@ -9,7 +9,7 @@ import { CID } from 'multiformats/cid'
 import { equals } from 'uint8arrays/equals'
 import { TurnsByKey } from '../../base/turns.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { TableOperation } from '../../core/ports.ts'
+import type { Deferrable, TableOperation } from '../../core/ports.ts'
 import {
   type NamedRoots,
   type Reason,
@@ -26,6 +26,7 @@ import type { HeldRevision } from '../messages.ts'
 import { cidOfKey, decodePin, encodePin, mergePins, type Pin, pinKey, pinnedCidOf, pinPrefix } from '../pin.ts'
 import type { PinsDeps } from '../ports.ts'
 import type { GuardedCopy } from '../protection.ts'
+import { isSmall } from '../small-pins.ts'
 
 /** A pin or group that this machine holds or is fetching. */
 export interface Replica {
@@ -70,6 +71,7 @@ export class Holdings {
   readonly #deps: HoldingsDeps
   readonly #replicas = new Map<string, Replica>()
   readonly #groups = new Set<Replica>()
+  readonly #incomplete = new Set<Replica>()
   readonly #own = new Map<string, Pin>()
   /** By ID, the requests that the last process was writing when it ended. */
   readonly #interrupted = new Map<string, PendingRequest>()
@@ -130,6 +132,11 @@ export class Holdings {
 
   groups(): Iterable<Replica> {
     return this.#groups
+  }
+
+  /** Those that are not held. */
+  open(): Iterable<Replica> {
+    return this.#incomplete
   }
 
   get(key: string): Replica | undefined {
@@ -195,7 +202,7 @@ export class Holdings {
     await this.#deps.table.write([isRechecking ? { put: recheckRow, value: encode(true) } : { delete: recheckRow }])
   }
 
-  /** Returns the replica of a key, which is added if there is none. Durable when it resolves. */
+  /** Returns the replica of a key, which is added if there is none. Durable when it resolves, unless it is small: a coordinator asks again after a restart. */
   async take(key: string, pin: Pin): Promise<Replica> {
     const known = this.#replicas.get(key)
     if (known) {
@@ -205,7 +212,7 @@ export class Holdings {
     const replica = this.#replicaOf(key, pin)
     this.#add(replica)
     try {
-      await this.#write(replica)
+      await this.#write(replica, undefined, { isDeferred: isSmall(pin) })
     } catch (error) {
       if (this.has(replica)) this.#remove(replica)
       throw error
@@ -217,7 +224,9 @@ export class Holdings {
   async heard(replica: Replica, seen: Pin): Promise<void> {
     const { key, pin: before } = replica
     const pin = seen.group ? { ...mergePins(before, seen), holders: seen.holders } : seen
-    const isNew = !equals(encodePin({ ...pin, proven: undefined }), encodePin({ ...before, proven: undefined }))
+    // The holders of a small pin are not worth a write: a request names the sources.
+    const ignored = { proven: undefined, ...(isSmall(pin) && { holders: [] }) }
+    const isNew = pin !== before && !equals(encodePin({ ...pin, ...ignored }), encodePin({ ...before, ...ignored }))
     this.#change(replica, { pin, isPreferred: this.#isPreferred(pin) })
     if (pin.group && pin.cid !== before.cid)
       this.#change(replica, { cid: CID.parse(pin.cid), sizeBytes: pin.sizeBytes, isHeld: false })
@@ -288,13 +297,13 @@ export class Holdings {
   }
 
   /** Stores an own copy with its root and its request. The blocks must be leased. If it throws, the request is withdrawn. */
-  async addOwn(cid: CID, pin: Pin, pending: PendingRequest): Promise<void> {
+  async addOwn(cid: CID, pin: Pin, pending: PendingRequest, writer?: RootsChange['writer']): Promise<void> {
     const [{ table, custody }, { key, id, before, hadRoot }] = [this.#deps, pending]
     const value = encode([key, before ? encodePin(before) : null, hadRoot])
     const rows = table.prepare([ownRowOf(key, pin), { put: pendingPrefix + id, value }])
     this.#own.set(key, pin)
     try {
-      await this.#turns.run(key, () => this.#keepPin(cid, { edits: [], rows, reason: superseded }))
+      await this.#turns.run(key, () => this.#keepPin(cid, { edits: [], rows, reason: superseded, writer }))
       if (custody?.tracks(key)) await custody.observe(key, pin)
     } catch (error) {
       if (table.get(pendingPrefix + id)) await this.withdraw(pending).catch(() => {})
@@ -320,9 +329,15 @@ export class Holdings {
     return [...this.#interrupted.values()].filter((pending) => pending.key === key)
   }
 
-  async requestWritten({ id }: PendingRequest): Promise<void> {
+  /** Ends the interrupted requests that are known to have been written. It needs no commit, so a full disk does not stop it. */
+  async settleInterrupted(isWritten: (pending: PendingRequest) => boolean): Promise<void> {
+    const written = [...this.#interrupted.values()].filter(isWritten)
+    await Promise.allSettled(written.map((pending) => this.requestWritten(pending, { isDeferred: true })))
+  }
+
+  async requestWritten({ id }: PendingRequest, options?: Deferrable): Promise<void> {
     this.#interrupted.delete(id)
-    await this.#deps.table.write([{ delete: pendingPrefix + id }])
+    await this.#deps.table.write([{ delete: pendingPrefix + id }], options)
   }
 
   /** Takes back a request that could not be written to the records. What was here before it stays. */
@@ -385,9 +400,9 @@ export class Holdings {
     if (root) await this.#deps.locks?.keep({ key, pin, root, isHeld: !isPreferred })
   }
 
-  #write(replica: Replica, isDue = (): boolean => true): Promise<void> {
+  #write(replica: Replica, isDue = (): boolean => true, options?: Deferrable): Promise<void> {
     return this.#turns.run(replica.key, async () => {
-      if (this.has(replica) && isDue()) await this.#deps.table.write([rowOf(replica)])
+      if (this.has(replica) && isDue()) await this.#deps.table.write([rowOf(replica)], options)
     })
   }
 
@@ -439,7 +454,9 @@ export class Holdings {
     if (isCounted) this.#count(replica, 1)
   }
 
-  #count({ isHeld, wasHeld, verified, isPreferred, sizeBytes }: Replica, sign: 1 | -1): void {
+  #count(replica: Replica, sign: 1 | -1): void {
+    const { isHeld, wasHeld, verified, isPreferred, sizeBytes } = replica
+    if (!isHeld) this.#incomplete[sign > 0 ? 'add' : 'delete'](replica)
     if (isPreferred) return
     const isWhole = isHeld || verified !== undefined
     this.#bytes[isWhole ? 'held' : 'open'] += sign * sizeBytes

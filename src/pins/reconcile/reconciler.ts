@@ -14,7 +14,7 @@ import { counted } from '../../core/units.ts'
 import { askCoordinators } from '../coordinator/reports.ts'
 import type { Replica } from '../holder/holdings.ts'
 import type { CoordinatorReport } from '../messages.ts'
-import { decodePinOf, encodePin, type Pin, pinOf } from '../pin.ts'
+import { decodePinOf, encodePin, hasRequest, type Pin, pinOf } from '../pin.ts'
 import type { ReadRecord } from '../ports.ts'
 import { restored } from '../trash.ts'
 import {
@@ -265,7 +265,7 @@ export class Reconciler extends WakeableWorker {
     const { holdings } = this.#deps
     let hasWithdrawn = false
     for (const pending of holdings.interrupted(key)) {
-      const isWritten = [...(pin?.wishes ?? []), ...(pin?.ended ?? [])].some(({ id }) => id === pending.id)
+      const isWritten = hasRequest(pin, pending.id)
       if (isWritten) await holdings.requestWritten(pending)
       else await holdings.withdraw(pending)
       hasWithdrawn ||= !isWritten
