@@ -35,7 +35,9 @@ export async function manageOrphans(
       "no machine that answers has an orphan with this ID; 'potluck pin orphans' lists them",
     )
   // Only some of its records may have been lost.
-  const cid = before.find((one) => one.id === release && one.cid)?.cid
+  const cid =
+    before.find((one) => one.id === release && one.cid)?.cid ??
+    (release?.startsWith(pinSetPrefix) ? await components.pins.pinOfSet(release, { signal }) : undefined)
   const known = release === undefined ? [] : await Array.fromAsync(folders().known({ signal }))
   const user = cid
     ? (await components.pins.status(CID.parse(cid), { signal }))?.cid

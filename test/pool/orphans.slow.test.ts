@@ -53,10 +53,16 @@ test('the last machine keeps its replicas unpublished until an admin releases or
     assert.ok((await call(program.peer.status())).problems.some(({ kind }) => kind === 'orphans'))
 
   const replicated = dags.map((dag) => blocksAt(admin, dag))
-  const [released, restored] = orphans.toSorted((a, b) => b.size - a.size)
+  const bySize = orphans.toSorted((a, b) => b.size - a.size)
+  const released = bySize.find(({ cid }) => cid === undefined)
+  const restored = bySize.find((orphan) => orphan !== released)
   const refused = { code: 'REQUEST_INVALID' }
   await assert.rejects(orphansAfter({ release: 'unknown' }), { code: 'REF_NOT_FOUND' })
   await assert.rejects(orphansAfter({ release: released.id, restore: released.id }), refused)
+  // Only the record of a group was lost, and that group does not name its pin.
+  const { message } = await orphansAfter({ release: released.id }).catch((error) => error)
+  assert.match(message, /still exists and may need this orphan/)
+  await call(admin.program.peer.pinRemove(message.split("'")[1], { now: true, force: true }))
   await orphansAfter({ release: released.id })
   assert.equal((await orphansAfter({ restore: restored.id })).length, orphans.length - 2)
   await pass(hourMs, 3)
@@ -64,6 +70,7 @@ test('the last machine keeps its replicas unpublished until an admin releases or
   const more = dags.filter((dag, at) => blocksAt(admin, dag) > replicated[at])
   assert.deepEqual([fewer.length, more.length], [1, 1])
   assert.notEqual(fewer[0], more[0])
+  assert.equal(blocksAt(away, fewer[0]), 0)
   assert.equal(blocksAt(admin, more[0]), blocksAt(away, more[0]))
 })
 
