@@ -60,7 +60,7 @@ test('a status that always says safe is caught', async (t) => {
     const status = peer.status.bind(peer)
     return { status: async (ref) => (ref ? await status(ref) : { safety: { ok: true, message: 'safe' } }) }
   })
-  await assertCaught(['peer', 7, 'claimed copies exist'])
+  await assertCaught(['peer', 9, 'claimed copies exist'])
 })
 
 test('a wait that returns at once is caught', async (t) => {

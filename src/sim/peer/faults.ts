@@ -59,6 +59,14 @@ export const faultTable = {
     ledger.update()
   },
   cutPowerInWrite: ({ faults }, peer) => faults.cutPowerInWrite(peer),
+  /** Often a machine loses power while it stores or replicates them. */
+  burstOfPins({ pool, storage, cluster, faults, users, random }, peer) {
+    if (storage.has(peer) || peer.run?.clock.asleep) return
+    pool!.burst(peer)
+    if (random.unit() < 0.3) return
+    const victim = pick(random, cluster.peers)
+    cluster.time.schedule(500 * random.unit() ** 2, () => users.isWorking && faults.cutPowerInWrite(victim))
+  },
   /** Once in a run. The machine has to get the ledger from members that it cannot check. */
   wipeStorage({ storage, faults, history, cluster, users, random }) {
     const [peer, ticket] = pick(random, [...storage])

@@ -30,6 +30,8 @@ const poolFaults: FaultName[] = [
   ...(['passDays', 'passDays', 'cutPowerInWrite'] as const),
 ]
 
+const bursts = Array<FaultName>(6).fill('burstOfPins')
+
 const diskFaults: FaultName[] = ['addDisks', 'addDisks', 'loseDisk', 'loseDisk', 'unplugDisk', 'removeDisk']
 
 const paceOf = (random: Random): Pick<Shape, 'zones' | 'stepMs' | 'faultEverySteps'> => ({
@@ -76,14 +78,14 @@ export const presets = {
           trouble: 'all',
           isTight: random.unit() < 0.3,
           pool: poolOf(random, 0.1),
-          faults: poolFaults,
+          faults: [...poolFaults, ...bursts],
         }
       // An admin that is interrupted after a purge leaves its content in custody for the retention period, which a run must outlast.
       const pool = { ...poolOf(random, 0), keepMs: dayMs }
       return {
         ...{ ...common, trouble: 'still', pool, rights: { storageMachines: 1, expels: false } },
         disks: random.unit() < 0.3 || undefined,
-        faults: [...poolFaults, 'wipeStorage'],
+        faults: [...poolFaults, ...bursts, 'wipeStorage'],
       }
     },
   },

@@ -190,6 +190,14 @@ export class PeerProgram implements Leaving {
     else await this.peer.pinAdd(`${root}`, wish)
   }
 
+  /** As `add` stores small content: its blocks share the transaction of its root. */
+  async add({ root, blocks, sizeBytes: dagBytes }: Dag, copies: number): Promise<void> {
+    using lease = this.store.lease('add')
+    await using writer = this.store.writer(lease)
+    for (const block of blocks) await writer.put(block)
+    await pinContent(this.#pinning, root, { copies }, { dagBytes, writer })
+  }
+
   /** The first half of `add --offload`: publishes each group as soon as it is full, and keeps no copy. */
   async stream({ root, blocks, sizeBytes: dagBytes }: Dag, copies: number): Promise<void> {
     const builder = this.components.pins.pool.builder({ copies, offload: true, setBytes: () => dagBytes })

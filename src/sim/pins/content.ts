@@ -56,6 +56,12 @@ export class ContentMaker {
     return { name: `d${++this.#made}`, root: root.cid, blocks: all, sizeBytes }
   }
 
+  /** A record of one block. */
+  small(): Dag {
+    const block = Block.of(codecs.raw, this.#random.bytes(leafLeastBytes))
+    return { name: `d${++this.#made}`, root: block.cid, blocks: [block], sizeBytes: leafLeastBytes }
+  }
+
   #someLeaves(leavesMost: number): Block[] {
     return Array.from({ length: Math.floor(this.#random.unit() * leavesMost) }, () => this.#leaf())
   }

@@ -41,6 +41,7 @@ interface Text {
 export const poolFolder = { name: 'shared', root: '/shared' }
 const paths = ['a', 'b', 'c', `${selected}/a`, `${selected}/b`, `${selected}/e/a`]
 const largeLeavesMost = 36
+const burstPins = 12
 const askAfterMostMs = 4_000
 
 export class PoolWorkload implements Workload {
@@ -132,6 +133,20 @@ export class PoolWorkload implements Workload {
       )
     else this.#purge(peer, random.unit() < 0.5 ? '' : path)
     this.#askLater(peer, undefined)
+  }
+
+  /** Small pins at once, which are stored and replicated in batches. */
+  burst(peer: Peer): void {
+    const { random, users } = this.stage
+    const copies = pick(random, [2, 3])
+    for (let count = 0; count < burstPins; count++) {
+      const dag = this.#register(this.#content.small())
+      this.machines.get(peer.name).added.add(keyOfBlock(dag.root))
+      void this.#note(dag.requests, { peer, copies, expires: false }, () =>
+        users.run(peer, `adds ${dag.name} with ${copies} copies`, (program) => program.add(dag, copies)),
+      )
+    }
+    this.#askLater(peer, this.pinned.at(-1))
   }
 
   #write(peer: Peer, path: string, isOnDisk: boolean): void {
@@ -229,11 +244,13 @@ export class PoolWorkload implements Workload {
   }
 
   #newDag(): Pinned {
-    const [{ random, shape }, { dags }] = [this.stage, this]
-    const dag = this.#content.make({
-      isFile: true,
-      ...(random.unit() < 0.6 && !shape.pins && { leavesMost: largeLeavesMost }),
-    })
+    const { random, shape } = this.stage
+    const isLarge = random.unit() < 0.6 && !shape.pins
+    return this.#register(this.#content.make({ isFile: true, ...(isLarge && { leavesMost: largeLeavesMost }) }))
+  }
+
+  #register(dag: Dag): Pinned {
+    const { dags } = this
     for (const [at, { cid }] of dag.blocks.entries())
       if (!dags.names.has(keyOfBlock(cid))) dags.names.set(keyOfBlock(cid), `block ${at} of ${dag.name}`)
     for (const { cid } of dag.blocks) if (cid.code !== codecs.raw) dags.linking.add(keyOfBlock(cid))
