@@ -49,9 +49,10 @@ test('an invite grants only what its issuer writes, and nothing to storage machi
   const first = await firstLaptop(cluster)
   await first.peer.folders.create('music')
   const wrong = [{ hub: true }, { role: 'storage' }, { friend: 'cabin' }, { once: false }]
-  for (const terms of [...wrong, ...['photos', [''], ['music'], null].map((folders) => ({ folders }))])
+  for (const terms of [...wrong, ...['photos', [''], ['music'], 7].map((folders) => ({ folders }))])
     await assert.rejects(first.peer.invite({ folders: 'all', ...terms }), refusal('REQUEST_INVALID'))
   await assert.rejects(first.peer.invite({ folders: ['typo'] }), refusal('FOLDER_UNKNOWN'))
+  assert.deepEqual((await first.peer.invite({ folders: null })).grants ?? [], [])
   const second = await cluster.invite(first, 'second', { folders: 'all' })
   const friend = await cluster.invite(first, 'friend', { role: 'storage' })
   const { line } = await second.peer.invite({ folders: 'all', role: 'member' })
