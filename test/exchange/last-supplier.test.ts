@@ -20,7 +20,10 @@ async function readerIn(world, options = {}) {
   const { store, exchange } = peer
   const readOne = async ({ cid, bytes }) => {
     using lease = store.lease('cat')
-    await using content = contentOf({ store, online: { components: { exchange } }, isPassing: true }, { root: cid, lease })
+    await using content = contentOf(
+      { store, online: { components: { exchange } }, isPassing: true },
+      { root: cid, lease },
+    )
     assert.deepEqual(Buffer.from((await content.get(cid)).bytes), Buffer.from(bytes))
   }
   const read = async (blocks) => {
