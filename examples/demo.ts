@@ -15,8 +15,8 @@ import { promisify } from 'node:util'
 import type { MemberInfo } from '../src/api/cluster.ts'
 import type { PinInfo } from '../src/api/pins.ts'
 import { formatSize, formatTime } from '../src/core/units.ts'
-import type { ApiFile } from '../src/home/home.ts'
-import { type RemotePeer, remotePeer } from '../src/operations/remote/remote-peer.ts'
+import type { ApiFile } from '../src/peer/home/home.ts'
+import { type RemotePeer, remotePeer } from '../src/peer/http-client/remote-peer.ts'
 
 const run = promisify(execFile)
 const potluck = fileURLToPath(new URL('../src/cli/launch.js', import.meta.url))

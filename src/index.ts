@@ -1,9 +1,9 @@
 // potluck as a library: the same peer that `potluck start` runs, in your own process.
 // The peer itself is loaded on first use; library/runtime-check.ts says why.
 
-import './library/runtime-check.ts'
-import { snapshotOf } from './library/options.ts'
-import type { CreatePeerOptions, Listener, Peer, ServeOptions } from './library/types.ts'
+import './interfaces/library/runtime-check.ts'
+import { snapshotOf } from './interfaces/library/options.ts'
+import type { CreatePeerOptions, Listener, Peer, ServeOptions } from './interfaces/library/types.ts'
 
 export type { AlertsTested, ProblemInfo, ProblemKind } from './api/alerts.ts'
 export type { Joined, MemberInfo, PeerConnection, Rotated } from './api/cluster.ts'
@@ -36,9 +36,9 @@ export type { Settled, WaitOptions, WaitReason } from './api/wait.ts'
 export { parseMoment } from './core/input/moment.ts'
 export type { Progress } from './core/progress.ts'
 export { parseSize, parseTime as parseDuration } from './core/units.ts'
-export { exitCodes } from './home/errors.ts'
-export { version } from './home/version.ts'
-export { describeError, type ErrorCode, PotluckError } from './library/errors.ts'
+export { exitCodes } from './peer/home/errors.ts'
+export { version } from './peer/home/version.ts'
+export { describeError, type ErrorCode, PotluckError } from './interfaces/library/errors.ts'
 export type {
   AddAllOptions,
   Content,
@@ -48,7 +48,7 @@ export type {
   ProtocolStream,
   ServeOptions,
   TopicMessage,
-} from './library/types.ts'
+} from './interfaces/library/types.ts'
 
 /**
  * Opens a peer and connects it. Settings take precedence over the home's config.json. Close it with `await using` or `close()`.
@@ -58,17 +58,17 @@ export type {
 export async function createPeer(options: CreatePeerOptions = {}): Promise<Peer> {
   // The caller may change its options while the peer is loading.
   const given = snapshotOf(options)
-  return await (await import('./library/open.ts')).open(given)
+  return await (await import('./interfaces/library/open.ts')).open(given)
 }
 
 /** Serves the folders of a peer as S3 buckets. Throws CONFIG_INVALID and API_FAILED. */
 export async function serveS3(peer: Peer, options: ServeOptions): Promise<Listener> {
   const given = snapshotOf(options)
-  return await (await import('./library/open.ts')).serve('s3', peer, given)
+  return await (await import('./interfaces/library/open.ts')).serve('s3', peer, given)
 }
 
 /** Serves the folders of a peer over WebDAV. Throws CONFIG_INVALID and API_FAILED. */
 export async function serveWebdav(peer: Peer, options: ServeOptions): Promise<Listener> {
   const given = snapshotOf(options)
-  return await (await import('./library/open.ts')).serve('webdav', peer, given)
+  return await (await import('./interfaces/library/open.ts')).serve('webdav', peer, given)
 }

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import lock from '../package-lock.json' with { type: 'json' }
-import * as house from './tidy/house.ts'
+import * as house from './tidy/layers.ts'
 import { platformReads } from './tidy/platform.ts'
 import * as promises from './tidy/promises.ts'
 import { type Finding, readSources, readTracked, trackedPaths } from './tidy/source.ts'
@@ -13,11 +13,11 @@ import * as style from './tidy/style.ts'
 const tooLong: style.Reasons = {}
 
 const ownTime: style.Reasons = {
-  'src/files/system/disk-events.ts': 'it counts the events of one turn of the event loop, and waits for no time',
-  'src/net/libp2p/read-gathering.ts': 'it waits for the end of a turn of real sockets, and for no time',
-  'src/operations/thumbnails/decoder-process.js': 'a separate process that cannot load TypeScript, and so no clock',
-  'src/page/clock.js': 'the clock of the browser, where there is none of base',
-  'src/sim/clock.ts':
+  'src/content/files/system/disk-events.ts': 'it counts the events of one turn of the event loop, and waits for no time',
+  'src/network/p2p/libp2p/read-gathering.ts': 'it waits for the end of a turn of real sockets, and for no time',
+  'src/peer/thumbnails/decoder-process.js': 'a separate process that cannot load TypeScript, and so no clock',
+  'src/interfaces/page/clock.js': 'the clock of the browser, where there is none of base',
+  'src/lab/sim/clock.ts':
     'between two events of simulated time the event loop takes one real turn, in which promises settle',
 }
 

@@ -92,7 +92,7 @@ function shutDown(command) {
   return file
 }
 
-/** The homes that src/operations/setup/second-home.ts makes. */
+/** The homes that src/peer/operations/setup/second-home.ts makes. */
 function friendHomes() {
   const first = resolve(process.env.POTLUCK_HOME || join(homedir(), '.potluck'))
   return siblingsOf(first).filter((path) => path.startsWith(first) && /^-friend\d*$/.test(path.slice(first.length)))

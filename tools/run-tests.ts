@@ -68,7 +68,7 @@ const entries = batches.map((batch, at) => {
 
 const defaults = [
   `--test-concurrency=${concurrency}`,
-  // As the program sets it (src/node/heap.ts). Otherwise tests with large buffers spend a third of their time collecting garbage.
+  // As the program sets it (src/peer/node/heap.ts). Otherwise tests with large buffers spend a third of their time collecting garbage.
   '--external-memory-accounted-in-global-limit',
   `--import=${new URL('./untracked-promises.js', import.meta.url)}`,
   `--import=${new URL('./seeded-properties.js', import.meta.url)}`,

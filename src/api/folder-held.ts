@@ -1,4 +1,4 @@
-// Held files, and the two operations that decide about them. Declarations only: src/folders/disk/held.ts says what
+// Held files, and the two operations that decide about them. Declarations only: src/folders/disk/holds/held-files.ts says what
 // a hold is and when it ends.
 import { byName } from './folder-files.ts'
 import { operation } from './operation.ts'

@@ -1,4 +1,4 @@
-// All that a peer can do, in one table. A new command is a row here, a method of the peer in src/operations/local-peer.ts, and a
+// All that a peer can do, in one table. A new command is a row here, a method of the peer in src/peer/operations/local-peer.ts, and a
 // file in src/cli/commands; the HTTP API, its description and the client of the commands come from the row.
 
 import { alertOperations } from './alerts.ts'

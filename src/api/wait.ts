@@ -1,5 +1,5 @@
 // The signal that a peer has finished its work, and the reasons why it has not. Reasons are typed data;
-// src/operations/wait/text.ts turns them into sentences.
+// src/peer/operations/wait/text.ts turns them into sentences.
 import type { PeerId } from '../core/peer.ts'
 import { finding } from './findings.ts'
 import { type OptionsOf, operation } from './operation.ts'

@@ -1,5 +1,5 @@
 // What differs between operating systems. Only this file reads `process.platform`; other code asks for the property that it depends
-// on. What differs between the disks of one system is probed instead (src/files/system/capabilities.ts).
+// on. What differs between the disks of one system is probed instead (src/content/files/system/capabilities.ts).
 
 export interface Platform {
   /** For reports, and for pure functions that take the system as an argument. */

@@ -5,20 +5,20 @@ import { join } from 'node:path'
 import type { Peer } from '../api/operations.ts'
 import { systemClock } from '../base/clock.ts'
 import { BaseError, codeOf } from '../base/errors.ts'
-import { leave } from '../base/leave.ts'
+import { leave } from '../base/exit.ts'
 import { systemRandom } from '../base/random.ts'
 import { shellWord } from '../base/shell-word.ts'
 import { times } from '../core/times.ts'
 import { parseTime } from '../core/units.ts'
-import { exitCodes, NodeError } from '../home/errors.ts'
-import { Home, homePath } from '../home/home.ts'
-import { isTaken } from '../home/lock.ts'
-import { version } from '../home/version.ts'
-import { countBuffersAsHeap } from '../node/heap.ts'
-import { Autostart } from '../operations/autostart/autostart.ts'
-import { sudoUser } from '../operations/autostart/owners.ts'
-import { noPeer, remotePeer } from '../operations/remote/remote-peer.ts'
-import { runningPeerOf } from '../operations/remote/running-peer.ts'
+import { exitCodes, NodeError } from '../peer/home/errors.ts'
+import { Home, homePath } from '../peer/home/home.ts'
+import { isTaken } from '../peer/home/lock.ts'
+import { version } from '../peer/home/version.ts'
+import { countBuffersAsHeap } from '../peer/node/heap.ts'
+import { Autostart } from '../peer/autostart/autostart.ts'
+import { sudoUser } from '../peer/autostart/owners.ts'
+import { noPeer, remotePeer } from '../peer/http-client/remote-peer.ts'
+import { runningPeerOf } from '../peer/http-client/running-peer.ts'
 import { loaded } from './loaded.ts'
 import { Output } from './output.ts'
 import { scratchHome } from './scratch-home.ts'
@@ -187,7 +187,7 @@ export class Context {
     const running = await this.#running()
     if (running) return running
     await this.requireOwner()
-    const { openPeer } = await import('../operations/open.ts')
+    const { openPeer } = await import('../peer/operations/open.ts')
     countBuffersAsHeap()
     try {
       const home = this.#scratch?.home ?? this.home

@@ -5,8 +5,8 @@ import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import type { Peer } from '../api/operations.ts'
 import { CodedError, codeOf } from '../base/errors.ts'
-import { NodeError } from '../home/errors.ts'
-import { expandPath } from '../home/local-path.ts'
+import { NodeError } from '../peer/home/errors.ts'
+import { expandPath } from '../peer/home/local-path.ts'
 import { Context, type GlobalOptions } from './context.ts'
 
 /** What a command does with what commander parsed. */

@@ -13,7 +13,7 @@ const startsPeer = process.argv.some(
   (arg, at, all) => arg === 'start' && (all[at - 1] !== 'service' || all[at - 2] === '--home'),
 )
 
-// V8 reads this flag only at startup (see src/node/heap.ts), and BusyBox's `env` cannot pass it in the first line.
+// V8 reads this flag only at startup (see src/peer/node/heap.ts), and BusyBox's `env` cannot pass it in the first line.
 const heapFlag = '--max-semi-space-size=4'
 const hasHeapFlag = /--max[-_]semi[-_]space[-_]size/.test(`${process.execArgv} ${process.env.NODE_OPTIONS}`)
 const nodeArgs = [...(hasHeapFlag ? [] : [heapFlag]), ...process.execArgv]

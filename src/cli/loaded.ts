@@ -1,6 +1,6 @@
 // The moment at which a command has loaded what it needs, and its work begins. How V8 treats buffers is set then and not before: it takes
 // no code from a cache that was made under other settings, not even that of the modules of Node.js.
-import { countBuffersAsHeap } from '../node/heap.ts'
+import { countBuffersAsHeap } from '../peer/node/heap.ts'
 
 let keepCompiled = () => {}
 

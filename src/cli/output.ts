@@ -4,7 +4,7 @@
 import type { SingleBar } from 'cli-progress'
 import { systemClock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
-import { leave } from '../base/leave.ts'
+import { leave } from '../base/exit.ts'
 import type { Progress } from '../core/progress.ts'
 import { formatSize, formatTime } from '../core/units.ts'
 import { withNames } from './machine-names.ts'

@@ -3,7 +3,7 @@ import { addAbortSignal } from 'node:stream'
 import { decodeText } from '../base/text-file.ts'
 import { limits } from '../core/limits.ts'
 import { isRendezvous } from '../core/rendezvous.ts'
-import { NetError } from '../net/errors.ts'
+import { NetError } from '../network/p2p/errors.ts'
 import type { Context } from './context.ts'
 
 /** Throws INVITE_INVALID. */
@@ -11,7 +11,7 @@ export async function readInvite(
   words: string[],
   context: Context,
 ): Promise<{ line: string; isHub: boolean; hasRendezvous: boolean }> {
-  const { decodeInvite } = await import('../net/secrets/invite.ts')
+  const { decodeInvite } = await import('../network/p2p/secrets/invite.ts')
   const line = words.join() === '-' ? await readStdin(context) : words.join(' ')
   const invite = decodeInvite(line)
   const hasRendezvous = [...invite.addresses, ...(invite.further ?? [])].some(isRendezvous)

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Home } from '../home/home.ts'
+import { Home } from '../peer/home/home.ts'
 
 export function scratchHome(): Disposable & { home: Home } {
   const path = mkdtempSync(join(tmpdir(), 'potluck-empty-'))

@@ -2,7 +2,7 @@
 import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { codeOf, sentenceOf } from '../base/errors.ts'
-import { NodeError } from '../home/errors.ts'
+import { NodeError } from '../peer/home/errors.ts'
 
 /** Looked at before the peer is asked, so that a missing file is told as what it is. `-` is stdin. Throws FILE_MISSING and REQUEST_INVALID. */
 export async function sourceAt(path: string): Promise<AsyncIterable<Uint8Array>> {

@@ -4,7 +4,7 @@
 import { fstatSync } from 'node:fs'
 import { open, stat } from 'node:fs/promises'
 import { sentenceOf } from '../base/errors.ts'
-import { NodeError } from '../home/errors.ts'
+import { NodeError } from '../peer/home/errors.ts'
 import type { Output } from './output.ts'
 
 /** `place`: nothing is there, or a file or a folder. */

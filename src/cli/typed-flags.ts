@@ -3,7 +3,7 @@ import { systemClock } from '../base/clock.ts'
 import { parseMoment } from '../core/input/moment.ts'
 import { durationWarning, momentWarning } from '../core/input/warnings.ts'
 import { parseTime } from '../core/units.ts'
-import { NodeError } from '../home/errors.ts'
+import { NodeError } from '../peer/home/errors.ts'
 import type { Output } from './output.ts'
 
 type Messages = Pick<Output, 'say'>

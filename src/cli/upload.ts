@@ -4,7 +4,7 @@ import { stat } from 'node:fs/promises'
 import type { PlacedFile } from '../api/folder-uploads.ts'
 import type { LongOptions } from '../api/operation.ts'
 import type { PeerFolders } from '../api/operations.ts'
-import { NodeError, type NodeErrorCode } from '../home/errors.ts'
+import { NodeError, type NodeErrorCode } from '../peer/home/errors.ts'
 import { sourceAt } from './source.ts'
 
 interface Uploaded {
@@ -24,8 +24,8 @@ export async function uploadFile(
   // A pipe cannot be read twice, and opening one may block.
   const stats = source === '-' ? undefined : await stat(source).catch(() => sourceAt(source).then(() => undefined))
   if (!stats?.isFile()) throw new NodeError('REQUEST_INVALID', '--resume needs a regular file')
-  const { addStream, discardingWriter } = await import('../files/add/add.ts')
-  const { defaultProfile: profile } = await import('../files/unixfs/profiles.ts')
+  const { addStream, discardingWriter } = await import('../content/files/add/add.ts')
+  const { defaultProfile: profile } = await import('../content/files/unixfs/profiles.ts')
   const hashed = await addStream({ writer: discardingWriter }, await sourceAt(source), { profile, signal, onProgress })
   const [cid, size] = [hashed.cid.toString(), hashed.sizeBytes]
   const { offset: start } = await folders.uploadCheck(name, file, cid, size, { signal })

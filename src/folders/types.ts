@@ -6,8 +6,8 @@ import type { Abortable } from '../base/abort.ts'
 import type { Activity } from '../base/activity.ts'
 import type { Worker } from '../base/worker.ts'
 import type { BlockReader, BlockWriter, DagOptions } from '../core/ports.ts'
-import type { Capabilities } from '../files/system/capabilities.ts'
-import type { PassedTime } from '../pins/time/proven-time.ts'
+import type { Capabilities } from '../content/files/system/capabilities.ts'
+import type { PassedTime } from '../content/pins/time/proven-time.ts'
 import type { StoreRoom } from './space/headroom.ts'
 
 /** What can be at a path of a folder. */

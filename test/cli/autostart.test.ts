@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { seededRandom } from '../../src/base/random.ts'
-import { Home } from '../../src/home/home.ts'
-import { Autostart } from '../../src/operations/autostart/autostart.ts'
-import { serviceFor } from '../../src/operations/autostart/system-services.ts'
+import { Home } from '../../src/peer/home/home.ts'
+import { Autostart } from '../../src/peer/autostart/autostart.ts'
+import { serviceFor } from '../../src/peer/autostart/system-services.ts'
 
 function autostartIn(userHome: string, platform: string, disk: string, run = async (_command) => {}): Autostart {
   const system = {

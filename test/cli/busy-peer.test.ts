@@ -11,9 +11,9 @@ import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import { Context } from '../../src/cli/context.ts'
 import { times } from '../../src/core/times.ts'
-import { Home } from '../../src/home/home.ts'
-import { lockHome } from '../../src/home/lock.ts'
-import { remotePeer } from '../../src/operations/remote/remote-peer.ts'
+import { Home } from '../../src/peer/home/home.ts'
+import { lockHome } from '../../src/peer/home/lock.ts'
+import { remotePeer } from '../../src/peer/http-client/remote-peer.ts'
 
 test('a peer that lives and is slow is called busy, and one whose process is gone is none', async (t) => {
   const server = createServer().listen(0, '127.0.0.1')

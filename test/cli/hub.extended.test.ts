@@ -4,9 +4,9 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { Home } from '../../src/home/home.ts'
-import { hubToken } from '../../src/net/secrets/keys.ts'
-import { decodeSecrets, keysOf } from '../../src/net/secrets/secrets.ts'
+import { Home } from '../../src/peer/home/home.ts'
+import { hubToken } from '../../src/network/p2p/secrets/keys.ts'
+import { decodeSecrets, keysOf } from '../../src/network/p2p/secrets/secrets.ts'
 import { Program, type RunningPeer } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
 

@@ -8,7 +8,7 @@ import { after, test } from 'node:test'
 import { promisify } from 'node:util'
 import { runJoined } from '../../src/cli/joined.js'
 import { stateOfSources } from '../../src/cli/sources.js'
-import { heapFlags } from '../../src/node/heap.ts'
+import { heapFlags } from '../../src/peer/node/heap.ts'
 
 const top = await mkdtemp(join(tmpdir(), 'potluck-launch-'))
 after(() => rm(top, { recursive: true, force: true }))

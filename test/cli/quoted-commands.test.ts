@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { program } from '../../src/cli/main.ts'
-import { configKeys } from '../../src/home/config.ts'
+import { configKeys } from '../../src/peer/home/config.ts'
 import { readTracked, trackedPaths } from '../tidy/source.ts'
 
 const root = program()

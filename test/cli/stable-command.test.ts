@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { runInNewContext } from 'node:vm'
-import { serviceCommand } from '../../src/operations/autostart/stable-command.ts'
-import { windowsLoginItem } from '../../src/operations/autostart/windows-login.ts'
+import { serviceCommand } from '../../src/peer/autostart/stable-command.ts'
+import { windowsLoginItem } from '../../src/peer/autostart/windows-login.ts'
 
 const commandFor = (execPath, link, more = {}) =>
   serviceCommand({

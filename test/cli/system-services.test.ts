@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { serviceFor } from '../../src/operations/autostart/system-services.ts'
+import { serviceFor } from '../../src/peer/autostart/system-services.ts'
 import { Shell } from '../twins/shell.ts'
 
 const anna = { platform: 'linux', uid: 1000, userHome: '/home/anna', hasSystemd: true }

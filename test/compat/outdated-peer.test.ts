@@ -6,8 +6,8 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
-import { openApi } from '../../src/http/openapi.ts'
-import { remotePeer } from '../../src/operations/remote/remote-peer.ts'
+import { openApi } from '../../src/interfaces/http/openapi.ts'
+import { remotePeer } from '../../src/peer/http-client/remote-peer.ts'
 
 test('unknown routes, fields and values ask for a restart; wrong requests keep their error', async () => {
   const described = JSON.parse(JSON.stringify(openApi('0.1.0')))

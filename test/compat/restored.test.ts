@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
-import { openApiServer } from '../../src/http/server.ts'
+import { openApiServer } from '../../src/interfaces/http/server.ts'
 import { createPeer, type Peer } from '../../src/index.ts'
 import { Program } from '../twins/program.ts'
 

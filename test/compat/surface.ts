@@ -25,7 +25,7 @@ export async function readSurface(root: string): Promise<Facts> {
   facts.add('config', 'keys', ...Object.keys((await load(root, `${home}/config.ts`)).configKeys))
   for (const [, code, exit, status] of await matches(`${home}/errors.ts`, /(\w+): \[(\w+), (\d+)\]/g))
     facts.add('errors', `${exit}/${status}`, code)
-  for (const [name] of await matches('src/http/metrics.ts', /\b(potluck|process)_\w+/g))
+  for (const [name] of await matches('src/interfaces/http/metrics.ts', /\b(potluck|process)_\w+/g))
     facts.add('metrics', 'names', name)
   addTypedSurface(facts, root)
   return facts
@@ -68,7 +68,7 @@ type Body = { content: Record<string, { schema: Schema }> }
 type Route = { parameters?: { name: string; schema: Schema }[]; requestBody: Body; responses: { 200: Body } }
 
 async function addRoutes(facts: Facts, root: string): Promise<void> {
-  const { openApiServer } = await load(root, 'src/http/server.ts')
+  const { openApiServer } = await load(root, 'src/interfaces/http/server.ts')
   const onServer = (message: unknown) =>
     (message as { fastify: FastifyInstance }).fastify.addHook('onRoute', ({ method, url }) => {
       // Operations are read from the OpenAPI document below; the files of the page are not public.

@@ -20,8 +20,8 @@ import { formatIpnsName, ipnsKeyOf, ipnsPeerOf, parseIpnsName, parseIpnsRef } fr
 import { compareIpnsRecords, makeIpnsRecord, validUntil, verifyIpnsRecord } from '../../src/core/ipns-record.ts'
 import { limits } from '../../src/core/limits.ts'
 import type { PeerId } from '../../src/core/peer.ts'
-import { newIdentity } from '../../src/net/identity.ts'
-import { Ed25519Signer } from '../../src/net/signer.ts'
+import { newIdentity } from '../../src/network/p2p/identity.ts'
+import { Ed25519Signer } from '../../src/network/p2p/signer.ts'
 
 const identity = newIdentity()
 const signer = new Ed25519Signer(identity)

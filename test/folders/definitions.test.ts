@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { definitionOf, definitions } from '../../src/folders/definitions.ts'
-import { distinctName } from '../../src/folders/folder-names.ts'
-import { isName } from '../../src/records/names.ts'
+import { definitionOf, definitions } from '../../src/folders/registry/definitions.ts'
+import { distinctName } from '../../src/folders/registry/folder-names.ts'
+import { isName } from '../../src/content/records/names.ts'
 
 const read = (values) => {
   const siblings = values.map(([id, atMs]) => {

@@ -1,7 +1,7 @@
 // The worker that follows other machines' heads pauses after a failure.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { HeadSubscriber } from '../../src/folders/head-subscriber.ts'
+import { HeadSubscriber } from '../../src/folders/heads/subscriber.ts'
 
 test('a step that reads heads and then fails does not wake its own worker', async () => {
   const deps = {

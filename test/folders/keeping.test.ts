@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { Block, codecs } from '../../src/core/block.ts'
 import type { PeerId } from '../../src/core/peer.ts'
 import { times } from '../../src/core/times.ts'
-import type { MeasuredDag } from '../../src/files/read/dag.ts'
+import type { MeasuredDag } from '../../src/content/files/read/dag.ts'
 import { Copying, type KeepingDeps } from '../../src/folders/replication/legacy.ts'
 import { VirtualClock } from '../twins/clock.ts'
 

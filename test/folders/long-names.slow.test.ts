@@ -1,10 +1,10 @@
 // Names of more than 255 bytes, and paths that no folder can hold, between whole peers in virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { PinsError } from '../../src/pins/errors.ts'
-import { streamOf } from '../../src/sim/peer/program.ts'
-import { householdOf, minuteMs } from '../idle/household.ts'
-import { client } from '../objects/buckets.ts'
+import { PinsError } from '../../src/content/pins/errors.ts'
+import { streamOf } from '../../src/lab/sim/peer/program.ts'
+import { householdOf, minuteMs } from '../peer/idle/household.ts'
+import { client } from '../peer/buckets/buckets.ts'
 
 const long = '文'.repeat(255)
 

@@ -16,7 +16,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, test } from 'node:test'
-import { finishCopy, TreeCopy } from '../../src/folders/disk/tree-copy.ts'
+import { finishCopy, TreeCopy } from '../../src/folders/disk/fs/tree-copy.ts'
 import { clusterOf, eventually, settle, synced } from '../twins/cluster.ts'
 
 const cluster = await clusterOf([{ name: 'anna' }, { name: 'ben' }])

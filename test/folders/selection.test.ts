@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { parseSelection } from '../../src/folders/selection.ts'
+import { parseSelection } from '../../src/folders/open/selection.ts'
 
 const covers = (paths: readonly string[], path: string) => paths.some((one) => `${path}/`.startsWith(`${one}/`))
 

@@ -7,7 +7,7 @@ import { folderLimits } from '../../src/folders/limits.ts'
 import { encodeState } from '../../src/folders/map/encoding.ts'
 import { addEntry, emptyRow, endEntries, joinRows, purge } from '../../src/folders/map/entries.ts'
 import { emptyState } from '../../src/folders/map/join.ts'
-import { Writers } from '../../src/folders/writers.ts'
+import { Writers } from '../../src/folders/state/writers.ts'
 
 const identity = { writer: 'laptop~12345678', author: undefined }
 const clock = { offsetMs: 0, nowMs: () => clock.offsetMs, monotonicMs: () => 0 }

@@ -9,8 +9,8 @@ import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import manifest from '../../package.json' with { type: 'json' }
 import { globalPath } from '../../tools/npm.js'
-import { noClients } from '../library/clients/load.ts'
-import { noFuse } from '../mount/fuse.ts'
+import { noClients } from '../interfaces/library/clients/load.ts'
+import { noFuse } from '../interfaces/mount/fuse.ts'
 import { giveToUser } from '../twins/ordinary-user.ts'
 import {
   attempt,

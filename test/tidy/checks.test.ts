@@ -1,7 +1,7 @@
 // The checks of the tidy test, each shown a file that is wrong and one that is right: a check that cannot fail is none.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as house from './house.ts'
+import * as house from './layers.ts'
 import * as promises from './promises.ts'
 import { type Finding, parse, type Source } from './source.ts'
 import * as style from './style.ts'
@@ -63,7 +63,7 @@ test('own role: a check that bypasses the table of rights is found', () => {
 
 test('releases: a root that is removed past the gate is found', () => {
   const text = 'void this.#catalog.pins.remove(key)'
-  finds(house.releases(files({ 'src/store/a.ts': text, 'src/store/gc-roots.ts': text })), /src\/store\/a\.ts:1/)
+  finds(house.releases(files({ 'src/store/a.ts': text, 'src/content/store/gc-roots.ts': text })), /src\/store\/a\.ts:1/)
 })
 
 test('fences: a package is found outside of its folder', () => {
@@ -150,7 +150,7 @@ test('dead exports: what nobody imports is found', () => {
 test('dead files: what nothing imports or starts is found', () => {
   const texts = {
     'src/core/lone.ts': '',
-    'src/bench/role.ts': '',
+    'src/lab/bench/role.ts': '',
     'src/bench/a.ts': "fork(new URL('./role.js', import.meta.url))",
     'src/cli/launch.js': "import '../bench/a.ts'",
     'src/index.ts': '',
@@ -259,9 +259,9 @@ test('error codes: one that is not thrown, or not explained, is found', () => {
   const declared = "export type NetErrorCode = 'DIAL_FAILED' | 'NEVER'"
   const thrown = "throw new NetError('DIAL_FAILED', 'why'); if (code === 'NEVER') ok()"
   const table = 'const meanings = { NEVER: [1, 500] }'
-  const sources = { 'src/net/errors.ts': declared, 'src/net/a.ts': thrown }
+  const sources = { 'src/network/p2p/errors.ts': declared, 'src/net/a.ts': thrown }
   finds(
-    promises.errorCodes(files({ ...sources, 'src/home/errors.ts': table })),
+    promises.errorCodes(files({ ...sources, 'src/peer/home/errors.ts': table })),
     /no exit code and HTTP status for DIAL_FAILED/,
     /nothing throws NEVER/,
   )

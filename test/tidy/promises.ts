@@ -54,7 +54,7 @@ function keysOf(value: SyntaxNode): string[] {
   return ((object?.properties as SyntaxNode[] | undefined) ?? []).map((property) => nameOf(property.key) ?? '')
 }
 
-const errorTable = 'src/home/errors.ts'
+const errorTable = 'src/peer/home/errors.ts'
 
 /** Every error code is thrown by some code, and the node's table gives it an exit code and an HTTP status. */
 export function errorCodes(sources: Source[]): Finding[] {

@@ -100,7 +100,7 @@ export function nameOf(node: unknown): string | undefined {
   return typeof name === 'string' ? name : undefined
 }
 
-/** The folder of a file of src: `store` for `src/store/writer.ts`, '' for `src/index.ts`; undefined outside of src. */
+/** The folder of a file of src: `store` for `src/content/store/writer.ts`, '' for `src/index.ts`; undefined outside of src. */
 export function folderOf(path: string): string | undefined {
   const match = /^src\/(?:([^/]+)\/)?/.exec(path)
   return match ? (match[1] ?? '') : undefined

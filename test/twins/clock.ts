@@ -1,6 +1,6 @@
 // The simulation's clock, for tests of one machine: time stands still until the test moves it, and every run is the same. It
 // can wait for code that only awaits promises and timers of this clock, not for sockets or disks.
-import { PeerClock, SimulatedTime, startWallMs } from '../../src/sim/clock.ts'
+import { PeerClock, SimulatedTime, startWallMs } from '../../src/lab/sim/clock.ts'
 
 const monthMs = 30 * 24 * 3_600_000
 

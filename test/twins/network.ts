@@ -2,9 +2,9 @@
 // slow down takes no time. What they send can stall or be garbled (`uplink`), and their `machine` can be off or refuse.
 import { seededRandom } from '../../src/base/random.ts'
 import type { PeerId, PeerInfo } from '../../src/core/peer.ts'
-import type { PeerClock } from '../../src/sim/clock.ts'
-import { Fabric, type Stream, type Uplink } from '../../src/sim/fabric.ts'
-import { SimulatedNetwork } from '../../src/sim/network.ts'
+import type { PeerClock } from '../../src/lab/sim/clock.ts'
+import { Fabric, type Stream, type Uplink } from '../../src/lab/sim/fabric.ts'
+import { SimulatedNetwork } from '../../src/lab/sim/network.ts'
 import type { VirtualClock } from './clock.ts'
 
 /** How bytes travel from a peer. */

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
-import { heapFlags } from '../../src/node/heap.ts'
+import { heapFlags } from '../../src/peer/node/heap.ts'
 import { canReuseProcess, runInReusedProcess } from './command-runner.ts'
 import { reservedPort } from './ports.ts'
 

@@ -50,7 +50,7 @@ function find(patterns: string[]): string[] {
 
 /** The packages that the peer serves to browsers. */
 function pagePackages(): string[] {
-  const entryPoints = [join(root, 'src/page/main.js')]
+  const entryPoints = [join(root, 'src/interfaces/page/main.js')]
   const options = { bundle: true, format: 'esm', packages: 'external', write: false, metafile: true } as const
   return Object.values(buildSync({ entryPoints, ...options }).metafile.outputs)
     .flatMap(({ imports }) => imports)

@@ -1,6 +1,6 @@
 // `potluck alerts`: trying every channel through which this machine sends alerts, and dismissing a problem.
 import type { AlertsTested } from '../../api/alerts.ts'
-import { NodeError } from '../../home/errors.ts'
+import { NodeError } from '../../peer/home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 
 export const registerAlerts: Register = (parent) => {

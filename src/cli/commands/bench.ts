@@ -4,9 +4,9 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseSize, parseTime } from '../../core/units.ts'
-import { diskError } from '../../files/errors.ts'
-import { NodeError } from '../../home/errors.ts'
-import { countBuffersAsHeap } from '../../node/heap.ts'
+import { diskError } from '../../content/files/errors.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { countBuffersAsHeap } from '../../peer/node/heap.ts'
 import type { Context } from '../context.ts'
 import { count, define, type Register } from '../define.ts'
 
@@ -69,7 +69,7 @@ export const registerBench: Register = (parent) =>
     async action(context, names, flags) {
       if (names[0] === 'growth') return await growth(context, flags)
       const { output, signal } = context
-      const { document, lines } = await import('../../bench/report.ts')
+      const { document, lines } = await import('../../lab/bench/report.ts')
       const benches = await benchesNamed(names)
       countBuffersAsHeap()
       const text = (flag: string, fallback: string) => (flags[flag] as string | undefined) ?? fallback
@@ -107,7 +107,7 @@ function makeDirectory(parent: string): Promise<string> {
 }
 
 async function growth({ output, signal }: Context, flags: Record<string, unknown>): Promise<void> {
-  const { benchGrowth, growthLines } = await import('../../bench/growth/growth.ts')
+  const { benchGrowth, growthLines } = await import('../../lab/bench/growth/growth.ts')
   const defaults = flags.million ? { files: '1000000', size: '100MB', rows: 'start', scales: '100' } : {}
   const given = { ...defaults, ...flags } as Record<string, string | undefined>
   const options = {
@@ -130,21 +130,21 @@ async function growth({ output, signal }: Context, flags: Record<string, unknown
 
 /** Those that tell how potluck does beside others, unless one is named. */
 async function benchesNamed([name]: string[]) {
-  const { benchAdd } = await import('../../bench/add.ts')
-  const { benchCompare, benchEtcd } = await import('../../bench/compare.ts')
-  const { benchFetch } = await import('../../bench/fetch.ts')
-  const { benchFolder } = await import('../../bench/folder.ts')
-  const { benchHttp } = await import('../../bench/http.ts')
-  const { benchIdle } = await import('../../bench/idle.ts')
-  const { benchLine } = await import('../../bench/line.ts')
-  const { benchMount } = await import('../../bench/mount.ts')
-  const { benchPrivate } = await import('../../bench/private.ts')
-  const { benchReach } = await import('../../bench/reach.ts')
-  const { benchRecords } = await import('../../bench/records.ts')
-  const { benchRepair } = await import('../../bench/repair.ts')
-  const { benchRest } = await import('../../bench/rest.ts')
-  const { benchS3 } = await import('../../bench/s3.ts')
-  const { benchWork } = await import('../../bench/work.ts')
+  const { benchAdd } = await import('../../lab/bench/add.ts')
+  const { benchCompare, benchEtcd } = await import('../../lab/bench/compare.ts')
+  const { benchFetch } = await import('../../lab/bench/fetch.ts')
+  const { benchFolder } = await import('../../lab/bench/folder.ts')
+  const { benchHttp } = await import('../../lab/bench/http.ts')
+  const { benchIdle } = await import('../../lab/bench/idle.ts')
+  const { benchLine } = await import('../../lab/bench/line.ts')
+  const { benchMount } = await import('../../lab/bench/mount.ts')
+  const { benchPrivate } = await import('../../lab/bench/private.ts')
+  const { benchReach } = await import('../../lab/bench/reach.ts')
+  const { benchRecords } = await import('../../lab/bench/records.ts')
+  const { benchRepair } = await import('../../lab/bench/repair.ts')
+  const { benchRest } = await import('../../lab/bench/rest.ts')
+  const { benchS3 } = await import('../../lab/bench/s3.ts')
+  const { benchWork } = await import('../../lab/bench/work.ts')
   const beside = { compare: benchCompare, add: benchAdd, line: benchLine, rest: benchRest }
   if (name === undefined) return Object.entries(beside)
   const all = {

@@ -1,7 +1,7 @@
-// `potluck config`: shows, explains and sets what is in config.json. The keys and what they mean are in src/home/config.ts.
+// `potluck config`: shows, explains and sets what is in config.json. The keys and what they mean are in src/peer/home/config.ts.
 
-import { type ConfigKey, configKeys, showSetting } from '../../home/config.ts'
-import { settingWarning } from '../../home/config-warnings.ts'
+import { type ConfigKey, configKeys, showSetting } from '../../peer/home/config.ts'
+import { settingWarning } from '../../peer/home/config-warnings.ts'
 import { define, type Register } from '../define.ts'
 
 export const registerConfig: Register = (parent) =>

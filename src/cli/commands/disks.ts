@@ -4,8 +4,8 @@ import type { DiskInfo } from '../../api/disks.ts'
 import type { Peer } from '../../api/operations.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { formatSize, parseSize } from '../../core/units.ts'
-import { NodeError } from '../../home/errors.ts'
-import { expandPath } from '../../home/local-path.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { expandPath } from '../../peer/home/local-path.ts'
 import { define, onAnyPeer, onReadingPeer, type Register } from '../define.ts'
 
 export const registerDisks: Register = (parent) => {

@@ -3,7 +3,7 @@
 import { basename } from 'node:path'
 import type { FileFailure } from '../../api/folder-files.ts'
 import { counted, formatSize } from '../../core/units.ts'
-import { NodeError, type NodeErrorCode } from '../../home/errors.ts'
+import { NodeError, type NodeErrorCode } from '../../peer/home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { type Output, oneLine } from '../output.ts'
 import { sourceAt } from '../source.ts'

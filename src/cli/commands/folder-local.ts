@@ -1,5 +1,5 @@
 // `potluck folder select`, `pause` and `resume`: what this machine keeps of a folder, and whether it synchronizes.
-import { NodeError } from '../../home/errors.ts'
+import { NodeError } from '../../peer/home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { type Output, oneLine } from '../output.ts'
 

@@ -1,6 +1,6 @@
 // `potluck folder thumbnail`: the thumbnail of a picture in a folder, for scripts.
-import { NodeError } from '../../home/errors.ts'
-import { thumbnailSizeOf } from '../../operations/thumbnails/sizes.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { thumbnailSizeOf } from '../../peer/thumbnails/sizes.ts'
 import { define, onPeer, type Register } from '../define.ts'
 
 export const registerFolderThumbnail: Register = (folder) =>

@@ -2,7 +2,7 @@
 // Any member can create a label, so one must never silently take the place of a time.
 import type { Peer } from '../../api/operations.ts'
 import { codeOf } from '../../base/errors.ts'
-import { NodeError } from '../../home/errors.ts'
+import { NodeError } from '../../peer/home/errors.ts'
 import type { Output } from '../output.ts'
 import { pastFlag } from '../typed-flags.ts'
 

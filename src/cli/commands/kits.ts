@@ -7,10 +7,10 @@ import type { KitChecked, KitCreated, KitInfo } from '../../api/kits.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { disclosureOf, isRendezvous, nodesIn } from '../../core/rendezvous.ts'
 import { counted, formatSize } from '../../core/units.ts'
-import { NodeError } from '../../home/errors.ts'
-import { expandPath } from '../../home/local-path.ts'
-import { leftOutTexts, recoveredText, trashText } from '../../operations/folders/recovered-text.ts'
-import { silentAddresses } from '../../operations/kits/silent.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { expandPath } from '../../peer/home/local-path.ts'
+import { leftOutTexts, recoveredText, trashText } from '../../peer/operations/folders/recovered-text.ts'
+import { silentAddresses } from '../../peer/kits/silent.ts'
 import { agrees } from '../agree.ts'
 import { define, type OnPeer, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
@@ -152,7 +152,7 @@ const registerRestore: Register = (kit) =>
 /** Says what third parties learn if the key leads to a rendezvous. Returns the key without those addresses if the user declines. */
 async function agreedKey({ peer, output, signal }: OnPeer, typed: string): Promise<string> {
   const { formatKitKey, parseKitKey } = await import('../../folders/private/kit-key.ts')
-  const { unpackAddress } = await import('../../net/packed-address.ts')
+  const { unpackAddress } = await import('../../network/p2p/packed-address.ts')
   const key = parseKitKey(typed)
   const nodes = nodesIn(key.addresses.flatMap((bytes) => unpackAddress(bytes) ?? []))
   if (!nodes || (await peer.config('rendezvous')).rendezvous !== 'off') return typed

@@ -1,9 +1,9 @@
 // `potluck mount` and `potluck unmount`. Listing and unmounting also work while no peer runs.
 import { resolve } from 'node:path'
 import { formatSize } from '../../core/units.ts'
-import { NodeError } from '../../home/errors.ts'
-import { expandPath } from '../../home/local-path.ts'
-import { localText, mountLine, stagedText } from '../../operations/mounts/text.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { expandPath } from '../../peer/home/local-path.ts'
+import { localText, mountLine, stagedText } from '../../peer/mounts/text.ts'
 import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
 
 const list = onReadingPeer('mount', async ({ peer, output, signal }) => {

@@ -3,8 +3,8 @@
 
 import type { NameInfo, NamePolicy } from '../../api/names.ts'
 import { limits } from '../../core/limits.ts'
-import { NodeError } from '../../home/errors.ts'
-import { parseLevel, parsePolicy, requireValue } from '../../records/names.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { parseLevel, parsePolicy, requireValue } from '../../content/records/names.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import type { Output } from '../output.ts'
 import { durationFlag } from '../typed-flags.ts'

@@ -1,7 +1,7 @@
 // `potluck activity`, `search` and `space`: looking around, at what happened, where things are, and how full it became.
 import type { Match, SpaceSample } from '../../api/overview.ts'
 import { formatSize } from '../../core/units.ts'
-import { NodeError } from '../../home/errors.ts'
+import { NodeError } from '../../peer/home/errors.ts'
 import { count, define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 

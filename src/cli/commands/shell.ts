@@ -1,6 +1,6 @@
 // `potluck completion` and `potluck man`: what a shell and `man` want to know of the program.
-import { NodeError } from '../../home/errors.ts'
-import { version } from '../../home/version.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { version } from '../../peer/home/version.ts'
 import { define, exitHelp, type Register } from '../define.ts'
 import { completionFor, manualPage, shells } from '../shell-help.ts'
 

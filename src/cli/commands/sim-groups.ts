@@ -2,8 +2,8 @@
 // Here are its flags and what is printed.
 import { limits } from '../../core/limits.ts'
 import { formatSize } from '../../core/units.ts'
-import { NodeError } from '../../home/errors.ts'
-import type { GroupsCost } from '../../sim/scale/groups.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import type { GroupsCost } from '../../lab/sim/scale/groups.ts'
 import type { Output } from '../output.ts'
 import { wholeNumber } from './sim-lookup.ts'
 import { gauge } from './sim-scale.ts'
@@ -18,7 +18,7 @@ const membersLeast = 4
 const groupsMost = 500_000
 
 export async function simGroups(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
-  const { simulateGroups } = await import('../../sim/scale/groups.ts')
+  const { simulateGroups } = await import('../../lab/sim/scale/groups.ts')
   const number = (flag: string, fallback: string) => wholeNumber(flag)((flags[flag] as string | undefined) ?? fallback)
   const [groups, members, seed] = [number('groups', '100000'), number('members', '50'), number('seed', '1')]
   if (members < membersLeast || members > limits.membersMax)

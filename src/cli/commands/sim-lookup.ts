@@ -1,7 +1,7 @@
 // `potluck sim lookup`: how networks of up to ten million nodes find a record. Here are its flags and where its charts go.
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { NodeError } from '../../home/errors.ts'
+import { NodeError } from '../../peer/home/errors.ts'
 import type { Output } from '../output.ts'
 
 export const lookupFlags: [flag: string, explain: string][] = [
@@ -12,8 +12,8 @@ export const lookupFlags: [flag: string, explain: string][] = [
 const defaultSizes = '200,10000,1000000,10000000'
 
 export async function simLookup(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
-  const { closingIn, simulateLookups } = await import('../../sim/lookup/run.ts')
-  const { lookupLines } = await import('../../sim/lookup/report.ts')
+  const { closingIn, simulateLookups } = await import('../../lab/sim/lookup/run.ts')
+  const { lookupLines } = await import('../../lab/sim/lookup/report.ts')
   const text = (flag: string, fallback: string) => (flags[flag] as string | undefined) ?? fallback
   const sizes = text('nodes', defaultSizes).split(',').map(wholeNumber('nodes'))
   const seed = wholeNumber('seed')(text('seed', '1'))
@@ -26,7 +26,7 @@ export async function simLookup(output: Output, signal: AbortSignal, flags: Reco
     say: (sentence) => output.say(sentence),
   })
   if (flags.charts !== undefined) {
-    const { lookupCharts } = await import('../../sim/lookup/charts.ts')
+    const { lookupCharts } = await import('../../lab/sim/lookup/charts.ts')
     const paths = closingIn(rows, { nodes: Math.max(...sizes), seed })
     await writeCharts(output, flags.charts as string, lookupCharts(rows, paths))
   }

@@ -1,7 +1,7 @@
 // `potluck sim network`: the one simulation that simulates nothing but the machines. Its peers are real processes' peers
 // with real sockets, which src/bench runs; here are its flags, read strictly, and what is printed.
 import { parseTime } from '../../core/units.ts'
-import { NodeError } from '../../home/errors.ts'
+import { NodeError } from '../../peer/home/errors.ts'
 import type { Output } from '../output.ts'
 import { shareOf } from './sim-lookup.ts'
 
@@ -20,8 +20,8 @@ const processesMax = 64
 const minutesMax = 24 * 60
 
 export async function simNetwork(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
-  const { runSwarm } = await import('../../bench/swarm.ts')
-  const { swarmLines } = await import('../../bench/swarm-report.ts')
+  const { runSwarm } = await import('../../lab/bench/swarm.ts')
+  const { swarmLines } = await import('../../lab/bench/swarm-report.ts')
   const text = (flag: string, fallback: string) => (flags[flag] as string | undefined) ?? fallback
   const nodes = within('nodes', text('nodes', '200'), { least: 4, most: nodesMax })
   const result = await runSwarm({

@@ -2,7 +2,7 @@
 // the cost of a simulated member is measured.
 import { limits } from '../../core/limits.ts'
 import { formatSize } from '../../core/units.ts'
-import { NodeError } from '../../home/errors.ts'
+import { NodeError } from '../../peer/home/errors.ts'
 import type { Output } from '../output.ts'
 import { keptBytes } from './kept-bytes.ts'
 import { wholeNumber, writeCharts } from './sim-lookup.ts'
@@ -24,10 +24,10 @@ export const gauge = {
 }
 
 export async function simScale(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
-  const { balanceOf, loadByTokens, spreadNames } = await import('../../sim/scale/balance.ts')
-  const { scaleCharts, scaleLines } = await import('../../sim/scale/report.ts')
-  const { startMember } = await import('../../sim/records/peer.ts')
-  const { simulateMembers } = await import('../../sim/traffic.ts')
+  const { balanceOf, loadByTokens, spreadNames } = await import('../../lab/sim/scale/balance.ts')
+  const { scaleCharts, scaleLines } = await import('../../lab/sim/scale/report.ts')
+  const { startMember } = await import('../../lab/sim/records/peer.ts')
+  const { simulateMembers } = await import('../../lab/sim/traffic.ts')
   const text = (flag: string, fallback: string) => (flags[flag] as string | undefined) ?? fallback
   const sizes = text('members', '10,100,1000').split(',').map(wholeNumber('members'))
   checkSizes(sizes)

@@ -4,7 +4,7 @@
 import { mkdtemp, rm, statfs } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { SweepOptions, SweepResult } from '../../sim/sweep/run.ts'
+import type { SweepOptions, SweepResult } from '../../lab/sim/sweep/run.ts'
 import type { Output } from '../output.ts'
 import { keptBytes } from './kept-bytes.ts'
 import { shareOf, wholeNumber, writeCharts } from './sim-lookup.ts'
@@ -20,8 +20,8 @@ const cycles = 2
 const parts = [1_000, 100, 10]
 
 export async function simSweep(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
-  const { checkRoom } = await import('../../sim/sweep/run.ts')
-  const { sweepCharts, sweepLines } = await import('../../sim/sweep/report.ts')
+  const { checkRoom } = await import('../../lab/sim/sweep/run.ts')
+  const { sweepCharts, sweepLines } = await import('../../lab/sim/sweep/report.ts')
   const text = (flag: string, fallback: string) => (flags[flag] as string | undefined) ?? fallback
   const [cids, servers] = [text('cids', '1000000'), text('servers', '10000')].map(wholeNumber('cids or --servers'))
   const replaced = shareOf('replaced', text('replaced', '50%'), 100)
@@ -41,9 +41,9 @@ export async function simSweep(output: Output, signal: AbortSignal, flags: Recor
 }
 
 async function sweepOnDisk(options: Omit<SweepOptions, 'table' | 'memoryBytes'>): Promise<SweepResult> {
-  const { simulateSweep } = await import('../../sim/sweep/run.ts')
-  const { Catalog } = await import('../../store/catalog.ts')
-  const { CatalogTable } = await import('../../store/table.ts')
+  const { simulateSweep } = await import('../../lab/sim/sweep/run.ts')
+  const { Catalog } = await import('../../content/store/catalog.ts')
+  const { CatalogTable } = await import('../../content/store/table.ts')
   const folder = await mkdtemp(join(tmpdir(), 'potluck-sweep-'))
   try {
     await using catalog = await Catalog.open(folder)

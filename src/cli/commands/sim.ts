@@ -1,13 +1,13 @@
 // `potluck sim`: runs whole clusters in one process, with time, network and disks that are simulated, and says whether the
 // promises of the program held. The simulating itself is in src/sim; here are the flags and what is printed.
 import { formatTime } from '../../core/units.ts'
-import { NodeError } from '../../home/errors.ts'
-import { countBuffersAsHeap } from '../../node/heap.ts'
-import { pairPrefix } from '../../sim/claims/features.ts'
-import type { Preset, PresetName } from '../../sim/peer/presets.ts'
-import type { PeerResult } from '../../sim/peer/run.ts'
-import type { RunOptions } from '../../sim/run.ts'
-import type { Outcome as SeedOutcome, SeedsOptions, SeedsReport } from '../../sim/seeds.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { countBuffersAsHeap } from '../../peer/node/heap.ts'
+import { pairPrefix } from '../../lab/sim/claims/features.ts'
+import type { Preset, PresetName } from '../../lab/sim/peer/presets.ts'
+import type { PeerResult } from '../../lab/sim/peer/run.ts'
+import type { RunOptions } from '../../lab/sim/run.ts'
+import type { Outcome as SeedOutcome, SeedsOptions, SeedsReport } from '../../lab/sim/seeds.ts'
 import { count, define, type Register } from '../define.ts'
 import type { Output } from '../output.ts'
 import { groupsFlags, simGroups } from './sim-groups.ts'
@@ -67,7 +67,7 @@ export const registerSim: Register = (parent) =>
     ],
     async action({ output, signal }, [name = ''], flags) {
       countBuffersAsHeap()
-      const { presets } = await import('../../sim/peer/presets.ts')
+      const { presets } = await import('../../lab/sim/peer/presets.ts')
       if (name === 'records') await simRecords(output, signal, flags)
       else if (Object.hasOwn(presets, name)) await simPeers(name as PresetName, output, signal, flags)
       else if (name === 'members') await simMembers(output, signal, flags)
@@ -97,17 +97,17 @@ interface Seeded<Bug extends string, Result extends SeedOutcome>
 }
 
 async function simRecords(output: Output, signal: AbortSignal, flags: Flags): Promise<void> {
-  const { startPeer } = await import('../../sim/records/peer.ts')
-  const { recordBugs: bugs } = await import('../../sim/records/injected-bugs.ts')
-  const { runRecords, recordsStoryOf: storyOf } = await import('../../sim/records/run.ts')
+  const { startPeer } = await import('../../lab/sim/records/peer.ts')
+  const { recordBugs: bugs } = await import('../../lab/sim/records/injected-bugs.ts')
+  const { runRecords, recordsStoryOf: storyOf } = await import('../../lab/sim/records/run.ts')
   const run = ({ bug, ...options }: RunOptions & { bug: (typeof bugs)[number] | undefined }) =>
     runRecords((ports) => startPeer(ports, { copies: 3, bug }), { ...options, disksLie: bug === 'ack-before-fsync' })
   await tell(output, await runSeeded({ name: 'records', bugs, run, storyOf }, output, signal, flags))
 }
 
 async function simPeers(name: PresetName, output: Output, signal: AbortSignal, flags: Flags): Promise<void> {
-  const size: Preset = (await import('../../sim/peer/presets.ts')).presets[name]
-  const { peerStoryOf: storyOf, runSeed } = await import('../../sim/peer/run.ts')
+  const size: Preset = (await import('../../lab/sim/peer/presets.ts')).presets[name]
+  const { peerStoryOf: storyOf, runSeed } = await import('../../lab/sim/peer/run.ts')
   const run = (options: Parameters<typeof runSeed>[1]) => runSeed(name, options)
   const moved = { bytes: 0, needed: 0, most: 0 }
   const onResult = ({ moved: { bytes, needed } = { bytes: 0, needed: 0 } }: PeerResult): void => {
@@ -128,7 +128,7 @@ async function runSeeded<Bug extends string, Result extends SeedOutcome>(
   signal: AbortSignal,
   flags: Flags,
 ): Promise<SeedsReport> {
-  const { runSeeds } = await import('../../sim/seeds.ts')
+  const { runSeeds } = await import('../../lab/sim/seeds.ts')
   const bug = bugs.length > 0 ? bugOf(flags, bugs) : undefined
   const counted = (flag: string, fallback: number): number => count(flag, `${flags[flag] ?? fallback}`)
   const [peers, steps] = [counted('peers', size.peers), counted('steps', size.steps)]
@@ -174,8 +174,8 @@ async function tell(output: Output, report: SeedsReport & { moved?: unknown }, m
 }
 
 async function simMembers(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
-  const { startMember } = await import('../../sim/records/peer.ts')
-  const { simulateMembers } = await import('../../sim/traffic.ts')
+  const { startMember } = await import('../../lab/sim/records/peer.ts')
+  const { simulateMembers } = await import('../../lab/sim/traffic.ts')
   const sizes = ((flags.members as string | undefined) ?? '5,20,50,100,200,500').split(',')
   const points = await simulateMembers(startMember, {
     sizes: sizes.map((size) => count('members', size)),

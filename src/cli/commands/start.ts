@@ -3,20 +3,20 @@
 
 import { existsSync, fstatSync } from 'node:fs'
 import { systemClock } from '../../base/clock.ts'
-import { leave } from '../../base/leave.ts'
+import { leave } from '../../base/exit.ts'
 import { type LogForm, lineLog, logForms } from '../../base/log.ts'
 import { Scope } from '../../base/scope.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { times } from '../../core/times.ts'
-import type { Gateway } from '../../gateway/server.ts'
-import { publicBootstrapHint } from '../../home/bootstrap.ts'
-import { type Config, keepFlags, parseSetting, showSetting } from '../../home/config.ts'
-import { settingWarning } from '../../home/config-warnings.ts'
-import { exitCodes, NodeError } from '../../home/errors.ts'
-import { isTaken } from '../../home/lock.ts'
-import type { LocalPeer } from '../../operations/local-peer.ts'
-import { openProtocols } from '../../servers/protocols.ts'
-import { openHubIndex, openServers } from '../../servers/servers.ts'
+import type { Gateway } from '../../interfaces/gateway/server.ts'
+import { publicBootstrapHint } from '../../peer/home/bootstrap.ts'
+import { type Config, keepFlags, parseSetting, showSetting } from '../../peer/home/config.ts'
+import { settingWarning } from '../../peer/home/config-warnings.ts'
+import { exitCodes, NodeError } from '../../peer/home/errors.ts'
+import { isTaken } from '../../peer/home/lock.ts'
+import type { LocalPeer } from '../../peer/operations/local-peer.ts'
+import { openProtocols } from '../../interfaces/servers/protocols.ts'
+import { openHubIndex, openServers } from '../../interfaces/servers/servers.ts'
 import { openRunningPage, showPage } from '../browser.ts'
 import { type Context, Interrupted } from '../context.ts'
 import { define, type Register } from '../define.ts'
@@ -110,7 +110,7 @@ async function start(
   const { home, output } = context
   const stop = new AbortController()
   const signal = AbortSignal.any([context.signal, stop.signal])
-  const { openPeer } = await import('../../operations/open.ts')
+  const { openPeer } = await import('../../peer/operations/open.ts')
   const log = lineLog('info', (line) => output.say(line), {
     form,
     now: () => new Date(systemClock.nowMs()).toISOString(),

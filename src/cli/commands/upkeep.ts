@@ -1,7 +1,7 @@
 // `potluck gc`, `verify` and `doctor`: free space, check what is stored, and look the whole peer over. What is found wrong is
 // said in a sentence each, with what to do about it.
 import { formatSize } from '../../core/units.ts'
-import { NodeError } from '../../home/errors.ts'
+import { NodeError } from '../../peer/home/errors.ts'
 import { define, onReadingPeer, type Register } from '../define.ts'
 
 const noHome = {

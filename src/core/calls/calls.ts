@@ -9,9 +9,9 @@ import { limits } from '../limits.ts'
 import type { PeerId } from '../peer.ts'
 import type { AnswerCall, Calls, Channel, Network } from '../ports.ts'
 import { times } from '../times.ts'
-import { CallAnswers } from './answers.ts'
+import { CallAnswers } from './server.ts'
 import { checkPayload } from './frames.ts'
-import { CallLine } from './line.ts'
+import { CallLine } from './client.ts'
 
 export interface CallsDeps {
   network: Network

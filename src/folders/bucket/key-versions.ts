@@ -1,13 +1,13 @@
 // The versions of one key in one state, as S3 sees them, and the puts that change them. The folder's file always is the latest one.
 // If a disk or another protocol has changed that file, its row *implies* versions and a delete marker, which the next change stores.
 import { sha256Text } from '../../core/block.ts'
-import type { DraftPut } from '../draft.ts'
+import type { DraftPut } from '../state/draft.ts'
 import { emptyRow, isSuspect } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
 import type { Directory, Entry, State } from '../map/types.ts'
 import { placeOfKey } from '../objects/key-place.ts'
 import { type DeleteMarker, type ObjectInfo, objectIn, type Place, placeAt, putsFor } from '../objects/rows.ts'
-import { isCommit } from '../writers.ts'
+import { isCommit } from '../state/writers.ts'
 import { type BucketSettings, decoded, tagRecords, type VersionRecord, versionRecords } from './formats.ts'
 import { idFor, isId, isSameId, nameOfKey, numberOf, pathOfId, versionRows } from './sequence.ts'
 import { type BucketPut, type FileItem, noContent, noteIn, notePut, settingsOf, versionedSinceMs } from './tree.ts'

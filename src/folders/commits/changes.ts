@@ -5,9 +5,9 @@ import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Block } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Listed } from '../../pins/folder-set.ts'
-import { RecordsError } from '../../records/errors.ts'
-import type { DraftPut } from '../draft.ts'
+import type { Listed } from '../../content/pins/folder-set.ts'
+import { RecordsError } from '../../content/records/errors.ts'
+import type { DraftPut } from '../state/draft.ts'
 import type { State } from '../map/types.ts'
 
 export interface Change {

@@ -3,9 +3,9 @@
 import type { CID } from 'multiformats/cid'
 import { type Block, codecs } from '../../core/block.ts'
 import { type WalkDeps, walkBlocks } from '../../core/walk.ts'
-import { linksOf } from '../../files/unixfs/links.ts'
+import { linksOf } from '../../content/files/unixfs/links.ts'
 import { currentLinksOf } from '../map/snapshots.ts'
-import type { OpenFolder } from '../open-folder.ts'
+import type { OpenFolder } from '../open/open-folder.ts'
 
 export async function lackingNodes(
   { clock, random }: Pick<WalkDeps, 'clock' | 'random'>,

@@ -3,9 +3,9 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { RecordsError } from '../../records/errors.ts'
-import type { Records } from '../../records/records.ts'
-import type { Found, PutOptions } from '../../records/types.ts'
+import { RecordsError } from '../../content/records/errors.ts'
+import type { Records } from '../../content/records/records.ts'
+import type { Found, PutOptions } from '../../content/records/types.ts'
 import { emptyRegister, joinRegisters, type Register, registerPrefix, registers } from './register.ts'
 
 export interface Read {

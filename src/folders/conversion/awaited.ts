@@ -1,7 +1,7 @@
 // Which machines the plain groups of a converted folder must wait for. Pure.
 // A machine withdraws its plain head only when its state is proven in the private folder, so a head means that it is not.
 import type { PeerId } from '../../core/peer.ts'
-import type { Keeps } from '../../pins/folder-set.ts'
+import type { Keeps } from '../../content/pins/folder-set.ts'
 
 export interface Dependant {
   peer: PeerId

@@ -4,10 +4,10 @@ import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Fetcher, Table } from '../../core/ports.ts'
 import { flag, list, message, row, type TypeOf, text, word } from '../../core/shapes.ts'
-import type { Store } from '../../store/open.ts'
+import type { Store } from '../../content/store/open.ts'
 import { invalid } from '../errors.ts'
-import type { Folders } from '../folders.ts'
-import type { FoldersDeps } from '../folders-deps.ts'
+import type { Folders } from '../registry/folders.ts'
+import type { FoldersDeps } from '../registry/folders-deps.ts'
 import type { PrivateFolders } from '../private/private-folders.ts'
 
 /**

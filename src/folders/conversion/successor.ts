@@ -2,7 +2,7 @@
 // whether its encrypted copies are proven.
 import type { CID } from 'multiformats/cid'
 import { idOf } from '../map/snapshots.ts'
-import type { OpenFolder } from '../open-folder.ts'
+import type { OpenFolder } from '../open/open-folder.ts'
 import type { PrivateFolder } from '../private/private-folder.ts'
 import { LocalRoots } from '../snapshots/local.ts'
 import { copyNeeded, copyStored } from './copy-blocks.ts'

@@ -1,10 +1,10 @@
 // The decisions about a path of a folder on a disk: has somebody changed it, and may what others changed be put there? They follow from
 // what lay there when it was looked at last, and what is seen now. Pure: nothing here looks at anything.
 import { times } from '../../core/times.ts'
-import type { Capabilities } from '../../files/system/capabilities.ts'
+import type { Capabilities } from '../../content/files/system/capabilities.ts'
 import type { Item, Loss, Wanted } from '../types.ts'
-import type { Known } from './known.ts'
-import type { Seen } from './user-files.ts'
+import type { Known } from './index/file-index.ts'
+import type { Seen } from './fs/user-files.ts'
 
 /** True if it cannot have changed. Its bytes may well be the same where this is false. */
 export function isUntouched(before: Seen, now: Seen): boolean {

@@ -1,7 +1,7 @@
 // What a disk has to tell its user about single paths: files that cannot be shared, and attributes that were not carried over.
 import { limits } from '../../core/limits.ts'
 import type { Problem, Warning } from '../types.ts'
-import type { Known, Memory } from './known.ts'
+import type { Known, Memory } from './index/file-index.ts'
 
 /** Findings that a full scan must confirm. They stay visible while it runs. */
 export class ScanFindings<T> extends Map<string, T> {

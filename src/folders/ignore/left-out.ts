@@ -1,5 +1,5 @@
 // Which of the paths that a program writes stay out of a folder. Directories and mounts both decide it here. Pure.
-import { isTemporary } from '../../files/write/temporary.ts'
+import { isTemporary } from '../../content/files/write/temporary.ts'
 import { isGitTransient } from '../git/transient.ts'
 import { matcherOf } from './patterns.ts'
 import { syncthingMatcher } from './syncthing.ts'

@@ -1,7 +1,7 @@
 // The ignore rules decide which files of a disk are shared, so whoever changes them can read those files or end their backup.
 // The holder of an access key must therefore not change them.
 import type { Abortable } from '../../base/abort.ts'
-import { foldedName } from '../../files/write/names.ts'
+import { foldedName } from '../../content/files/write/names.ts'
 import { FoldersError } from '../errors.ts'
 import { originalOf } from '../map/conflict-names.ts'
 import type { Nodes } from '../map/nodes.ts'

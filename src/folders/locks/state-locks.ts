@@ -1,10 +1,10 @@
 // The locks in a folder's state: those of its snapshots and of its bucket's versions.
 // This is what a machine refuses by; src/pins/locks keeps the data if another machine does not refuse.
 import { timeOf } from '../../core/units.ts'
-import type { StateLock } from '../../pins/folder-set.ts'
-import { lockTimes } from '../../pins/locks/limits.ts'
-import type { Term } from '../../pins/locks/notices.ts'
-import type { Now } from '../../pins/locks/rules.ts'
+import type { StateLock } from '../../content/pins/folder-set.ts'
+import { lockTimes } from '../../content/pins/locks/limits.ts'
+import type { Term } from '../../content/pins/locks/notices.ts'
+import type { Now } from '../../content/pins/locks/rules.ts'
 import { locksSince } from '../bucket/locks.ts'
 import type { Nodes } from '../map/nodes.ts'
 import { idOf, snapshotsOf } from '../map/snapshots.ts'

@@ -1,6 +1,6 @@
 // Permissions and times of what is in a folder. They are in its map and not in its picture, so that files have the CIDs of `add`: whoever
 // writes the picture out asks here.
-import type { Attributes } from '../../files/system/disk.ts'
+import type { Attributes } from '../../content/files/system/disk.ts'
 import type { Item } from '../types.ts'
 import type { Nodes } from './nodes.ts'
 import type { Directory } from './types.ts'

@@ -1,10 +1,10 @@
 // Updates a directory of the map: the tree of its rows, the UnixFS directory beside it, and the totals of everything below. Reads and
 // writes are proportional to the rows that change, and the result depends only on the rows and the form.
 import type { CID } from 'multiformats/cid'
-import { changeDirectoryLinks, putDirectory } from '../../files/unixfs/change-directory.ts'
-import { type PackedLink, packed } from '../../files/unixfs/dag-pb.ts'
-import { type Profile, unixfsV1 } from '../../files/unixfs/profiles.ts'
-import type { Part } from '../../files/unixfs/unixfs.ts'
+import { changeDirectoryLinks, putDirectory } from '../../content/files/unixfs/change-directory.ts'
+import { type PackedLink, packed } from '../../content/files/unixfs/dag-pb.ts'
+import { type Profile, unixfsV1 } from '../../content/files/unixfs/profiles.ts'
+import type { Part } from '../../content/files/unixfs/unixfs.ts'
 import { mapLimits } from './limits.ts'
 import type { Nodes } from './nodes.ts'
 import { isEntangled, type Tree } from './related.ts'

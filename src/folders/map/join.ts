@@ -2,7 +2,7 @@
 // not depend on who joins, nor on the order in which any number of states are joined.
 
 import { limits } from '../../core/limits.ts'
-import { Seen } from '../../files/read/dag.ts'
+import { Seen } from '../../content/files/read/dag.ts'
 import { invalid } from '../errors.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
 import { emptyRow, forget, hasSeen, joinRows, joinVectors, keyOfDot } from './entries.ts'

@@ -4,7 +4,7 @@
 import type { Abortable } from '../../base/abort.ts'
 import { bucketLimits } from '../bucket/limits.ts'
 import { isWithin, pathOfVersion, type Stay, versionsAt } from '../bucket/past.ts'
-import { isCommit } from '../writers.ts'
+import { isCommit } from '../state/writers.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
 import {
   addEntry,

@@ -1,6 +1,6 @@
 // Whether a bucket answers reads without a majority. It is a plain record, so that it can be changed on the last machine.
 import type { Abortable } from '../../base/abort.ts'
-import type { RecordAccess } from '../records.ts'
+import type { RecordAccess } from '../registry/records.ts'
 
 export const readPolicies = ['strict', 'available'] as const
 export type ReadPolicy = (typeof readPolicies)[number]

@@ -2,7 +2,7 @@
 import { CID } from 'multiformats/cid'
 import { Block, codecs } from '../../core/block.ts'
 import { encodeCbor } from '../../core/cbor.ts'
-import type { StateDeps } from '../state-deps.ts'
+import type { StateDeps } from '../state/deps.ts'
 import { offlineLimits } from './limits.ts'
 
 type Store = StateDeps['store']

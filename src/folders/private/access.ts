@@ -2,9 +2,9 @@
 // keys that it calls for.
 import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { FolderKeys } from '../../rights/keys.ts'
-import type { Ledger } from '../../rights/ledger.ts'
-import { levelIn, readersIn } from '../../rights/state.ts'
+import type { FolderKeys } from '../../network/rights/keys.ts'
+import type { Ledger } from '../../network/rights/ledger.ts'
+import { levelIn, readersIn } from '../../network/rights/state.ts'
 import { FoldersError } from '../errors.ts'
 import type { PrivateFolder } from './private-folder.ts'
 

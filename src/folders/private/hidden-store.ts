@@ -9,7 +9,7 @@ import { Block, isSealed, type LentMemory } from '../../core/block.ts'
 import type { BlockStore, BlockWriter, Lease, LeaseOptions, Passing, References } from '../../core/ports.ts'
 import { type NamedRoots, RootsView } from '../../core/roots.ts'
 import { hide, reveal, secretIn } from '../../core/sealed.ts'
-import type { Store } from '../../store/open.ts'
+import type { Store } from '../../content/store/open.ts'
 
 class HiddenBlocks implements BlockStore {
   readonly hide: (cid: CID) => CID

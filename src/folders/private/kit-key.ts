@@ -2,7 +2,7 @@
 // holders. Each part has a checksum, so the first can be typed alone. Pure.
 import { base32 } from 'multiformats/bases/base32'
 import { sameBytes } from '../../base/bytes.ts'
-import { kitIdBytes } from '../../rights/kits.ts'
+import { kitIdBytes } from '../../network/rights/kits.ts'
 import { FoldersError } from '../errors.ts'
 import { compactOf, groupsOf, hashOf, lettersOf, secretBytes } from './recovery-key.ts'
 

@@ -9,7 +9,7 @@ import { Turns } from '../../base/turns.ts'
 import { chore, runWorkers, type StepResult, WakeableWorker, type Worker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { levelIn, readersIn } from '../../rights/state.ts'
+import { levelIn, readersIn } from '../../network/rights/state.ts'
 import { privateLimits } from './limits.ts'
 import { PrivateFolder, type PrivateFolderDeps } from './private-folder.ts'
 

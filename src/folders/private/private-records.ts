@@ -7,12 +7,12 @@ import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Table } from '../../core/ports.ts'
-import type { Records } from '../../records/records.ts'
-import type { Found } from '../../records/types.ts'
-import type { FolderKeys } from '../../rights/keys.ts'
-import type { Ledger } from '../../rights/ledger.ts'
-import { isAuthorIn, levelIn } from '../../rights/state.ts'
-import { decodeHead, encodeHead, FolderRecords, type Head, type HeadsOptions, type RecordAccess } from '../records.ts'
+import type { Records } from '../../content/records/records.ts'
+import type { Found } from '../../content/records/types.ts'
+import type { FolderKeys } from '../../network/rights/keys.ts'
+import type { Ledger } from '../../network/rights/ledger.ts'
+import { isAuthorIn, levelIn } from '../../network/rights/state.ts'
+import { decodeHead, encodeHead, FolderRecords, type Head, type HeadsOptions, type RecordAccess } from '../registry/records.ts'
 
 export interface PrivateRecordsDeps {
   records: Records

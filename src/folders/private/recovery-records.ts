@@ -6,9 +6,9 @@ import { codecs } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { plainCid } from '../../core/sealed.ts'
 import { times } from '../../core/times.ts'
-import type { KeyRing } from '../../rights/keys.ts'
-import { decoded, definitions } from '../definitions.ts'
-import { decodeHead, type Head, keepMsIn, retentionSettings } from '../records.ts'
+import type { KeyRing } from '../../network/rights/keys.ts'
+import { decoded, definitions } from '../registry/definitions.ts'
+import { decodeHead, type Head, keepMsIn, retentionSettings } from '../registry/records.ts'
 import type { RecoveryFrame } from './recovery-stream.ts'
 
 export class RecoveredRecords {

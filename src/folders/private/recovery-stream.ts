@@ -8,7 +8,7 @@ import { limits } from '../../core/limits.ts'
 import type { Channel } from '../../core/ports.ts'
 import { labelBytes } from '../../core/sealed.ts'
 import { bytes, count, flag, list, maybe, message, peerId, row, rows, type TypeOf, text } from '../../core/shapes.ts'
-import { ledgerLimits } from '../../rights/limits.ts'
+import { ledgerLimits } from '../../network/rights/limits.ts'
 import { invalid } from '../errors.ts'
 import { privateLimits } from './limits.ts'
 

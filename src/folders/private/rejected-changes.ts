@@ -3,14 +3,14 @@
 // The machine takes the writers' state again; its files stay, and those that differ become local changes.
 import type { Abortable } from '../../base/abort.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
-import type { Folders } from '../folders.ts'
-import { mergeable } from '../head-subscriber.ts'
+import type { Folders } from '../registry/folders.ts'
+import { mergeable } from '../heads/subscriber.ts'
 import { includes } from '../map/join.ts'
 import type { State } from '../map/types.ts'
-import type { OpenFolder } from '../open-folder.ts'
-import type { FolderRecords } from '../records.ts'
-import { readState } from '../state.ts'
-import { isDiskWriter } from '../writers.ts'
+import type { OpenFolder } from '../open/open-folder.ts'
+import type { FolderRecords } from '../registry/records.ts'
+import { readState } from '../state/state.ts'
+import { isDiskWriter } from '../state/writers.ts'
 import { privateLimits } from './limits.ts'
 
 export class RejectedChanges implements Worker {

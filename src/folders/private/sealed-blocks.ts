@@ -8,8 +8,8 @@ import { free } from '../../base/bytes.ts'
 import { Block, hiddenCode, isSealed, type LentMemory } from '../../core/block.ts'
 import type { BlockStore, BlockWriter, Lease, LeaseOptions, Passing } from '../../core/ports.ts'
 import { type FolderKey, sealingBytes } from '../../core/sealed.ts'
-import type { Aliases } from '../../store/aliases.ts'
-import { StoreError } from '../../store/errors.ts'
+import type { Aliases } from '../../content/store/aliases.ts'
+import { StoreError } from '../../content/store/errors.ts'
 
 export interface SealedBlocksDeps {
   store: BlockStore

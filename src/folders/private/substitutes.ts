@@ -9,14 +9,14 @@ import { sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
 import { count, list, message, row, type TypeOf, text } from '../../core/shapes.ts'
-import { incompleteFiles } from '../../files/read/incomplete.ts'
+import { incompleteFiles } from '../../content/files/read/incomplete.ts'
 import { invalid } from '../errors.ts'
 import { versionsIn } from '../map/contents.ts'
 import { addEntry, contentKey, endEntries, hasSeen, isSameDot } from '../map/entries.ts'
 import { changeRows, rowsAt } from '../map/paths.ts'
 import { successorOf } from '../map/renames.ts'
 import type { Dot, Entry, Row, State } from '../map/types.ts'
-import type { OpenFolder } from '../open-folder.ts'
+import type { OpenFolder } from '../open/open-folder.ts'
 
 const dot = row('dot', { writer: text('writer', limits.folderWriterCharactersMax), count: count('count') })
 const substitute = row('substitute', {

@@ -1,8 +1,8 @@
 // Answers the questions of replication that need a folder's map or records.
-// src/pins/folder-set.ts documents them.
+// src/content/pins/folder-set.ts documents them.
 import { CID } from 'multiformats/cid'
-import { discardingWriter } from '../../files/add/add.ts'
-import type { FolderHooks } from '../../pins/folder-set.ts'
+import { discardingWriter } from '../../content/files/add/add.ts'
+import type { FolderHooks } from '../../content/pins/folder-set.ts'
 import { mayHaveLocks, stateLocksSince } from '../locks/state-locks.ts'
 import { contentsSince } from '../map/contents.ts'
 import { decodeState, encodeState } from '../map/encoding.ts'
@@ -11,8 +11,8 @@ import { Nodes } from '../map/nodes.ts'
 import { idOf, withEntries, withoutEntries } from '../map/snapshots.ts'
 import { withBucket } from '../map/trees.ts'
 import type { State } from '../map/types.ts'
-import { ReleaseIntent } from '../release-intent.ts'
-import { readState } from '../state.ts'
+import { ReleaseIntent } from '../versions/release-intent.ts'
+import { readState } from '../state/state.ts'
 import { releaseStatePins } from './legacy.ts'
 import { searchLostFiles } from './lost-files.ts'
 import type { OwningFolder, ReplicationDeps } from './types.ts'

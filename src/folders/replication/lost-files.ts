@@ -5,11 +5,11 @@ import type { Abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
 import type { Clock } from '../../base/clock.ts'
 import { limits } from '../../core/limits.ts'
-import { incompleteFiles } from '../../files/read/incomplete.ts'
-import type { Losses } from '../../pins/folder-set.ts'
+import { incompleteFiles } from '../../content/files/read/incomplete.ts'
+import type { Losses } from '../../content/pins/folder-set.ts'
 import { keptIn } from '../map/contents.ts'
 import { rowsAt } from '../map/paths.ts'
-import type { SharedState } from '../state.ts'
+import type { SharedState } from '../state/state.ts'
 
 export async function searchLostFiles(
   { state, clock }: { state: SharedState; clock: Clock },

@@ -9,7 +9,7 @@ import { encodeState } from '../map/encoding.ts'
 import { emptyState } from '../map/join.ts'
 import { snapshotsOf, withEntries } from '../map/snapshots.ts'
 import type { Snapshot } from '../map/types.ts'
-import { readState, type StateDeps } from '../state.ts'
+import { readState, type StateDeps } from '../state/state.ts'
 import type { Stored } from './loss-window.ts'
 
 type Store = StateDeps['store']

@@ -8,7 +8,7 @@ import { equalRights, may, type Rights } from '../../core/rights.ts'
 import { count, flag, list, map, message, row, type TypeOf, text } from '../../core/shapes.ts'
 import { invalid } from '../errors.ts'
 import { mapLimits } from '../map/limits.ts'
-import type { FolderRecords } from '../records.ts'
+import type { FolderRecords } from '../registry/records.ts'
 import { snapshotLimits } from './limits.ts'
 
 export interface RemovalsDeps {

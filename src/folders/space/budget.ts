@@ -4,7 +4,7 @@ import { equalRights, may } from '../../core/rights.ts'
 import { times } from '../../core/times.ts'
 import { keyOfDot } from '../map/entries.ts'
 import type { State } from '../map/types.ts'
-import { ReleaseIntent } from '../release-intent.ts'
+import { ReleaseIntent } from '../versions/release-intent.ts'
 import type { OwningFolder, ReplicationDeps } from '../replication/types.ts'
 import { historyOfFolder, overBudget } from './history-size.ts'
 

@@ -6,9 +6,9 @@ import type { Log } from '../../base/log.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import { formatSize } from '../../core/units.ts'
-import { FilesError } from '../../files/errors.ts'
-import { type DiskSpace, reserveOf, spareOf } from '../../store/disk-space.ts'
-import type { Store } from '../../store/open.ts'
+import { FilesError } from '../../content/files/errors.ts'
+import { type DiskSpace, reserveOf, spareOf } from '../../content/store/disk-space.ts'
+import type { Store } from '../../content/store/open.ts'
 
 /** What a folder's disk sees of it. */
 export interface StoreRoom {

@@ -3,7 +3,7 @@
 import type { Abortable } from '../../base/abort.ts'
 import { codecs, keyOfBlock } from '../../core/block.ts'
 import type { BlockReader } from '../../core/ports.ts'
-import { leavesOf } from '../../files/read/read.ts'
+import { leavesOf } from '../../content/files/read/read.ts'
 import { pathOfVersion } from '../bucket/past.ts'
 import { keyOfDot } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'

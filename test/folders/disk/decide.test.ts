@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { itemOf } from '../../../src/folders/disk/decide.ts'
-import type { Known } from '../../../src/folders/disk/known.ts'
-import { plainDisk } from '../../../src/folders/disk/memory-files.ts'
-import type { Seen } from '../../../src/folders/disk/user-files.ts'
+import type { Known } from '../../../src/folders/disk/index/file-index.ts'
+import { plainDisk } from '../../../src/lab/sim/folders/memory-files.ts'
+import type { Seen } from '../../../src/folders/disk/fs/user-files.ts'
 import { fileOf } from '../machines.ts'
 
 test('a file that was restored from an archive has the time that it had, and one that was changed or touched has not', () => {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { limits } from '../../../src/core/limits.ts'
-import { Memory } from '../../../src/folders/disk/known.ts'
+import { Memory } from '../../../src/folders/disk/index/file-index.ts'
 import { mapLimits } from '../../../src/folders/map/limits.ts'
 import { LossWindow } from '../../../src/folders/snapshots/loss-window.ts'
 import { endedBetween } from '../../../src/folders/snapshots/losses.ts'

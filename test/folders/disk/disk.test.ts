@@ -5,7 +5,7 @@ import fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../src/base/abort.ts'
 import { limits } from '../../../src/core/limits.ts'
-import { defaultProfile } from '../../../src/files/unixfs/profiles.ts'
+import { defaultProfile } from '../../../src/content/files/unixfs/profiles.ts'
 import { root, World } from './world.ts'
 
 test('what somebody saves, changes and deletes is told', async () => {

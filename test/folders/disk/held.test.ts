@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Block, codecs } from '../../../src/core/block.ts'
-import { pathsWithin } from '../../../src/folders/disk/held.ts'
+import { pathsWithin } from '../../../src/folders/disk/holds/held-files.ts'
 import { root, started, textAt } from './world.ts'
 
 const heldIn = (world) => (world.disk.status().held?.paths ?? []).map(({ path }) => path).sort()

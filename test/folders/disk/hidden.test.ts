@@ -1,7 +1,7 @@
 // What cannot be seen has not been deleted: disks that are not there, and programs that write to what others have just replaced.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FilesError } from '../../../src/files/errors.ts'
+import { FilesError } from '../../../src/content/files/errors.ts'
 import { root, World } from './world.ts'
 
 const minuteMs = 60_000

@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { limits } from '../../../src/core/limits.ts'
-import { placeOnce } from '../../../src/folders/disk/once.ts'
-import { bringTogether, type TogetherDeps } from '../../../src/folders/disk/together.ts'
+import { placeOnce } from '../../../src/folders/disk/apply/clones.ts'
+import { bringTogether, type TogetherDeps } from '../../../src/folders/disk/apply/small-files.ts'
 import type { Item } from '../../../src/folders/types.ts'
-import { openMemoryStore } from '../../../src/store/memory.ts'
-import { MemoryDisk } from '../../../src/store/memory-disk.ts'
-import { deps, putAll, raw } from '../../store/stores.ts'
+import { openMemoryStore } from '../../../src/content/store/memory.ts'
+import { MemoryDisk } from '../../../src/content/store/memory-disk.ts'
+import { deps, putAll, raw } from '../../content/store/stores.ts'
 import { root, World } from './world.ts'
 
 function fileOf({ cid }: ReturnType<typeof raw>, sizeBytes: number, mode = 0o644): Extract<Item, { type: 'file' }> {

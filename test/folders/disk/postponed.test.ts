@@ -1,7 +1,7 @@
 // Writes that failed and wait for another attempt.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Postponed } from '../../../src/folders/disk/postponed.ts'
+import { Postponed } from '../../../src/folders/disk/apply/postponed.ts'
 
 test('a write that fails after its path has left the list leaves no failure behind', () => {
   const postponed = new Postponed({ monotonicMs: () => 0 }, (path) => path === 'wanted')

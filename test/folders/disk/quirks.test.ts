@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
-import { fatDisk } from '../../../src/folders/disk/memory-files.ts'
-import { scanPauseMs } from '../../../src/folders/disk/schedule.ts'
+import { fatDisk } from '../../../src/lab/sim/folders/memory-files.ts'
+import { scanPauseMs } from '../../../src/folders/disk/scan/intervals.ts'
 import { root, started, textAt } from './world.ts'
 
 const itemAt = (world, path) => world.state.live.get(path)?.item

@@ -1,8 +1,8 @@
 // Versions, concurrent edits and selections follow renames.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fatDisk } from '../../../src/folders/disk/memory-files.ts'
-import { isSameObject } from '../../../src/folders/disk/renames.ts'
+import { fatDisk } from '../../../src/lab/sim/folders/memory-files.ts'
+import { isSameObject } from '../../../src/folders/disk/scan/renames.ts'
 import { pair } from './pair.ts'
 
 const texts = { 'draft/text': 'one', 'draft/figure': 'figure', other: 'other' }

@@ -1,9 +1,9 @@
 // Disks that do not say which one they are.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Memory } from '../../../src/folders/disk/known.ts'
-import { Root } from '../../../src/folders/disk/root.ts'
-import type { Seen, UserFiles } from '../../../src/folders/disk/user-files.ts'
+import { Memory } from '../../../src/folders/disk/index/file-index.ts'
+import { Root } from '../../../src/folders/disk/fs/root.ts'
+import type { Seen, UserFiles } from '../../../src/folders/disk/fs/user-files.ts'
 import { MemoryTable } from '../../twins/table.ts'
 
 const card: Seen = { kind: 'folder', sizeBytes: 0, mode: 0o755, mtimeMs: 0, mark: '', changedMs: 0, device: 2 }

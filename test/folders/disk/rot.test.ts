@@ -1,7 +1,7 @@
 // Bytes that change without a trace are held and kept as a version; writes through a memory map are shared.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fatDisk } from '../../../src/folders/disk/memory-files.ts'
+import { fatDisk } from '../../../src/lab/sim/folders/memory-files.ts'
 import { pair } from './pair.ts'
 
 async function rotted(t, { on = 'anna', ...options } = {}) {

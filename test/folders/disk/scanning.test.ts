@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { sleep } from '../../../src/base/clock.ts'
-import { PathSet } from '../../../src/folders/disk/path-set.ts'
+import { PathSet } from '../../../src/folders/disk/holds/path-set.ts'
 import { root, textAt, World } from './world.ts'
 
 /** A shared folder of many directories, stopped, whose next process needs 300 ms to list each. */

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { Block, codecs } from '../../../src/core/block.ts'
-import { Selection } from '../../../src/folders/disk/selection.ts'
+import { Selection } from '../../../src/folders/disk/selection/selection.ts'
 import { nameBeside } from '../../../src/folders/map/conflict-names.ts'
 import { root, textAt, World } from './world.ts'
 

@@ -4,9 +4,9 @@ import { chmod, mkdir, readdir, rmdir, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { test } from 'node:test'
 import { seededRandom } from '../../../src/base/random.ts'
-import { temporaryPath, underWay } from '../../../src/files/write/temporary.ts'
-import { userFiles } from '../../../src/folders/disk/user-files.ts'
-import { temporaryFolder } from '../../files/trees.ts'
+import { temporaryPath, underWay } from '../../../src/content/files/write/temporary.ts'
+import { userFiles } from '../../../src/folders/disk/fs/user-files.ts'
+import { temporaryFolder } from '../../content/files/trees.ts'
 
 test('a folder that took the place of another one is told from it, also if it has the same number', async (context) => {
   const path = join(await temporaryFolder(context), 'photos')

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
-import { watchTree } from '../../../src/folders/disk/watch-tree.ts'
+import { watchTree } from '../../../src/folders/disk/fs/watch-tree.ts'
 
 /** A folder that is watched; `until` resolves when something was heard of a path. */
 async function watched(make: (root: string) => Promise<unknown>) {

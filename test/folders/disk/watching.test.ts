@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLog } from '../../../src/base/log.ts'
 import { times } from '../../../src/core/times.ts'
-import { Watching } from '../../../src/folders/disk/watching.ts'
+import { Watching } from '../../../src/folders/disk/scan/watch-queue.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 
 test('a system that cannot watch a folder is asked again only after a while', async () => {

@@ -1,7 +1,7 @@
 // Mass deletions and rewrites in virtual time: what is reported, what is not, and that the report's snapshot undoes them.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { dayMs, hourMs } from '../../pool/world.ts'
+import { dayMs, hourMs } from '../../content/pool/world.ts'
 import { name, numbered, snapshotWorld } from './world.ts'
 
 // A simulated directory also has the file `keep`.

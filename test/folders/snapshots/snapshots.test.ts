@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { idOf, withEntries } from '../../../src/folders/map/snapshots.ts'
-import { restrictedWorld } from '../../pool/restricted-world.ts'
-import { dayMs, fileOf, hourMs } from '../../pool/world.ts'
+import { restrictedWorld } from '../../content/pool/restricted-world.ts'
+import { dayMs, fileOf, hourMs } from '../../content/pool/world.ts'
 import { snapshotWorld } from './world.ts'
 
 const [draft, letter, photo, later] = ['draft', 'letter', 'photo', 'later'].map((one) => fileOf(one, 5_000))

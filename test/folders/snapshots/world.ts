@@ -1,5 +1,5 @@
 // The peers of the pool simulation, with shorthands for snapshots and mass changes.
-import { worldOf } from '../../pool/world.ts'
+import { worldOf } from '../../content/pool/world.ts'
 
 export const name = 'shared'
 export const numbered = (count, directory = 'd') => Array.from({ length: count }, (_, at) => `${directory}/${at}.txt`)

@@ -1,0 +1,67 @@
+// One file of an upload becomes leaves and inner nodes, in the balanced or the trickle layout, as in Kubo.
+import type { Abortable } from '../../../base/abort.ts'
+import { Source } from '../pull.ts'
+import { FileLayout } from '../unixfs/layout.ts'
+import { fileBlock, type Part, partOf } from '../unixfs/unixfs.ts'
+import type { AddRun } from './add-file.ts'
+
+/** Subtrees of each depth below a node of the trickle layout. */
+const subtreesPerDepth = 4
+
+/** `more` are the encoded attributes of the root; they need a profile without raw leaves. */
+export async function addUploadedFile(
+  run: AddRun,
+  { path, content, more }: { path: string; content: AsyncIterable<Uint8Array>; more: Uint8Array | undefined },
+): Promise<Part> {
+  const chunks = new Chunks(content, run.profile.chunkBytes, run)
+  const leaf = (bytes: Uint8Array, more?: Uint8Array): Promise<Part> => run.putLeaf(bytes, 0, path, { more })
+  const trickle = async (depthMax: number, more?: Uint8Array): Promise<Part> => {
+    const parts: Part[] = []
+    while (parts.length < run.profile.linksMax && (await chunks.hasMore())) parts.push(await leaf(await chunks.next()))
+    for (let depth = 1; depth < depthMax && (await chunks.hasMore()); depth++)
+      for (let made = 0; made < subtreesPerDepth && (await chunks.hasMore()); made++) parts.push(await trickle(depth))
+    const block = fileBlock(run.profile, parts, more)
+    await run.put(block)
+    const sizeBytes = parts.reduce((sum, part) => sum + part.sizeBytes, 0)
+    return partOf(block, sizeBytes, parts)
+  }
+  if (run.profile.isTrickle) return await trickle(Number.POSITIVE_INFINITY, more)
+  const first = await chunks.next()
+  if (!(await chunks.hasMore())) return await leaf(first, more)
+  const layout = new FileLayout(run.profile)
+  layout.add(await leaf(first))
+  while (await chunks.hasMore()) await run.putAll(layout.add(await leaf(await chunks.next())))
+  const { root, done } = layout.finish(more)
+  await run.putAll(done)
+  return root
+}
+
+class Chunks {
+  readonly #source: Source
+  readonly #chunkBytes: number
+  readonly #options: Abortable
+  #rest: Uint8Array | undefined = new Uint8Array(0)
+
+  constructor(content: AsyncIterable<Uint8Array>, chunkBytes: number, options: Abortable) {
+    this.#source = new Source(content)
+    this.#chunkBytes = chunkBytes
+    this.#options = options
+  }
+
+  async hasMore(): Promise<boolean> {
+    while (this.#rest?.byteLength === 0) this.#rest = await this.#source.next(this.#options)
+    return this.#rest !== undefined
+  }
+
+  /** Shorter than a chunk only at the end. */
+  async next(): Promise<Uint8Array> {
+    const pieces: Uint8Array[] = []
+    for (let left = this.#chunkBytes; left > 0 && (await this.hasMore()); ) {
+      const piece = this.#rest!.subarray(0, left)
+      this.#rest = this.#rest!.subarray(piece.byteLength)
+      pieces.push(piece)
+      left -= piece.byteLength
+    }
+    return Buffer.concat(pieces)
+  }
+}

@@ -1,0 +1,177 @@
+// An upload is a sequence of files, directories and links with paths. It becomes one DAG for each top-level entry, or one for all
+// if it is wrapped, with the CIDs that Kubo gives. Nothing is read from this machine's disk, and nothing is flushed.
+
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import { inlineBytes } from '../../../core/block.ts'
+import type { BlockWriter } from '../../../core/ports.ts'
+import type { Reporting } from '../../../core/progress.ts'
+import { FilesError } from '../errors.ts'
+import { attributeBytes, type KeptAttributes } from '../unixfs/attributes.ts'
+import { putDirectory } from '../unixfs/change-directory.ts'
+import { type PackedLink, packed } from '../unixfs/dag-pb.ts'
+import { byNameBytes } from '../unixfs/directory.ts'
+import type { Profile } from '../unixfs/profiles.ts'
+import { type Part, partOf, symlinkBlock } from '../unixfs/unixfs.ts'
+import { discardingWriter } from './add.ts'
+import { AddRun } from './add-file.ts'
+import { addUploadedFile } from './upload-file.ts'
+
+export type UploadEntry = {
+  /** Empty for a file or link that is named by its CID. */
+  path: readonly string[]
+  attributes: KeptAttributes
+} & (
+  | { type: 'file'; content: AsyncIterable<Uint8Array> }
+  | { type: 'symlink'; target: Uint8Array }
+  | { type: 'directory' }
+)
+
+export interface UploadOptions extends Abortable, Reporting {
+  profile: Profile
+  wrap: boolean
+  keepsEmptyDirectories: boolean
+  /** Of directories that have no entry of their own. */
+  attributes: KeptAttributes
+  /** Files, links and directories, including those that paths imply. */
+  entriesMax: number
+  onAdded(added: { path: string; cid: CID; tsize: number }): void
+}
+
+export interface UploadRoot {
+  name: string
+  cid: CID
+  sizeBytes: number
+  dagBytes: number
+  blocks: number
+}
+
+interface Directory {
+  attributes: KeptAttributes
+  entries: Map<string, Directory | PackedLink>
+}
+
+/** Throws NAME_INVALID, DAG_TOO_LARGE, and what the entries and the writer throw. */
+export async function addUpload(
+  writer: BlockWriter,
+  entries: AsyncIterable<UploadEntry>,
+  options: UploadOptions,
+): Promise<UploadRoot[]> {
+  const upload = new Upload(writer, options)
+  for await (const entry of entries) await upload.add(entry)
+  await upload.finishRoot()
+  return upload.roots
+}
+
+class Upload {
+  readonly roots: UploadRoot[] = []
+  readonly #writer: BlockWriter
+  readonly #options: UploadOptions
+  #open: { name: string; directory: Directory; run: AddRun } | undefined
+  #entries = 0
+
+  constructor(writer: BlockWriter, options: UploadOptions) {
+    const put: BlockWriter['put'] = async (block, more) =>
+      inlineBytes(block.cid) ? undefined : writer.put(block, more)
+    this.#writer = { ...discardingWriter, put }
+    this.#options = options
+  }
+
+  async add(entry: UploadEntry): Promise<void> {
+    const { wrap, signal } = this.#options
+    signal?.throwIfAborted()
+    const { path, type } = entry
+    if (type === 'directory' && path.length === 0) throw new FilesError('NAME_INVALID', 'a directory needs a name')
+    const rootName = wrap ? '' : (path[0] ?? '')
+    const startsRoot = !wrap && path.length <= 1
+    if (startsRoot || this.#open?.name !== rootName) await this.finishRoot()
+    if (startsRoot && type !== 'directory') {
+      const run = this.#newRun()
+      return this.#addRoot(rootName, await this.#addLeaf(run, entry), run)
+    }
+    const attributes = type === 'directory' ? entry.attributes : undefined
+    const inside = wrap ? path : path.slice(1)
+    this.#open ??= {
+      name: rootName,
+      directory: this.#newDirectory(inside.length === 0 ? attributes : undefined),
+      run: this.#newRun(),
+    }
+    if (type === 'directory') return void this.#directoryAt(inside, attributes)
+    const { entries } = this.#directoryAt(inside.slice(0, -1), undefined)
+    const { cid, tsize } = await this.#addLeaf(this.#open.run, entry)
+    const name = inside.at(-1) ?? cid.toString()
+    if (entries.has(name)) throw duplicate(name)
+    entries.set(name, packed({ name, cid, tsize }))
+  }
+
+  async finishRoot(): Promise<void> {
+    if (!this.#open) return
+    const { name, directory, run } = this.#open
+    this.#open = undefined
+    this.#addRoot(name, await this.#putDirectory(run, directory, name), run)
+  }
+
+  #addRoot(name: string, { cid }: Part, { sizeBytes, dagBytes, blocks }: AddRun): void {
+    this.roots.push({ name, cid, sizeBytes, dagBytes, blocks })
+  }
+
+  #newRun(): AddRun {
+    const { profile, signal, onProgress } = this.#options
+    return new AddRun(this.#writer, { profile, signal, onProgress })
+  }
+
+  #newDirectory(attributes = this.#options.attributes): Directory {
+    this.#count()
+    return { attributes, entries: new Map() }
+  }
+
+  #count(): void {
+    if (++this.#entries > this.#options.entriesMax)
+      throw new FilesError('DAG_TOO_LARGE', `one request can add at most ${this.#options.entriesMax} entries`)
+  }
+
+  #directoryAt(path: readonly string[], attributes: KeptAttributes | undefined): Directory {
+    let { directory } = this.#open!
+    for (const [depth, name] of path.entries()) {
+      const next = directory.entries.get(name) ?? this.#newDirectory(depth === path.length - 1 ? attributes : undefined)
+      if (!('entries' in next)) throw duplicate(name)
+      directory.entries.set(name, next)
+      directory = next
+    }
+    return directory
+  }
+
+  async #addLeaf(run: AddRun, entry: Exclude<UploadEntry, { type: 'directory' }>): Promise<Part> {
+    this.#count()
+    const path = entry.path.join('/')
+    let part: Part
+    if (entry.type === 'file')
+      part = await addUploadedFile(run, { path, content: entry.content, more: attributeBytes(entry.attributes) })
+    else {
+      const block = symlinkBlock(run.profile, entry.target, attributeBytes({ mtimeNs: entry.attributes.mtimeNs }))
+      await run.put(block)
+      part = partOf(block, 0)
+    }
+    this.#options.onAdded({ path: path || part.cid.toString(), ...part })
+    return part
+  }
+
+  async #putDirectory(run: AddRun, { entries, attributes }: Directory, path: string): Promise<Part> {
+    const links: PackedLink[] = []
+    const directories: { name: string; directory: Directory }[] = []
+    for (const [name, entry] of entries) {
+      if (!('entries' in entry)) links.push(entry)
+      else if (entry.entries.size > 0 || this.#options.keepsEmptyDirectories)
+        directories.push({ name, directory: entry })
+    }
+    for (const { name, directory } of directories.sort(byNameBytes))
+      links.push(packed({ name, ...(await this.#putDirectory(run, directory, path ? `${path}/${name}` : name)) }))
+    const part = await putDirectory({ profile: run.profile, writer: run }, links, attributeBytes(attributes))
+    this.#options.onAdded({ path, ...part })
+    return part
+  }
+}
+
+function duplicate(name: string): FilesError {
+  return new FilesError('NAME_INVALID', `a directory has two entries called '${name.slice(0, 80)}'`)
+}

@@ -1,0 +1,56 @@
+// Finds the files of which some block cannot be had, given a way to ask which blocks are absent.
+// It reads only nodes with links, and never waits for one that is absent.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import { eachOf } from '../../../base/parallel.ts'
+import { codecs, impliedBytes } from '../../../core/block.ts'
+import type { BlockReader } from '../../../core/ports.ts'
+import { linksOf } from '../unixfs/links.ts'
+import { Seen } from './dag.ts'
+
+export interface IncompleteDeps {
+  reader: BlockReader
+  /** Returns those of the given objects whose blocks are absent. */
+  absent: (blocks: readonly CID[]) => Promise<readonly CID[]>
+}
+
+const filesAtOnce = 1_000
+const nodesAtOnce = 32
+
+export async function* incompleteFiles<T extends { cid: CID }>(
+  deps: IncompleteDeps,
+  files: AsyncIterable<T> | Iterable<T>,
+  options: Abortable = {},
+): AsyncGenerator<T> {
+  let batch: T[] = []
+  for await (const file of files) {
+    if (batch.push(file) < filesAtOnce) continue
+    yield* await incompleteAmong(deps, batch, options)
+    batch = []
+  }
+  yield* await incompleteAmong(deps, batch, options)
+}
+
+async function incompleteAmong<T extends { cid: CID }>(
+  { reader, absent }: IncompleteDeps,
+  files: readonly T[],
+  options: Abortable,
+): Promise<T[]> {
+  const broken = new Set<T>()
+  const seen = new Map<T, Seen>()
+  let level = files.map((file) => ({ file, cid: file.cid }))
+  while (level.length > 0) {
+    const gone = new Set(await absent(level.map(({ cid }) => cid).filter((cid) => !impliedBytes(cid))))
+    for (const { file, cid } of level) if (gone.has(cid)) broken.add(file)
+    const nodes = level.filter(({ file, cid }) => cid.code !== codecs.raw && !broken.has(file))
+    level = []
+    await eachOf(nodes, nodesAtOnce, async ({ file, cid }) => {
+      const block = await reader.get(cid, options).catch(() => options.signal?.throwIfAborted())
+      if (!block) return void broken.add(file)
+      if (!seen.has(file)) seen.set(file, new Seen())
+      for (const link of linksOf(block))
+        if (link.code === codecs.raw || seen.get(file)!.add(link)) level.push({ file, cid: link })
+    })
+  }
+  return files.filter((file) => broken.has(file))
+}

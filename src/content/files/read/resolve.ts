@@ -1,0 +1,133 @@
+// From a REF to what it names, one name at a time: through directories, HAMTs (a few blocks, however many entries) and
+// maps and lists of dag-cbor and dag-json. Symbolic links are content and are not followed.
+
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import { type Block, codecs } from '../../../core/block.ts'
+import type { BlockReader } from '../../../core/ports.ts'
+import { formatRef, type Ref } from '../../../core/ref.ts'
+import { FilesError } from '../errors.ts'
+import type { Link } from '../unixfs/dag-pb.ts'
+import { nameHash, slotAt, slotDigits } from '../unixfs/hamt.ts'
+import { dataIn } from '../unixfs/links.ts'
+import { unixfsOf } from '../unixfs/unixfs.ts'
+import { valueOfBlock } from '../unixfs/values.ts'
+import { type ContentType, contentOf } from './list.ts'
+
+export interface Resolved {
+  cid: CID
+  /** The root block of what was found. */
+  block: Block
+  type: ContentType
+  /** Bytes of content, as the block claims; undefined for directories and nodes that are not UnixFS. */
+  sizeBytes: number | undefined
+  /** The roots of all that the path leads through, that of the REF first and this one last. */
+  way: CID[]
+}
+
+/** Throws PATH_NOT_FOUND naming the part that is missing, PATH_TO_VALUE, CODEC_UNSUPPORTED, DAG_INVALID, and what the reader throws. */
+export async function resolvePath(reader: BlockReader, ref: Ref, options: Abortable = {}): Promise<Resolved> {
+  let block = await reader.get(ref.root, options)
+  const way = [block.cid]
+  for (let depth = 0; depth < ref.path.length; ) {
+    const { cid, used } = await follow(reader, block, { root: ref.root, path: ref.path }, depth, options)
+    block = await reader.get(cid, options)
+    way.push(block.cid)
+    depth += used
+  }
+  return { cid: block.cid, block, way, ...contentOf(unixfsOf(block)) }
+}
+
+/** The record that a REF names, or a value inside one. Throws as `resolvePath` does, except for PATH_TO_VALUE. */
+export async function resolveValue(reader: BlockReader, ref: Ref, options: Abortable): Promise<unknown> {
+  let block = await reader.get(ref.root, options)
+  for (let depth = 0; depth < ref.path.length; ) {
+    const parent = formatRef({ root: ref.root, path: ref.path.slice(0, depth) })
+    const step =
+      block.cid.code === codecs.dagPb
+        ? await follow(reader, block, ref, depth, options)
+        : descend(valueOfBlock(block), ref.path.slice(depth), parent)
+    if ('value' in step) return step.value
+    block = await reader.get(step.cid, options)
+    depth += step.used
+  }
+  return valueOfBlock(block)
+}
+
+/** The link that the next names lead to, and how many names that took. */
+async function follow(
+  reader: BlockReader,
+  block: Block,
+  ref: Ref,
+  depth: number,
+  options: Abortable,
+): Promise<{ cid: CID; used: number }> {
+  const parent = formatRef({ root: ref.root, path: ref.path.slice(0, depth) })
+  if (block.cid.code === codecs.dagCbor || block.cid.code === codecs.dagJson)
+    return followValue(block, ref.path.slice(depth), parent)
+  if (block.cid.code !== codecs.dagPb && block.cid.code !== codecs.raw)
+    throw new FilesError(
+      'CODEC_UNSUPPORTED',
+      `${parent} has codec 0x${block.cid.code.toString(16)}, in which potluck cannot follow a path`,
+    )
+  const name = ref.path[depth]!
+  // A name that is no UTF-8 is read as one with this character.
+  const node = unixfsOf(block, name.includes('\ufffd') ? undefined : name)
+  if (node.type === 'file') throw notFound(`there is no '${name}' in ${parent}: it is a file, not a folder`)
+  if (node.type === 'symlink')
+    throw notFound(`there is no '${name}' in ${parent}: it is a symbolic link, which paths do not follow`)
+  const link =
+    node.type === 'shard'
+      ? await findInShards(reader, block, name, options)
+      : node.links.find((link) => link.name === name)
+  if (!link) throw notFound(`there is no '${name}' in ${parent}`)
+  return { cid: link.cid, used: 1 }
+}
+
+async function findInShards(
+  reader: BlockReader,
+  root: Block,
+  name: string,
+  options: Abortable,
+): Promise<Link | undefined> {
+  const hash = nameHash(name)
+  let block = root
+  for (let depth = 0; ; depth++) {
+    const node = unixfsOf(block)
+    const slot = node.type === 'shard' ? slotAt(hash, depth, node.slotBits) : undefined
+    if (node.type !== 'shard' || slot === undefined)
+      throw new FilesError('DAG_INVALID', `block ${block.cid} is not the part of a folder that it should be`)
+    const link = node.links.find((link) => link.name.slice(0, slotDigits(node.slotBits)) === slot)
+    if (!link || link.name !== slot) return link?.name === slot + name ? link : undefined
+    block = await reader.get(link.cid, options)
+  }
+}
+
+function followValue(block: Block, names: string[], parent: string): { cid: CID; used: number } {
+  const step = descend(dataIn(block), names, parent)
+  if ('cid' in step) return step
+  const why = `${[parent, ...names].join('/')} is a value inside ${block.cid}, not content of its own`
+  throw new FilesError('PATH_TO_VALUE', why)
+}
+
+/** Follows names inside a value, up to the first link. */
+function descend(start: unknown, names: string[], parent: string): { cid: CID; used: number } | { value: unknown } {
+  let value = start
+  for (const [index, name] of names.entries()) {
+    if (
+      typeof value !== 'object' ||
+      value === null ||
+      value instanceof Uint8Array ||
+      !Object.getOwnPropertyDescriptor(value, name)?.enumerable
+    )
+      throw notFound(`there is no '${name}' in ${[parent, ...names.slice(0, index)].join('/')}`)
+    value = (value as Record<string, unknown>)[name]
+    const cid = CID.asCID(value)
+    if (cid) return { cid, used: index + 1 }
+  }
+  return { value }
+}
+
+function notFound(sentence: string): FilesError {
+  return new FilesError('PATH_NOT_FOUND', sentence)
+}

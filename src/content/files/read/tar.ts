@@ -1,0 +1,92 @@
+// Streams a file or directory as a TAR archive. Entries stay inside the archive's top directory whatever the DAG calls them, and
+// sizes come from the content, not from the links to it.
+import type { TarHeader } from 'modern-tar'
+import type { CID } from 'multiformats/cid'
+import { toString as bytesToString } from 'uint8arrays/to-string'
+import type { Abortable } from '../../../base/abort.ts'
+import type { Block } from '../../../core/block.ts'
+import type { BlockReader } from '../../../core/ports.ts'
+import { attributesOf, unixfsOf } from '../unixfs/unixfs.ts'
+import { ArchiveOutput, insideOf } from './archive.ts'
+import { listDirectory } from './list.ts'
+import { fileOf, readFile } from './read.ts'
+import type { Resolved } from './resolve.ts'
+
+/** A header has eleven octal digits for the seconds. */
+const mtimeMsMax = (8 ** 11 - 1) * 1_000
+
+interface TarEntry extends TarHeader {
+  content?: AsyncIterable<Uint8Array>
+}
+
+export interface TarOptions extends Abortable {
+  /** For Kubo's clients: modes and times are kept, entries without a time get this one, and no name ends in a slash. */
+  defaultMtimeMs?: number
+}
+
+/** Archives `root` and everything below it under `name`. The same content always gives the same bytes. */
+export async function* tarOf(
+  reader: BlockReader,
+  root: Resolved,
+  name: string,
+  options: TarOptions = {},
+): AsyncGenerator<Uint8Array> {
+  const { createTarPacker } = await import('modern-tar')
+  const { readable, controller } = createTarPacker()
+  const output = new ArchiveOutput()
+  const collected = collect(readable, output)
+  // The call that causes a packing error throws it too.
+  collected.catch(() => {})
+  for await (const { content, ...header } of entriesOf(reader, root, name, options)) {
+    const body = controller.add({ mtime: new Date(0), ...header, pax: paxOf(header) }).getWriter()
+    for await (const chunk of content ?? []) {
+      await body.write(chunk)
+      yield* output.takeAll()
+    }
+    await body.close()
+    // Headers wait for content, so that a bad name near the start still gets an error status.
+    yield* output.takeBatches()
+  }
+  controller.finalize()
+  await collected
+  yield* output.takeAll()
+}
+
+async function collect(chunks: AsyncIterable<Uint8Array>, output: ArchiveOutput): Promise<void> {
+  for await (const chunk of chunks) output.write(chunk)
+}
+
+async function* entriesOf(
+  reader: BlockReader,
+  { cid, type }: Resolved,
+  top: string,
+  { defaultMtimeMs, ...options }: TarOptions,
+): AsyncGenerator<TarEntry> {
+  const slash = defaultMtimeMs === undefined ? '/' : ''
+  const attributesAt = async (cid: CID, block?: Block): Promise<Partial<TarHeader>> => {
+    if (defaultMtimeMs === undefined) return {}
+    const { mode, mtimeMs = defaultMtimeMs } = attributesOf(block ?? (await reader.get(cid, options)))
+    return { mtime: new Date(Math.min(Math.max(mtimeMs, 0), mtimeMsMax)), ...(mode && { mode }) }
+  }
+  if (type === 'directory') yield { name: top + slash, type, size: 0, ...(await attributesAt(cid)) }
+  const entries =
+    type === 'directory' ? listDirectory(reader, cid, { recursive: true, ...options }) : [{ name: '', cid, type }]
+  for await (const entry of entries) {
+    const name = [top, ...insideOf(entry.name)].join('/')
+    if (entry.type === 'directory') {
+      yield { name: name + slash, type: 'directory', size: 0, ...(await attributesAt(entry.cid)) }
+      continue
+    }
+    const block = await reader.get(entry.cid, options)
+    const node = unixfsOf(block)
+    const common = { name, ...(await attributesAt(entry.cid, block)) }
+    if (node.type === 'symlink') yield { ...common, type: 'symlink', size: 0, linkname: bytesToString(node.target) }
+    else yield { ...common, type: 'file', size: fileOf(block).sizeBytes, content: readFile(reader, entry.cid, options) }
+  }
+}
+
+/** A plain header has no declared encoding; only a PAX record tells the reader that a name is UTF-8. */
+function paxOf({ name, linkname = '' }: TarHeader): Record<string, string> {
+  const plain = /^[\x20-\x7e]{0,100}$/
+  return { ...(!plain.test(name) && { path: name }), ...(!plain.test(linkname) && { linkpath: linkname }) }
+}

@@ -1,0 +1,144 @@
+// What a mounted file system can store, found by trying it on a few temporary files. Mount options change the answers as much as the
+// type does, so the type decides only what cannot be tried.
+
+import { constants } from 'node:fs'
+import fs from 'node:fs/promises'
+import { basename, join } from 'node:path'
+import { platform } from '../../../base/platform.ts'
+import type { Random } from '../../../base/random.ts'
+import { temporaryPath, underWay } from '../write/temporary.ts'
+import { hasBirthTime } from './birth-time.ts'
+import { type FileSystemType, fileSystemAt } from './mounts.ts'
+
+export interface Capabilities extends FileSystemType {
+  /** False if nothing could be written there: the rest is then a cautious estimate. */
+  probed: boolean
+  /** Names that differ only in case are one file. */
+  foldsCase: boolean
+  /** `equivalent`: the Unicode forms of a name are one file (APFS). `rewritten`: it is also listed in another form (HFS+). */
+  unicode: 'distinct' | 'equivalent' | 'rewritten'
+  /** Permission bits are stored, not invented. */
+  modes: boolean
+  /** The precision of modification times, at least 1. */
+  timeStepMs: number
+  /** The range of modification times, in milliseconds since 1970. */
+  earliestMs: number
+  latestMs: number
+  birthTimes: boolean
+  symlinks: boolean
+  hardLinks: boolean
+  clones: boolean
+}
+
+type TimeCapabilities = Pick<Capabilities, 'timeStepMs' | 'earliestMs' | 'latestMs'>
+
+/** FAT stores local time, hence the day of margin. */
+const fatTimes: TimeCapabilities = {
+  timeStepMs: 2_000,
+  earliestMs: Date.UTC(1980, 0, 2),
+  latestMs: Date.UTC(2107, 11, 30),
+}
+const exactTimes: TimeCapabilities = { timeStepMs: 1, earliestMs: Date.UTC(1601, 0), latestMs: Date.UTC(9999, 0) }
+
+/** Leaves nothing behind, and writes nothing without `mayWrite`. Throws if the directory is missing. */
+export async function probeCapabilities(
+  directory: string,
+  { random, mayWrite }: { random: Random; mayWrite: boolean },
+): Promise<Capabilities> {
+  const estimate = await estimateCapabilities(directory)
+  if (!mayWrite) return estimate
+  const paths = ['probe', 'probe-\u00e9', 'a', 'b', 'c'].map((name) => temporaryPath(join(directory, name), random))
+  const [file = '', accented = '', symlink = '', hardLink = '', clone = ''] = paths
+  for (const path of paths) underWay.add(path)
+  try {
+    await fs.writeFile(file, 'probe', { flag: 'wx', mode: 0o600 })
+    const modes = await storesModes(file, clone)
+    return {
+      ...estimate,
+      probed: true,
+      foldsCase: await succeeds(fs.lstat(join(directory, basename(file).replace('probe', 'PROBE')))),
+      unicode: await unicodeOf(directory, basename(accented)),
+      modes,
+      ...(await timesOf(file, modes)),
+      symlinks: await succeeds(fs.symlink('probe', symlink).then(() => fs.readlink(symlink))),
+      hardLinks: await succeeds(fs.link(file, hardLink)),
+      clones: await succeeds(fs.copyFile(file, clone, constants.COPYFILE_FICLONE_FORCE)),
+    }
+  } catch {
+    // Read-only or full.
+    return estimate
+  } finally {
+    for (const path of paths) {
+      await succeeds(fs.unlink(path))
+      underWay.delete(path)
+    }
+  }
+}
+
+/** Entries whose modes and times are sampled where nothing can be written. */
+const sampleSize = 32
+
+async function estimateCapabilities(directory: string): Promise<Capabilities> {
+  const [type, top] = await Promise.all([fileSystemAt(directory), fs.stat(directory)])
+  const names = type.stableInodes ? [] : await fs.readdir(directory).catch(() => [])
+  const entries = names.slice(0, sampleSize).map((name) => fs.lstat(join(directory, name)).catch(() => top))
+  const sample = [top, ...(await Promise.all(entries))]
+  const isCoarse = !type.stableInodes && sample.every(({ ctimeMs }) => ctimeMs % 10 === 0)
+  // Invented modes are the same for files and directories, unless the mount has two masks.
+  const isUniform = sample.every(({ mode }) => (mode & 0o777) === (top.mode & 0o777))
+  const isInvented = !type.stableInodes && isUniform && (isCoarse || sample.some((entry) => entry.isFile()))
+  const modes = platform.hasModes && !type.type.endsWith('FAT') && !isInvented
+  return {
+    ...type,
+    probed: false,
+    // Assuming that names are folded costs a directory listing; assuming that they are not can cost a file.
+    foldsCase: true,
+    unicode: 'equivalent',
+    modes,
+    ...(isCoarse ? fatTimes : exactTimes),
+    birthTimes: hasBirthTime(top),
+    symlinks: modes,
+    hardLinks: false,
+    clones: false,
+  }
+}
+
+/** Two modes, since a mount may invent either. One that refuses `chmod` may still store the mode that a file is created with. */
+async function storesModes(file: string, second: string): Promise<boolean> {
+  await fs.writeFile(second, '', { flag: 'wx', mode: 0o700 })
+  const keeps = async (path: string, mode: number): Promise<boolean> => {
+    await succeeds(fs.chmod(path, mode))
+    return ((await fs.lstat(path)).mode & 0o777) === mode
+  }
+  return (await keeps(file, 0o600)) && (await keeps(second, 0o700))
+}
+
+async function unicodeOf(directory: string, name: string): Promise<Capabilities['unicode']> {
+  if (!(await succeeds(fs.writeFile(join(directory, name), '', { flag: 'wx' })))) return 'distinct'
+  if (!(await succeeds(fs.lstat(join(directory, name.normalize('NFD')))))) return 'distinct'
+  return (await fs.readdir(directory)).includes(name) ? 'equivalent' : 'rewritten'
+}
+
+async function timesOf(file: string, modes: boolean): Promise<TimeCapabilities> {
+  const stored = async (timeMs: number): Promise<number> => {
+    await succeeds(fs.utimes(file, new Date(timeMs), new Date(timeMs)))
+    return Math.round((await fs.lstat(file)).mtimeMs)
+  }
+  const oddMs = Date.UTC(2020, 0, 1, 0, 0, 1, 237)
+  const storedMs = await stored(oddMs)
+  const timeStepMs = [2_000, 1_000, 10].find((stepMs) => storedMs % stepMs === 0) ?? 1
+  // Times cannot be set at all: no time from another machine is in range.
+  if (Math.abs(storedMs - oddMs) > 2_000) return { timeStepMs, earliestMs: 0, latestMs: 0 }
+  // FAT drivers answer from their cache with times that they cannot write to the disk.
+  if (timeStepMs > 1 && !modes) return { ...fatTimes, timeStepMs }
+  const latestMs = Math.max(await stored(exactTimes.latestMs), 2 ** 31 * 1_000 - 1_000)
+  const earliestMs = Math.min(await stored(0), await stored(exactTimes.earliestMs), fatTimes.earliestMs)
+  return { timeStepMs, earliestMs, latestMs }
+}
+
+function succeeds(work: Promise<unknown>): Promise<boolean> {
+  return work.then(
+    () => true,
+    () => false,
+  )
+}

@@ -1,0 +1,43 @@
+// Which files other programs are using, on macOS and Windows. The calls are synchronous: this runs in the file thread.
+import { spawnSync } from 'node:child_process'
+import fs from 'node:fs'
+import { codeOf } from '../../../base/errors.ts'
+
+/** With paths of up to 1,024 bytes this stays below the limit on the size of a command line. */
+const pathsPerCall = 200
+const lsofTimeoutMs = 15_000
+const lsofOutputBytesMax = 16 * 1024 * 1024
+
+/** Those that a visible process has open for writing or locked. None if `lsof` is missing. */
+export function usedByLsof(files: readonly { path: string; stats: fs.BigIntStats }[]): string[] {
+  const used: string[] = []
+  for (let at = 0; at < files.length; at += pathsPerCall) {
+    const batch = files.slice(at, at + pathsPerCall)
+    // The exit code is 1 whenever one of the files is not open. Names are printed with escapes, so inodes are compared.
+    const { stdout, error } = spawnSync('lsof', ['-w', '-n', '-P', '-Ffali', '--', ...batch.map(({ path }) => path)], {
+      encoding: 'utf8',
+      env: { PATH: '/usr/sbin:/usr/bin:/usr/local/sbin' },
+      timeout: lsofTimeoutMs,
+      killSignal: 'SIGKILL',
+      maxBuffer: lsofOutputBytesMax,
+    })
+    const descriptors = (stdout ?? '').split(/^f/m).filter((fields) => /^(a[wu]|l\S)$/m.test(fields))
+    const inodes = new Set(descriptors.map((fields) => /^i(\d+)$/m.exec(fields)?.[1]))
+    for (const { path, stats } of batch) if (inodes.has(String(stats.ino))) used.push(path)
+    if (error) break
+  }
+  return used
+}
+
+/** UV_FS_O_EXLOCK, which libuv turns into a share mode of 0 on Windows. */
+const exclusive = 0x1000_0000
+
+/** True if any program has the file open, even for reading. */
+export function refusesExclusiveOpen(path: string): boolean {
+  try {
+    fs.closeSync(fs.openSync(path, fs.constants.O_RDONLY | exclusive))
+    return false
+  } catch (error) {
+    return codeOf(error) === 'EBUSY'
+  }
+}

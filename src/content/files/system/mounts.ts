@@ -1,0 +1,90 @@
+// Which file systems are mounted where, and what follows from their type. Only Linux reports either; elsewhere the table is empty and
+// every type is unknown.
+
+import { readFileSync, statfsSync } from 'node:fs'
+import { readFile, readlink, stat, statfs } from 'node:fs/promises'
+import { basename } from 'node:path'
+import { noteMounts, onDisk } from '../../../base/disk-calls.ts'
+import { platform } from '../../../base/platform.ts'
+
+/** Device numbers as `major:minor`, by mount point. A bind mount is listed although `stat` cannot tell it from a directory. */
+export async function readMounts(): Promise<ReadonlyMap<string, string>> {
+  // Every save asks several times. The kernel answers from memory, faster than the thread pool can be reached.
+  const mounts = parseMounts(await Promise.try(() => readFileSync('/proc/self/mountinfo', 'utf8')).catch(() => ''))
+  if (mounts.size > 0) noteMounts(mounts)
+  return mounts
+}
+
+export function parseMounts(mountinfo: string): Map<string, string> {
+  const mounts = new Map<string, string>()
+  const unescaped = (_: string, octal: string): string => String.fromCharCode(Number.parseInt(octal, 8))
+  for (const line of mountinfo.split('\n')) {
+    const [, , device, , point] = line.split(' ')
+    if (device && point) mounts.set(point.replace(/\\([0-7]{3})/g, unescaped), device)
+  }
+  return mounts
+}
+
+/**
+ * Changes when the machine restarts or the file system on a device is mounted again: Linux makes its directory in sysfs with each
+ * mount, under a new inode number. Undefined unless it is ext4, XFS or F2FS.
+ */
+export async function mountInstanceOf(device: number): Promise<string | undefined> {
+  const [major, minor] = [(device >>> 8) & 0xfff, (device & 0xff) | ((device >>> 12) & 0xfff00)]
+  try {
+    const name = basename(await readlink(`/sys/dev/block/${major}:${minor}`))
+    const { ino } = await Promise.any(['ext4', 'xfs', 'f2fs'].map((type) => stat(`/sys/fs/${type}/${name}`)))
+    return `${(await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim()} ${ino}`
+  } catch {
+    return undefined
+  }
+}
+
+/** The properties of a file system that no experiment reveals without a remount or a power cut. */
+export interface FileSystemType {
+  type: string
+  /** A file keeps its inode number across mounts. */
+  stableInodes: boolean
+  /** One `syncfs` call makes all its files durable. FUSE accepts the call and ignores it. */
+  bulkSync: boolean
+  /** Files can be changed and opened without this kernel knowing: on a server, or underneath a FUSE mount. */
+  remote: boolean
+}
+
+const unknown = { stableInodes: true, bulkSync: false, remote: false }
+const local = { ...unknown, bulkSync: true }
+const fat = { ...local, stableInodes: false }
+const network = { stableInodes: false, bulkSync: false, remote: true }
+
+/** By the magic numbers of statfs(2). */
+const types = new Map<number, FileSystemType>([
+  [0xef53, { type: 'ext4', ...local }],
+  [0x58465342, { type: 'XFS', ...local }],
+  [0x9123683e, { type: 'btrfs', ...local }],
+  [0xf2f52010, { type: 'F2FS', ...local }],
+  [0x01021994, { type: 'tmpfs', ...local }],
+  [0x794c7630, { type: 'overlay', ...local }],
+  [0x2fc12fc1, { type: 'ZFS', ...unknown }],
+  [0x4d44, { type: 'FAT', ...fat }],
+  [0x2011bab0, { type: 'exFAT', ...fat }],
+  [0x65735546, { type: 'FUSE', ...network }],
+  [0x6969, { type: 'NFS', ...network, stableInodes: true }],
+  [0x00c36400, { type: 'Ceph', ...network, stableInodes: true }],
+  [0xff534d42, { type: 'SMB', ...network }],
+  [0xfe534d42, { type: 'SMB', ...network }],
+  [0x01021997, { type: '9P', ...network }],
+])
+
+export async function fileSystemAt(path: string): Promise<FileSystemType> {
+  const stats = platform.hasLinuxCalls ? await onDisk(path, () => statfs(path)).catch(() => undefined) : undefined
+  return (stats && types.get(stats.type >>> 0)) ?? { type: 'unknown', ...unknown }
+}
+
+/** True only for a known file system that this kernel implements. It blocks the thread. */
+export function isLocalDisk(path: string): boolean {
+  try {
+    return platform.hasLinuxCalls && types.get(statfsSync(path).type >>> 0)?.remote === false
+  } catch {
+    return false
+  }
+}

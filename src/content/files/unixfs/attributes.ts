@@ -1,0 +1,70 @@
+// Permissions and times as UnixFS 1.5 keeps them: two more fields at the end of a node's data, which other programs pass over. They
+// are written only for who asks, since they give the same content another CID. Pure.
+// Format: https://specs.ipfs.tech/unixfs/
+import { fields, varintField } from '../../../base/protobuf.ts'
+import type { Attributes } from '../system/disk.ts'
+
+export interface KeptAttributes {
+  /** Permission bits, with those for special cases. */
+  mode?: number | undefined
+  /** Since 1970, and before it below zero. */
+  mtimeNs?: bigint | undefined
+}
+
+const modeField = 7
+const mtimeField = 8
+const secondsTag = 0x08
+const nanosecondsTag = 0x15
+const nsPerSecond = 1_000_000_000n
+
+export function attributeBytes({ mode, mtimeNs }: KeptAttributes): Uint8Array {
+  const pieces = mode === undefined ? [] : varintField(modeField, mode)
+  if (mtimeNs !== undefined) {
+    const nanoseconds = ((mtimeNs % nsPerSecond) + nsPerSecond) % nsPerSecond
+    const time = [secondsTag, ...varint64((mtimeNs - nanoseconds) / nsPerSecond)]
+    if (nanoseconds > 0n) {
+      const fraction = Buffer.alloc(4)
+      fraction.writeUInt32LE(Number(nanoseconds))
+      time.push(nanosecondsTag, ...fraction)
+    }
+    pieces.push(Uint8Array.of(mtimeField * 8 + 2, time.length, ...time))
+  }
+  return Buffer.concat(pieces)
+}
+
+/**
+ * What a node's data says, as a disk takes it; nothing where it says nothing, or what makes no sense. Whoever made the node may be a
+ * stranger: bits that would have a program run as its owner are left out.
+ */
+export function attributesIn(data: Uint8Array): Attributes {
+  const found: Attributes = {}
+  try {
+    for (const { number, value, bytes } of fields(data)) {
+      if (number === modeField) found.mode = value & 0o777
+      if (number === mtimeField) found.mtimeMs = timeIn(bytes)
+    }
+  } catch {
+    return {}
+  }
+  return found
+}
+
+function timeIn(bytes: Uint8Array): number | undefined {
+  if (bytes[0] !== secondsTag) return undefined
+  let [seconds, at] = [0n, 1]
+  for (let shift = 0n; at < bytes.byteLength; shift += 7n) {
+    const byte = bytes[at++]!
+    seconds |= BigInt(byte & 0x7f) << shift
+    if (byte < 0x80) break
+  }
+  const hasFraction = bytes[at] === nanosecondsTag && bytes.byteLength >= at + 5
+  const nanoseconds = hasFraction ? Buffer.from(bytes).readUInt32LE(at + 1) : 0
+  return Number(BigInt.asIntN(64, seconds)) * 1_000 + nanoseconds / 1e6
+}
+
+function varint64(value: bigint): number[] {
+  const bytes: number[] = []
+  let left = BigInt.asUintN(64, value)
+  for (; left > 0x7fn; left >>= 7n) bytes.push(Number(left & 0x7fn) | 0x80)
+  return [...bytes, Number(left)]
+}

@@ -1,0 +1,94 @@
+// Finds the links of a DAG-CBOR block without building its values. It accepts only the plain, canonical encodings that potluck
+// itself writes, and leaves every other block to the full decoder, which also reports the errors.
+import type { CID } from 'multiformats/cid'
+import { copyOf } from '../../../base/bytes.ts'
+import { cidFrom } from '../../../core/cid.ts'
+import { isUsualRawCid } from './raw-cid.ts'
+
+const major = { count: 0, bytes: 2, text: 3, list: 4, map: 5, tag: 6 } as const
+const [falseByte, nullByte] = [0xf4, 0xf6]
+const cidTag = 42
+const depthMax = 32
+/** The smallest number that needs 1, 2, 4 or 8 bytes after the first. */
+const smallest = [24, 2 ** 8, 2 ** 16, 2 ** 32]
+
+/** The links in order, or undefined if the block needs the full decoder. */
+export function scanCborLinks(bytes: Uint8Array, skipRaw: boolean): CID[] | undefined {
+  const scanner = new Scanner(bytes, skipRaw)
+  try {
+    return scanner.item(0) && scanner.at === bytes.length ? scanner.links : undefined
+  } catch {
+    // A malformed CID.
+    return undefined
+  }
+}
+
+/** Methods return false or -1 for input that they do not accept. */
+class Scanner {
+  readonly links: CID[] = []
+  at = 0
+  readonly #bytes: Uint8Array
+  readonly #skipRaw: boolean
+
+  constructor(bytes: Uint8Array, skipRaw: boolean) {
+    this.#bytes = bytes
+    this.#skipRaw = skipRaw
+  }
+
+  item(depth: number): boolean {
+    const first = this.#bytes[this.at]
+    if (first === undefined || depth > depthMax) return false
+    if (first >= falseByte && first <= nullByte) return this.#skip(1)
+    const kind = first >> 5
+    const count = this.#head(kind)
+    if (count < 0) return false
+    if (kind === major.count) return true
+    if (kind === major.bytes || kind === major.text) return this.#skip(count)
+    if (kind === major.tag) return count === cidTag && this.#link()
+    if (kind === major.map) return this.#map(count, depth)
+    if (kind !== major.list) return false
+    for (let index = 0; index < count; index++) if (!this.item(depth + 1)) return false
+    return true
+  }
+
+  /** Keys must be lowercase words in canonical order. That excludes duplicates, and keys that JavaScript would reorder. */
+  #map(size: number, depth: number): boolean {
+    let last = ''
+    for (let index = 0; index < size; index++) {
+      const length = this.#head(major.text)
+      if (length < 1 || length > 32 || !this.#skip(length)) return false
+      const key = String.fromCharCode(...this.#bytes.subarray(this.at - length, this.at))
+      const isNext = key.length > last.length || (key.length === last.length && key > last)
+      if (!isNext || !/^[a-z]+$/.test(key) || !this.item(depth + 1)) return false
+      last = key
+    }
+    return true
+  }
+
+  #link(): boolean {
+    const length = this.#head(major.bytes)
+    const from = this.at + 1
+    if (length < 1 || this.#bytes[this.at] !== 0 || !this.#skip(length)) return false
+    if (!this.#skipRaw || !isUsualRawCid(this.#bytes, from, this.at))
+      this.links.push(cidFrom(copyOf(this.#bytes, from, this.at)))
+    return true
+  }
+
+  /** The number or length at the start of an item of this kind. */
+  #head(kind: number): number {
+    const first = this.#bytes[this.at++]
+    if (first === undefined || first >> 5 !== kind) return -1
+    const small = first & 0x1f
+    if (small < 24) return small
+    const from = this.at
+    if (small > 27 || !this.#skip(1 << (small - 24))) return -1
+    let count = 0
+    for (let at = from; at < this.at; at++) count = count * 256 + this.#bytes[at]!
+    return count >= smallest[small - 24]! && count <= Number.MAX_SAFE_INTEGER ? count : -1
+  }
+
+  #skip(length: number): boolean {
+    this.at += length
+    return this.at <= this.#bytes.length
+  }
+}

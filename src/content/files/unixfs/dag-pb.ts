@@ -1,0 +1,172 @@
+// The bytes of dag-pb nodes. Encoding is @ipld/dag-pb's. Decoding is our own, as strict as theirs, because their text
+// decoder drops a byte order mark at the start of a name, and a file must come back under the name that it had.
+// Format: https://ipld.io/specs/codecs/dag-pb/spec/
+
+import { encode } from '@ipld/dag-pb'
+import type { CID } from 'multiformats/cid'
+import { textOf } from '../../../base/bytes.ts'
+import { cidFrom } from '../../../core/cid.ts'
+import { isUsualRawCid } from './raw-cid.ts'
+
+export interface Link {
+  name: string
+  cid: CID
+  /** Bytes of the DAG below, as the node's author says; nothing may rely on it. */
+  tsize: number
+}
+
+/** A link in a tenth of the memory that a CID object takes: folders have as many as they like. */
+export interface PackedLink {
+  name: string
+  /** The CID's bytes, one a character. */
+  cid: string
+  tsize: number
+}
+
+export function packed({ name, cid, tsize }: Link): PackedLink {
+  return { name, cid: textOf(cid.bytes), tsize }
+}
+
+export function unpacked({ name, cid, tsize }: PackedLink): Link {
+  return { name, cid: cidFrom(Buffer.from(cid, 'latin1')), tsize }
+}
+
+export interface PbNode {
+  data: Uint8Array | undefined
+  links: Link[]
+}
+
+/** Links must be in the order of their names' bytes. */
+export function encodePb(data: Uint8Array, links: Link[]): Uint8Array {
+  return encode({ Data: data, Links: links.map(({ name, cid, tsize }) => ({ Hash: cid, Name: name, Tsize: tsize })) })
+}
+
+/**
+ * `begins`: links with other names are left out, after a look at their form. Making all of them is most of what it takes to find one.
+ * Throws a plain Error with the reason: the caller knows which block it was.
+ */
+export function decodePb(bytes: Uint8Array, begins = ''): PbNode {
+  const cursor = new Cursor(bytes)
+  const beginning = Buffer.from(begins)
+  const links: Link[] = []
+  const data = readNode(cursor, (cidAt, cidEnd, nameAt, nameEnd, tsize) => {
+    if (cursor.has(beginning, nameAt, nameEnd))
+      links.push({ cid: cidFrom(cursor.piece(cidAt, cidEnd)), name: cursor.text(nameAt, nameEnd), tsize })
+  })
+  return { data, links }
+}
+
+/** Only the CIDs of the links, with the same checks. `skipRaw` allows leaving out those of raw blocks. */
+export function decodePbLinks(bytes: Uint8Array, skipRaw: boolean): CID[] {
+  const cursor = new Cursor(bytes)
+  const cids: CID[] = []
+  readNode(cursor, (cidAt, cidEnd) => {
+    if (!skipRaw || !isUsualRawCid(bytes, cidAt, cidEnd)) cids.push(cidFrom(cursor.piece(cidAt, cidEnd)))
+  })
+  return cids
+}
+
+/** Receives the positions of a link's CID and name. */
+type OnLink = (cidAt: number, cidEnd: number, nameAt: number, nameEnd: number, tsize: number) => void
+
+/** Returns the node's data. */
+function readNode(cursor: Cursor, onLink: OnLink): Uint8Array | undefined {
+  let data: Uint8Array | undefined
+  let linksBegun = false
+  let linksEnded = false
+  while (cursor.at < cursor.length) {
+    const tag = cursor.varint()
+    const end = tag === dataTag || tag === linkTag ? cursor.end() : 0
+    if (tag === dataTag) {
+      if (data) throw new Error('it has two data fields')
+      data = cursor.piece(cursor.at, end)
+      linksEnded = linksBegun
+    } else if (tag === linkTag) {
+      if (linksEnded) throw new Error('its links are not together')
+      linksBegun = true
+      linkAt(cursor, end, onLink)
+    } else throw new Error('it has an unknown field')
+    cursor.at = end
+  }
+  return data
+}
+
+const dataTag = 0x0a
+const linkTag = 0x12
+const hashTag = 0x0a
+const nameTag = 0x12
+const tsizeTag = 0x18
+
+/** Notes first where its parts are: most links of a large folder are passed over, and nothing is made for those. */
+function linkAt(cursor: Cursor, end: number, onLink: OnLink): void {
+  let cidEnd = 0
+  let nameEnd = 0
+  let cidAt = 0
+  let nameAt = 0
+  let tsize: number | undefined
+  while (cursor.at < end) {
+    const tag = cursor.varint()
+    if (tag === hashTag && cidEnd === 0 && nameEnd === 0 && tsize === undefined) {
+      cidEnd = cursor.end(end)
+      cidAt = cursor.at
+      cursor.at = cidEnd
+    } else if (tag === nameTag && nameEnd === 0 && tsize === undefined) {
+      nameEnd = cursor.end(end)
+      nameAt = cursor.at
+      cursor.at = nameEnd
+    } else if (tag === tsizeTag && tsize === undefined) tsize = cursor.varint()
+    else throw new Error('one of its links has an unknown, repeated or misplaced field')
+  }
+  if (cursor.at > end) throw new Error('it ends inside a number')
+  if (cidEnd === 0) throw new Error('one of its links has no CID')
+  onLink(cidAt, cidEnd, nameAt, nameEnd, tsize ?? 0)
+}
+
+/** One for a whole block: folders have thousands of links. */
+class Cursor {
+  readonly #bytes: Buffer
+  at = 0
+
+  constructor({ buffer, byteOffset, byteLength }: Uint8Array) {
+    this.#bytes = Buffer.from(buffer, byteOffset, byteLength)
+  }
+
+  get length(): number {
+    return this.#bytes.length
+  }
+
+  /** Up to 64 bits; past 2^53 it is not exact, which only a false `tsize` can be. */
+  varint(): number {
+    let value = 0
+    for (let shift = 0, factor = 1; shift < 64; shift += 7, factor *= 128) {
+      const byte = this.#bytes[this.at++]
+      if (byte === undefined) throw new Error('it ends inside a number')
+      value += (byte & 0x7f) * factor
+      if (byte < 0x80) return value
+    }
+    throw new Error('it has a number that is too large')
+  }
+
+  /** Where the field ends that begins here with its length. */
+  end(most = this.#bytes.byteLength): number {
+    const length = this.varint()
+    if (this.at + length > most) throw new Error('it ends inside a field')
+    return this.at + length
+  }
+
+  /** Whether what lies there begins with these bytes. */
+  has(bytes: Buffer, from: number, to: number): boolean {
+    if (to - from < bytes.byteLength) return false
+    for (let at = 0; at < bytes.byteLength; at++) if (this.#bytes[from + at] !== bytes[at]) return false
+    return true
+  }
+
+  piece(from: number, to: number): Uint8Array {
+    const { buffer, byteOffset } = this.#bytes
+    return new Uint8Array(buffer, byteOffset + from, to - from)
+  }
+
+  text(from: number, to: number): string {
+    return this.#bytes.toString('utf8', from, to)
+  }
+}

@@ -1,0 +1,119 @@
+// The HAMT that a large directory is split into: each level takes the next bits of the name's murmur3 hash as the slot, a
+// slot holds one entry or another level, and links are named by their slot in hexadecimal, before the entry's name.
+// All pure. Format: https://specs.ipfs.tech/unixfs/#dag-pb-hamtdirectory
+import { murmur364 } from '@multiformats/murmur3'
+import type { Block } from '../../../core/block.ts'
+import { FilesError } from '../errors.ts'
+import { type Link, type PackedLink, unpacked } from './dag-pb.ts'
+import type { Profile } from './profiles.ts'
+import { type Part, partOf, shardBlock } from './unixfs.ts'
+
+const hashBits = 64
+
+export interface Hashed {
+  /** The name's slot at each level, one a character. */
+  hash: string
+  entry: PackedLink
+}
+
+/** The blocks of a directory as a HAMT, each after those below it; returns the root. */
+export function* shardBlocks(profile: Profile, entries: PackedLink[], more?: Uint8Array): Generator<Block, Part> {
+  const hashed = entries.map((entry) => ({ hash: hashOf(profile, entry.name), entry }))
+  return yield* levelBlocks(profile, hashed, 0, more)
+}
+
+export function hashOf({ shardBits }: Profile, name: string): string {
+  const hash = nameHash(name)
+  const slots: number[] = []
+  for (let bit = 0; bit + shardBits <= hashBits; bit += shardBits) {
+    const twoBytes = (hash[bit >> 3]! << 8) | (hash[(bit >> 3) + 1] ?? 0)
+    slots.push((twoBytes >> (16 - shardBits - (bit & 7))) & (2 ** shardBits - 1))
+  }
+  return String.fromCharCode(...slots)
+}
+
+/** The blocks of one level and those below it; entries are those whose hashes lead there, in any order. */
+export function* levelBlocks(
+  profile: Profile,
+  entries: Hashed[],
+  depth: number,
+  more?: Uint8Array,
+): Generator<Block, Part> {
+  return yield* level(
+    profile,
+    entries.toSorted((one, other) => (one.hash < other.hash ? -1 : 1)),
+    depth,
+    more,
+  )
+}
+
+// Sorted by hash, the entries of each slot are neighbours, at every level.
+function* level(profile: Profile, entries: Hashed[], depth: number, more?: Uint8Array): Generator<Block, Part> {
+  const links: Link[] = []
+  if (depth === levelsMax(profile.shardBits))
+    throw new FilesError(
+      'NAME_INVALID',
+      `'${entries[0]!.entry.name}' and '${entries[1]!.entry.name}' have the same hash`,
+    )
+  for (let from = 0; from < entries.length; ) {
+    const slot = entries[from]!.hash.charCodeAt(depth)
+    let to = from + 1
+    while (to < entries.length && entries[to]!.hash.charCodeAt(depth) === slot) to++
+    const prefix = slotName(slot, profile.shardBits)
+    if (to - from === 1) {
+      const { name, cid, tsize } = unpacked(entries[from]!.entry)
+      links.push({ name: prefix + name, cid, tsize })
+    } else {
+      const { cid, tsize } = yield* level(profile, entries.slice(from, to), depth + 1)
+      links.push({ name: prefix, cid, tsize })
+    }
+    from = to
+  }
+  const block = levelBlock(profile, links, more)
+  yield block
+  return partOf(block, 0, links)
+}
+
+/** The block of a level with these links, which are in the order of their slots. */
+export function levelBlock(profile: Profile, links: Link[], more?: Uint8Array): Block {
+  const field = new Uint8Array(2 ** profile.shardBits / 8)
+  for (const { name } of links) {
+    const slot = slotIn(name)
+    field[field.length - 1 - (slot >> 3)]! |= 1 << (slot & 7)
+  }
+  const firstUsed = field.findIndex((byte) => byte !== 0)
+  return shardBlock(profile, field.subarray(firstUsed), links, more)
+}
+
+/** The slot with which the name of a link begins, in a level that we write. */
+export function slotIn(name: string): number {
+  return Number.parseInt(name.slice(0, slotDigits(8)), 16)
+}
+
+/** murmur3-x64-64 of the name's UTF-8 bytes. */
+export function nameHash(name: string): Uint8Array {
+  return murmur364.encode(Buffer.from(name)) as Uint8Array
+}
+
+/** The slot of a hash at a level, as links name it; undefined below the last level. */
+export function slotAt(hash: Uint8Array, depth: number, slotBits: number): string | undefined {
+  const start = depth * slotBits
+  if (start + slotBits > hashBits) return undefined
+  let slot = 0
+  for (let bit = start; bit < start + slotBits; bit++) slot = slot * 2 + ((hash[bit >> 3]! >> (7 - (bit & 7))) & 1)
+  return slotName(slot, slotBits)
+}
+
+/** Digits that name a slot. */
+export function slotDigits(slotBits: number): number {
+  return Math.ceil(slotBits / 4)
+}
+
+/** Levels that a hash is good for. */
+export function levelsMax(slotBits: number): number {
+  return Math.floor(hashBits / slotBits)
+}
+
+function slotName(slot: number, slotBits: number): string {
+  return slot.toString(16).toUpperCase().padStart(slotDigits(slotBits), '0')
+}

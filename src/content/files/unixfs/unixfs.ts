@@ -1,0 +1,160 @@
+// UnixFS nodes: what a block says about the file, directory or link that it is. Reading believes nothing: sizes are only
+// claims until the blocks below have been seen. Writing sets neither mode nor time unless it is given
+// their bytes (`more`), so that CIDs equal Kubo's.
+// Format: https://specs.ipfs.tech/unixfs/
+import { UnixFS } from 'ipfs-unixfs'
+import { CID } from 'multiformats/cid'
+import { create as createDigest } from 'multiformats/hashes/digest'
+import { identity } from 'multiformats/hashes/identity'
+import { varintField } from '../../../base/protobuf.ts'
+import { Block, CoreError, codecs, digestOf, type LentMemory, sha256Code } from '../../../core/block.ts'
+import { FilesError } from '../errors.ts'
+import type { Attributes } from '../system/disk.ts'
+import { attributesIn } from './attributes.ts'
+import { decodePb, encodePb, type Link } from './dag-pb.ts'
+import { decodedAs } from './links.ts'
+import type { Profile } from './profiles.ts'
+
+/** The root of a file, directory or link that was built, as its parent links to it. */
+export interface Part {
+  cid: CID
+  /** Bytes of all blocks at and below it. */
+  tsize: number
+  /** Bytes of content: 0 for directories. */
+  sizeBytes: number
+}
+
+export type UnixfsNode =
+  /** Content is `data`, then the links' in order, of the sizes that `linkSizes` claims. */
+  | { type: 'file'; sizeBytes: number; data: Uint8Array; links: Link[]; linkSizes: number[] }
+  | { type: 'directory'; links: Link[] }
+  /** One level of a directory split into a HAMT; names begin with their slot. */
+  | { type: 'shard'; links: Link[]; slotBits: number }
+  | { type: 'symlink'; target: Uint8Array }
+  /** Data that is not UnixFS; `links` is empty unless it is dag-pb. */
+  | { type: 'node'; links: Link[] }
+
+const nothing = new Uint8Array(0)
+/** Field 1, `Type`, with the value `File`. */
+const fileType = Uint8Array.of(0x08, 2)
+
+/** `begins`: of a folder only links with such names, which takes much less time. Throws DAG_INVALID. */
+export function unixfsOf(block: Block, begins?: string): UnixfsNode {
+  if (block.cid.code === codecs.raw)
+    return { type: 'file', sizeBytes: block.bytes.byteLength, data: block.bytes, links: [], linkSizes: [] }
+  if (block.cid.code !== codecs.dagPb) return { type: 'node', links: [] }
+  const { data, links } = decodedAs(block, (bytes) => decodePb(bytes, begins))
+  const unixfs = data && (withoutDamagedSize(data, links.length) ?? unmarshal(data))
+  if (begins && !unixfs?.isDirectory()) return unixfsOf(block)
+  switch (unixfs?.type) {
+    case 'file':
+    case 'raw':
+      return fileOf(block, unixfs, links)
+    case 'directory':
+      return { type: 'directory', links }
+    case 'hamt-sharded-directory':
+      return { type: 'shard', links, slotBits: slotBitsOf(block, unixfs) }
+    case 'symlink':
+      return { type: 'symlink', target: unixfs.data ?? nothing }
+    default:
+      return { type: 'node', links }
+  }
+}
+
+/** Permissions and times that a node says it had on the disk of whoever added it. */
+export function attributesOf(block: Block): Attributes {
+  const data = block.cid.code === codecs.dagPb ? decodedAs(block, decodePb).data : undefined
+  return data ? attributesIn(data) : {}
+}
+
+function unmarshal(data: Uint8Array): UnixFS | undefined {
+  try {
+    return UnixFS.unmarshal(data)
+  } catch {
+    return undefined
+  }
+}
+
+/** Earlier releases wrote five junk bytes as the size of a file of 2 to 4 GiB. The sizes of its links follow them intact. */
+function withoutDamagedSize(data: Uint8Array, links: number): UnixFS | undefined {
+  if (data[0] !== fileType[0] || data[1] !== fileType[1] || data[2] !== 0x18 || data[8] !== 0x20) return undefined
+  const unixfs = unmarshal(Buffer.concat([fileType, data.subarray(8)]))
+  const sizeBytes = Number(unixfs?.fileSize())
+  const isDamaged = sizeBytes >= 2 ** 31 && sizeBytes < 2 ** 32 && data[3] === sizeBytes % 256
+  return isDamaged && unixfs?.blockSizes.length === links ? unixfs : undefined
+}
+
+function fileOf(block: Block, unixfs: UnixFS, links: Link[]): UnixfsNode {
+  const linkSizes = unixfs.blockSizes.map(Number)
+  const data = unixfs.data ?? nothing
+  const sizeBytes = linkSizes.reduce((sum, size) => sum + size, data.byteLength)
+  if (linkSizes.length !== links.length || !Number.isSafeInteger(sizeBytes))
+    throw new FilesError('DAG_INVALID', `block ${block.cid} is a file whose sizes do not fit its links`)
+  return { type: 'file', sizeBytes, data, links, linkSizes }
+}
+
+// Kubo's fan-out is 256; the specification allows powers of two up to 1,024.
+function slotBitsOf(block: Block, unixfs: UnixFS): number {
+  const slotBits = Math.log2(Number(unixfs.fanout ?? 0n))
+  if (!Number.isInteger(slotBits) || slotBits < 1 || slotBits > 10)
+    throw new FilesError('DAG_INVALID', `block ${block.cid} is a directory with a fan-out of ${unixfs.fanout}`)
+  return slotBits
+}
+
+/** A leaf of a file. */
+export function leafBlock(
+  profile: Profile,
+  bytes: Uint8Array,
+  { more, memory }: { more?: Uint8Array | undefined; memory?: LentMemory | undefined } = {},
+): Block {
+  if (profile.rawLeaves) return blockOf(profile, codecs.raw, bytes, memory)
+  return nodeBlock(profile, new UnixFS({ type: profile.isTrickle ? 'raw' : 'file', data: bytes }), [], more)
+}
+
+/** An inner node of a file. Not encoded by ipfs-unixfs: protons-runtime 7.1.2 writes junk for numbers from 2^31 to 2^32. */
+export function fileBlock(profile: Profile, parts: Part[], more?: Uint8Array): Block {
+  const sizeBytes = parts.reduce((sum, part) => sum + part.sizeBytes, 0)
+  const linkSizes = parts.flatMap((part) => varintField(4, part.sizeBytes))
+  const data = Buffer.concat([fileType, ...varintField(3, sizeBytes), ...linkSizes, more ?? nothing])
+  const links = parts.map(({ cid, tsize }) => ({ name: '', cid, tsize }))
+  return blockOf(profile, codecs.dagPb, encodePb(data, links))
+}
+
+export function directoryBlock(profile: Profile, links: Link[], more?: Uint8Array): Block {
+  return nodeBlock(profile, new UnixFS({ type: 'directory' }), links, more)
+}
+
+export function shardBlock(profile: Profile, slots: Uint8Array, links: Link[], more?: Uint8Array): Block {
+  const fanout = BigInt(2 ** profile.shardBits)
+  const unixfs = new UnixFS({ type: 'hamt-sharded-directory', data: slots, fanout, hashType: 0x22n })
+  return nodeBlock(profile, unixfs, links, more)
+}
+
+export function symlinkBlock(profile: Profile, target: Uint8Array, more?: Uint8Array): Block {
+  return nodeBlock(profile, new UnixFS({ type: 'symlink', data: target }), [], more)
+}
+
+function nodeBlock(profile: Profile, unixfs: UnixFS, links: Link[], more?: Uint8Array): Block {
+  const data = more ? Buffer.concat([unixfs.marshal(), more]) : unixfs.marshal()
+  return blockOf(profile, codecs.dagPb, encodePb(data, links))
+}
+
+function blockOf(profile: Profile, codec: number, bytes: Uint8Array, memory?: LentMemory): Block {
+  const { cidVersion, hashCode = sha256Code, inlineBytes = -1 } = profile
+  if (bytes.byteLength <= inlineBytes) return hashedBlock(codec, identity.code, bytes)
+  if (hashCode !== sha256Code) return hashedBlock(codec, hashCode, bytes, memory)
+  return Block.of(codec, bytes, codec === codecs.raw ? 1 : cidVersion, memory)
+}
+
+/** A new block with a CIDv1 of any known hash. Throws HASH_UNSUPPORTED. */
+export function hashedBlock(codec: number, hashCode: number, bytes: Uint8Array, memory?: LentMemory): Block {
+  const digest = digestOf(hashCode, bytes)
+  if (!digest) throw new CoreError('HASH_UNSUPPORTED', `multihash 0x${hashCode.toString(16)} is not supported`)
+  return Block.known(CID.createV1(codec, createDigest(hashCode, digest)), bytes, memory)
+}
+
+/** The part whose root is this block, with these parts below it, which may claim any size. */
+export function partOf(block: Block, sizeBytes: number, below: { tsize: number }[] = []): Part {
+  const tsize = below.reduce((sum, part) => sum + part.tsize, block.bytes.byteLength)
+  return { cid: block.cid, tsize: Math.min(tsize, Number.MAX_SAFE_INTEGER), sizeBytes }
+}

@@ -1,0 +1,77 @@
+// Records with links: a value as one block of DAG-CBOR, and as DAG-JSON for commands and HTTP.
+// Decoded values share no memory with the store.
+
+import * as dagCbor from '@ipld/dag-cbor'
+import * as dagJson from '@ipld/dag-json'
+import { CID } from 'multiformats/cid'
+import { sentenceOf } from '../../../base/errors.ts'
+import { Block, CoreError, codecs } from '../../../core/block.ts'
+import { limits } from '../../../core/limits.ts'
+import { formatSize } from '../../../core/units.ts'
+import { FilesError } from '../errors.ts'
+import { decodedAs } from './links.ts'
+
+/** Throws VALUE_INVALID and BLOCK_TOO_LARGE. */
+export function blockOfValue(value: unknown): Block {
+  orInvalid('this value cannot be stored', () => requirePlain(value))
+  const bytes = orInvalid('this value cannot be stored', () => new Uint8Array(dagCbor.encode(value)))
+  if (bytes.byteLength > limits.blockBytesMax) throw valueTooLarge()
+  // The encoder accepts some values that no decoder does.
+  orInvalid('this value could not be read again', () => dagCbor.decode(bytes))
+  return Block.of(codecs.dagCbor, bytes)
+}
+
+/** The encoder would change these silently: it drops private fields and getters, and stores any typed array as bytes. */
+function requirePlain(value: unknown): void {
+  if (typeof value === 'string' && !value.isWellFormed()) throw new Error('it has text that is not valid Unicode')
+  if (typeof value !== 'object' || value === null) return
+  if (Object.prototype.toString.call(value) === '[object Uint8Array]') return
+  const prototype = Object.getPrototypeOf(value)
+  const isPlain = Array.isArray(value) || prototype === null || Object.getPrototypeOf(prototype) === null
+  if ('multihash' in value && CID.asCID(value)) return
+  if (isPlain && '/' in value && (Object.keys(value).length === 1 || 'bytes' in value))
+    throw new Error("an object with the key '/' would be taken for a link; a link is a CID object")
+  if (!isPlain)
+    throw new Error(`it has an instance of ${value.constructor?.name}; use plain objects, arrays and Uint8Array`)
+  for (const inner of Array.isArray(value) ? value : Object.entries(value).flat()) requirePlain(inner)
+}
+
+export function valueTooLarge(): CoreError {
+  const most = formatSize(limits.blockBytesMax)
+  return new CoreError(
+    'BLOCK_TOO_LARGE',
+    `a record can have at most ${most}; add large parts as files and link to them`,
+  )
+}
+
+/** Throws CODEC_UNSUPPORTED and DAG_INVALID. */
+export function valueOfBlock(block: Block): unknown {
+  const { cid } = block
+  if (cid.code === codecs.dagCbor) return decodedAs(block, (bytes) => dagCbor.decode(new Uint8Array(bytes)))
+  if (cid.code === codecs.dagJson) return decodedAs(block, dagJson.decode)
+  if (cid.code === codecs.json) return decodedAs(block, (bytes) => JSON.parse(new TextDecoder().decode(bytes)))
+  throw new FilesError('CODEC_UNSUPPORTED', `${cid} is not a record; read a file with cat and a directory with ls`)
+}
+
+/** Accepts a byte order mark and surrounding white space, which editors add. Throws VALUE_INVALID. */
+export function valueOfJson(bytes: Uint8Array): unknown {
+  const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf-16le' : 'utf-8'
+  return orInvalid('this is not DAG-JSON', () => {
+    const text = new TextDecoder(encoding, { fatal: true }).decode(bytes).trim()
+    // Its messages name the line and the column.
+    JSON.parse(text)
+    return dagJson.parse(text)
+  })
+}
+
+export function jsonOfValue(value: unknown): Uint8Array {
+  return orInvalid('this value cannot be written as DAG-JSON', () => dagJson.encode(value))
+}
+
+function orInvalid<T>(what: string, work: () => T): T {
+  try {
+    return work()
+  } catch (cause) {
+    throw new FilesError('VALUE_INVALID', `${what}: ${sentenceOf(cause).replace(/^CBOR \w+ error: /, '')}`, { cause })
+  }
+}

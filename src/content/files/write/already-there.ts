@@ -1,0 +1,83 @@
+// What is at a path before something is written there: the same already, or something that must never be replaced. It is found out
+// without fetching what can be compared by its hash, so that a download that was interrupted costs only what is missing.
+
+import type { Stats } from 'node:fs'
+import { join } from 'node:path'
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import type { Random } from '../../../base/random.ts'
+import { codecs, matches } from '../../../core/block.ts'
+import { limits } from '../../../core/limits.ts'
+import type { BlockReader } from '../../../core/ports.ts'
+import { diskError, FilesError } from '../errors.ts'
+import { leavesOf } from '../read/read.ts'
+import { closeFile, describe, makeLink, openToRead, readAt, readLink, remove } from '../system/disk.ts'
+import { temporaryPath, writeWhole } from './temporary.ts'
+
+/** True if what is at a path, of which the system says `stats`, is a file with this content. */
+export async function hasContent(
+  reader: BlockReader,
+  { cid, path, sizeBytes }: { cid: CID; path: string; sizeBytes: number },
+  stats: Stats | undefined,
+  { signal }: Abortable,
+): Promise<boolean> {
+  if (!stats?.isFile() || stats.size !== sizeBytes) return false
+  const whole = [{ cid, offset: 0, length: sizeBytes, bytes: undefined }]
+  const descriptor = await openToRead(path)
+  try {
+    for await (const leaf of cid.code === codecs.raw ? whole : leavesOf(reader, cid, { skipRaw: true, signal })) {
+      if (leaf.length > limits.blockBytesMax) return false
+      const own = await readAt(descriptor, path, leaf.offset, leaf.length)
+      if (!own || !(leaf.bytes ? Buffer.compare(own, leaf.bytes) === 0 : matches(leaf.cid, own))) return false
+    }
+    return true
+  } finally {
+    await closeFile(descriptor, path)
+  }
+}
+
+/** Throws TARGET_EXISTS or SPECIAL_FILE unless a file may take the place of what is there. */
+export async function requireOverwritable(path: string, stats: Stats, { overwrite = false }): Promise<void> {
+  if (stats.isDirectory()) throw new FilesError('TARGET_EXISTS', `cannot write '${path}': a folder is in its place`)
+  await requireReplaceable(path, stats)
+  if (!overwrite)
+    throw new FilesError(
+      'TARGET_EXISTS',
+      `'${path}' is already there with other content; it is replaced only with --overwrite`,
+    )
+}
+
+// A device, a pipe or a socket is no content that another could replace: programs of the whole machine may depend on it. Nor is
+// a link to an open file of whoever looks, such as /dev/stdout.
+async function requireReplaceable(path: string, stats: Stats): Promise<void> {
+  const isOpenFile = stats.isSymbolicLink() && /^\/(proc|dev)\//.test(Buffer.from(await readLink(path)).toString())
+  if ((stats.isFile() || stats.isSymbolicLink()) && !isOpenFile) return
+  throw new FilesError(
+    'SPECIAL_FILE',
+    `cannot write '${path}': a device, pipe or socket is there, and is never replaced`,
+  )
+}
+
+/** False if the same symbolic link is there already. Throws DAG_INVALID, TARGET_EXISTS, SPECIAL_FILE. */
+export async function placeLink(path: string, target: Uint8Array, { overwrite = false }): Promise<boolean> {
+  if (target.byteLength === 0 || target.includes(0))
+    throw new FilesError('DAG_INVALID', `the symbolic link '${path}' has a target that no link can have`)
+  const stats = await describe(path)
+  if (stats?.isSymbolicLink() && Buffer.compare(await readLink(path), target) === 0) return false
+  if (stats && !stats.isDirectory()) await requireReplaceable(path, stats)
+  if (stats && (!overwrite || stats.isDirectory()))
+    throw diskError(Object.assign(new Error(), { code: 'EEXIST' }), 'make the link', path)
+  if (stats) await remove(path)
+  await makeLink(target, path)
+  return true
+}
+
+/** True if the disk takes names for one that differ in case, or in how an accent is written. */
+export async function foldsNames(folder: string, random: Random): Promise<boolean> {
+  const probe = temporaryPath(join(folder, '\u00c9'), random)
+  await writeWhole({ random }, probe, [])
+  const twins = ['\u00e9', 'E\u0301'].map((letter) => probe.replace('\u00c9', letter))
+  const found = await Promise.all(twins.map(describe))
+  await remove(probe)
+  return found.some((stats) => stats !== undefined)
+}

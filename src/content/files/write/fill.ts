@@ -1,0 +1,48 @@
+// Filling a file with content whose blocks come in any order: whichever is here first is written first.
+import type { CID } from 'multiformats/cid'
+import { Slots } from '../../../base/slots.ts'
+import { type Block, codecs } from '../../../core/block.ts'
+import { limits } from '../../../core/limits.ts'
+import type { BlockReader, Using } from '../../../core/ports.ts'
+import { FilesError } from '../errors.ts'
+import { Lanes } from '../lanes.ts'
+import { fileOf, type Leaf, leavesOf } from '../read/read.ts'
+import type { NewFile } from './new-file.ts'
+
+export interface FillOptions extends Using {
+  /** Is told of each part of the file that has been written, with the block that it is. */
+  onWritten?: (part: Leaf) => void
+}
+
+/** Resolves when all of it is written. Throws IS_DIRECTORY, NOT_FILE, DAG_INVALID, and what the reader and the disk throw. */
+export async function fillFrom(
+  reader: BlockReader,
+  root: CID,
+  file: NewFile,
+  { onWritten, isKept, skipsLacking, ...options }: FillOptions = {},
+): Promise<void> {
+  const use = async (cid: CID, work: (block: Block) => Promise<void>) => {
+    if (reader.use) await reader.use(cid, work, { signal, isKept, skipsLacking })
+    else await work(await reader.get(cid, { signal }))
+  }
+  const write = async (leaf: Leaf) => {
+    const { cid, offset, length, bytes } = leaf
+    if (bytes) await file.write(offset, bytes)
+    else if (!(await file.has(leaf)))
+      await use(cid, async (block) => {
+        if (block.bytes.byteLength !== length)
+          throw new FilesError('DAG_INVALID', `block ${cid} is not the ${length} bytes of a file it should be`)
+        await file.write(offset, block.bytes, { isAligned: block.memory !== undefined })
+      })
+    onWritten?.(leaf)
+  }
+  await using lanes = new Lanes(limits.leavesInFlightMax, options)
+  const { signal } = lanes
+  if (root.code === codecs.dagPb) file.sizeBytes = fileOf(await reader.get(root, { signal })).sizeBytes
+  const bytesInFlight = new Slots(limits.fileBytesInFlightMax)
+  for await (const leaf of leavesOf(reader, root, { skipRaw: true, signal })) {
+    const giveBack = await bytesInFlight.take(leaf.length)
+    await lanes.start(() => write(leaf).finally(giveBack))
+  }
+  await lanes.idle()
+}

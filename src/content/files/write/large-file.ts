@@ -1,0 +1,46 @@
+// A file of many blocks, written while they come. Where its pieces are noted they are not stored as well, and a file that was begun
+// earlier is gone on with.
+import type { CID } from 'multiformats/cid'
+import { codeOf } from '../../../base/errors.ts'
+import type { Random } from '../../../base/random.ts'
+import type { BlockReader } from '../../../core/ports.ts'
+import type { Leaf } from '../read/read.ts'
+import { type FillOptions, fillFrom } from './fill.ts'
+import type { NewFile } from './new-file.ts'
+import { fillWhole, type WholeOptions } from './temporary.ts'
+import type { HalfWritten, PiecesOfFile, WrittenPieces } from './written-pieces.ts'
+
+export interface LargeFile {
+  cid: CID
+  sizeBytes: number
+  path: string
+  earlier: HalfWritten | undefined
+}
+
+/** Throws what `fillFrom` and `fillWhole` throw; what has come stays beside the path, where it is good for anything. */
+export async function writeLarge(
+  { reader, random, pieces: noted }: { reader: BlockReader; random: Random; pieces: WrittenPieces | undefined },
+  { cid: root, sizeBytes, path, earlier }: LargeFile,
+  options: WholeOptions,
+  filling: FillOptions,
+): Promise<void> {
+  const begun = earlier && { path: earlier.path, sizeBytes }
+  let pieces: PiecesOfFile | undefined
+  const fill = async (file: NewFile) => {
+    pieces = noted?.begin({ root, path: file.temporary, target: path }, file.isBegun ? earlier : undefined)
+    const onWritten = (leaf: Leaf) => {
+      pieces?.wrote(leaf)
+      filling.onWritten?.(leaf)
+    }
+    await fillFrom(reader, root, file, { ...filling, isKept: !pieces, onWritten })
+  }
+  const staysAfter = (error: unknown) =>
+    pieces?.areAny === true && !['DISK_FULL', 'DAG_INVALID'].includes(codeOf(error) ?? '')
+  try {
+    await fillWhole({ random }, path, fill, { ...options, begun, staysAfter })
+    await pieces?.placed()
+  } catch (error) {
+    await pieces?.end()
+    throw error
+  }
+}

@@ -1,0 +1,47 @@
+// Names from a DAG are a stranger's. Before one becomes a path it must be the name of one entry in one folder, on this
+// system. Pure.
+import { sep } from 'node:path'
+import { limits } from '../../../core/limits.ts'
+import { FilesError } from '../errors.ts'
+
+/** Throws NAME_INVALID unless the name can be an entry of a folder on this platform. */
+export function requireEntryName(name: string, platform: NodeJS.Platform): void {
+  const problem = problemOf(name) ?? (platform === 'win32' ? windowsProblemOf(name) : undefined)
+  if (problem) throw new FilesError('NAME_INVALID', `the name ${shown(name)} cannot be used here: ${problem}`)
+}
+
+/** Throws NAME_INVALID unless that is so for each name of a path, and it leads nowhere else. */
+export function requirePath(path: string, platform: NodeJS.Platform): void {
+  for (const name of path.split('/')) requireEntryName(name, platform)
+}
+
+function problemOf(name: string): string | undefined {
+  if (name === '') return 'it is empty'
+  if (name === '.' || name === '..') return 'it refers to another directory'
+  if (name.includes('/') || name.includes('\0')) return 'it contains a slash or a null character'
+  if (name.length > limits.nameUnitsMax) return `it has ${name.length} characters, more than ${limits.nameUnitsMax}`
+  return undefined
+}
+
+// https://learn.microsoft.com/windows/win32/fileio/naming-a-file
+function windowsProblemOf(name: string): string | undefined {
+  if (/[\\:*?"<>|\u0001-\u001f]/.test(name)) return 'it has characters that Windows does not allow'
+  if (/[. ]$/.test(name)) return 'it ends in a way that Windows does not allow'
+  if (/^(con|prn|aux|nul|conin\$|conout\$|(com|lpt)[\d¹²³]) *(\.|$)/i.test(name))
+    return 'Windows reserves it for a device'
+  return undefined
+}
+
+function shown(name: string): string {
+  return JSON.stringify(name.length > 80 ? `${name.slice(0, 80)}…` : name)
+}
+
+/** Names with the same folded form are one file on disks that do not tell them apart (macOS, Windows). */
+export function foldedName(name: string): string {
+  return name.normalize('NFC').toLowerCase()
+}
+
+/** As `join`, for a folder and names that are in order already: it takes microseconds to find that out. */
+export function pathIn(folder: string, name: string): string {
+  return folder.endsWith(sep) ? folder + name : folder + sep + name
+}

@@ -1,0 +1,91 @@
+// A file that is being written, its parts in any order and several at a time. Where the system allows, large parts go past
+// its page cache: to fill that with what was only just received costs several times the CPU of the write itself.
+import type { CID } from 'multiformats/cid'
+import { matches } from '../../../core/block.ts'
+import { FilesError } from '../errors.ts'
+import { closeFile, openDirect, readAt, setLength, writeAt } from '../system/disk.ts'
+
+/** Direct writes begin and end at multiples of this, in the file and in memory. */
+const pageBytes = 4_096
+/** Below this an ordinary write is as cheap. */
+const directBytes = 64 * 1024
+/** Runs of zeros of this size are not written, and become holes. */
+const zeros = Buffer.alloc(directBytes)
+
+export class NewFile {
+  readonly #descriptor: number
+  /** Where it lies until it is whole. */
+  readonly temporary: string
+  /** Where it will be, for errors. */
+  readonly #path: string
+  /** Something was written to it earlier. */
+  readonly isBegun: boolean
+  /** Its final size. Where that is known, zeros are left as holes. */
+  sizeBytes: number | undefined
+  #extended: Promise<void> | undefined
+  #direct: Promise<number | undefined> | undefined
+  readonly #writes = new Set<Promise<void>>()
+  #ended: Promise<void> | undefined
+
+  constructor(descriptor: number, temporary: string, path: string, { isBegun }: { isBegun: boolean }) {
+    this.#descriptor = descriptor
+    this.temporary = temporary
+    this.#path = path
+    this.isBegun = isBegun
+  }
+
+  /** True if the block is there already. */
+  async has({ cid, offset, length }: { cid: CID; offset: number; length: number }): Promise<boolean> {
+    const bytes = this.isBegun ? await readAt(this.#descriptor, this.#path, offset, length) : undefined
+    return bytes !== undefined && matches(cid, bytes)
+  }
+
+  /** Resolves when the bytes are written, and not before they may change. `isAligned`: they begin at a page of memory. */
+  async write(offset: number, bytes: Uint8Array, { isAligned = false } = {}): Promise<void> {
+    if (this.#ended) throw new FilesError('DISK_FAILED', `'${this.#path}' is no longer written`)
+    const write = this.#write(offset, bytes, isAligned && offset % pageBytes === 0 && bytes.byteLength >= directBytes)
+    this.#writes.add(write)
+    try {
+      await write
+    } finally {
+      this.#writes.delete(write)
+    }
+  }
+
+  /** Resolves when nothing is being written any more, and nothing will be. */
+  end(): Promise<void> {
+    this.#ended ??= this.#end()
+    return this.#ended
+  }
+
+  async #end(): Promise<void> {
+    await Promise.allSettled(this.#writes)
+    const direct = await this.#direct
+    if (direct !== undefined) await closeFile(direct, this.#path)
+  }
+
+  async #write(offset: number, bytes: Uint8Array, mayBeDirect: boolean): Promise<void> {
+    let start = 0
+    for (
+      let at = 0;
+      this.sizeBytes !== undefined && !this.isBegun && at + zeros.byteLength <= bytes.byteLength;
+      at += zeros.byteLength
+    ) {
+      if (bytes[at] !== 0 || !zeros.equals(bytes.subarray(at, at + zeros.byteLength))) continue
+      if (at > start) await this.#writeRun(offset + start, bytes.subarray(start, at), mayBeDirect)
+      start = at + zeros.byteLength
+      this.#extended ??= setLength(this.#descriptor, this.#path, this.sizeBytes)
+      await this.#extended
+    }
+    await this.#writeRun(offset + start, bytes.subarray(start), mayBeDirect)
+  }
+
+  async #writeRun(offset: number, bytes: Uint8Array, mayBeDirect: boolean): Promise<void> {
+    if (mayBeDirect) this.#direct ??= openDirect(this.temporary)
+    const direct = mayBeDirect ? await this.#direct : undefined
+    // The rest of the last page goes the ordinary way, since a direct write would make the file longer.
+    const pages = direct === undefined ? 0 : bytes.byteLength - (bytes.byteLength % pageBytes)
+    if (direct !== undefined) await writeAt(direct, this.#path, offset, bytes.subarray(0, pages))
+    await writeAt(this.#descriptor, this.#path, offset + pages, bytes.subarray(pages))
+  }
+}

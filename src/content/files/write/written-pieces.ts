@@ -1,0 +1,258 @@
+// Bookkeeping for the files that `get` writes. Their data bypasses the store, or fetched content would take its size twice; its
+// locations are recorded as references, so that this peer can read and serve it. Files that are only partly written have a row in a
+// table, so that an interrupted `get` can resume.
+import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
+import type { Clock } from '../../../base/clock.ts'
+import { readVarint } from '../../../base/frames.ts'
+import type { Random } from '../../../base/random.ts'
+import { type StepResult, type Worker, whileActive } from '../../../base/worker.ts'
+import { codecs } from '../../../core/block.ts'
+import { limits } from '../../../core/limits.ts'
+import type { ReferencedFile, References, Table } from '../../../core/ports.ts'
+import { cid, count, message, row, text } from '../../../core/shapes.ts'
+import { times } from '../../../core/times.ts'
+import { FilesError } from '../errors.ts'
+import { describe, remove } from '../system/disk.ts'
+import { isTemporary, underWay } from './temporary.ts'
+
+const { encode, decode } = message(
+  row('note of a file', {
+    /** Where it lies. */
+    path: text('path', Number.MAX_SAFE_INTEGER),
+    /** Where it will lie when it is whole. */
+    target: text('path', Number.MAX_SAFE_INTEGER),
+    root: cid('CID of a file'),
+    /** Not used any more. */
+    pieces: count('number of pieces'),
+    /** Wall time. */
+    wroteMs: count('time'),
+  }),
+  { refuse: (what) => new FilesError('DISK_FAILED', `the note of where pieces of files lie has ${what}`) },
+)
+
+type Note = ReturnType<typeof decode>
+
+const isWhole = ({ path, target }: Note) => path === target
+
+/** A file that `get` has begun to write. */
+export interface HalfWritten {
+  fileId: string
+  path: string
+}
+
+/**
+ * Keys: `file/ID` for a file that is partly written. Earlier releases also kept those of complete files, and `piece/MULTIHASH` with
+ * a file ID, an offset, a length and a suffix to the file's path.
+ */
+const [files, afterFiles] = ['file/', 'file0']
+const [pieces, afterPieces] = ['piece/', 'piece0']
+const idCharacters = 12
+
+export interface WrittenPiecesDeps {
+  table: Table
+  references: References
+  clock: Clock
+  random: Random
+}
+
+type Piece = ReferencedFile['blocks'][number]
+type Names = Pick<Note, 'root' | 'path' | 'target'>
+
+export class WrittenPieces implements Worker {
+  readonly name = 'files of get'
+  readonly #deps: WrittenPiecesDeps
+
+  constructor(deps: WrittenPiecesDeps) {
+    this.#deps = deps
+  }
+
+  /** Converts the rows of earlier releases to references. Rows are deleted last, so it can be interrupted at any point. */
+  async migrate(): Promise<void> {
+    const { table, references } = this.#deps
+    for (;;) {
+      const rows = [...table.range({ from: pieces, to: afterPieces, limit: limits.folderNotesTogether })]
+      if (rows.length === 0) break
+      await references.add(rows.flatMap(([key, value]) => legacyPiece(table, key, value) ?? []))
+      await table.write(rows.map(([key]) => ({ delete: key })))
+    }
+    const complete = this.#notes().filter(isWhole)
+    if (complete.length > 0) await table.write(complete.map(({ key }) => ({ delete: key })))
+  }
+
+  /** Files that were begun and that nobody writes now, by `halfKey` of what they are for. */
+  halfWritten(): Map<string, HalfWritten> {
+    const found = new Map<string, HalfWritten>()
+    for (const { key, ...note } of this.#notes())
+      if (!isWhole(note) && !underWay.has(note.path))
+        found.set(halfKey(note.root, note.target), { fileId: key.slice(files.length), path: note.path })
+    return found
+  }
+
+  /** A file that is being written at a temporary path, perhaps one that was begun earlier. */
+  begin(file: Names, earlier?: HalfWritten): PiecesOfFile {
+    return new PiecesOfFile(this.#deps, file, earlier)
+  }
+
+  /** Files of one piece that are written below a folder. */
+  below(path: string): WholeFiles {
+    return new WholeFiles(path, this.#deps.references)
+  }
+
+  isRecorded({ cid, path }: { cid: CID; path: string }): boolean {
+    return this.#deps.references.pathsOf(cid).includes(path)
+  }
+
+  status(): string {
+    return 'forgets deleted files, and removes partial downloads after a week'
+  }
+
+  async step(signal?: AbortSignal): Promise<StepResult> {
+    const { table, references, clock } = this.#deps
+    for (const { key, ...note } of this.#notes()) {
+      if (isWhole(note) || underWay.has(note.path)) continue
+      const isLeft = clock.nowMs() - note.wroteMs > times.trashMs
+      if (isLeft && isTemporary(note.path)) await remove(note.path).catch(() => {})
+      if (!isLeft && !(await isMissing(note))) continue
+      await references.forget([note.path])
+      await table.write([{ delete: key }])
+    }
+    await references.tidy({ signal })
+    return whileActive(times.piecesTidyMs)
+  }
+
+  #notes(): (Note & { key: string })[] {
+    const rows = this.#deps.table.range({ from: files, to: afterFiles })
+    return Array.from(rows, ([key, value]) => ({ key, ...decode(value) }))
+  }
+}
+
+/** The pieces of one file, recorded while it is written: a crash loses those of the last second. */
+export class PiecesOfFile {
+  readonly #deps: WrittenPiecesDeps
+  readonly #key: string
+  readonly #file: Names
+  #areAny: boolean
+  #isNoted = false
+  #waiting: Piece[] = []
+  #notedMs: number
+  #noting: Promise<unknown> = Promise.resolve()
+
+  constructor(deps: WrittenPiecesDeps, file: Names, earlier?: HalfWritten) {
+    this.#deps = deps
+    this.#file = file
+    this.#key = files + (earlier?.fileId ?? Buffer.from(deps.random.bytes(idCharacters / 2)).toString('hex'))
+    this.#areAny = earlier !== undefined
+    this.#notedMs = deps.clock.monotonicMs()
+    if (!earlier) return
+    // It has another name by now. A crash within the first second would lose all that had come before.
+    this.#note()
+    this.#then(() => deps.references.move(earlier.path, file.path))
+  }
+
+  /** True if something of the file has come, now or earlier. */
+  get areAny(): boolean {
+    return this.#areAny
+  }
+
+  wrote({ cid, offset, length }: Piece): void {
+    // Other blocks contain more than the file's bytes.
+    if (cid.code === codecs.raw) this.#waiting.push({ cid, offset, length })
+    this.#areAny = true
+    const nowMs = this.#deps.clock.monotonicMs()
+    if (nowMs - this.#notedMs < times.piecesNotedMs) return
+    this.#notedMs = nowMs
+    this.#note()
+  }
+
+  /** The file is complete and has its final name. */
+  async placed(): Promise<void> {
+    const { table, references } = this.#deps
+    const { path, target } = this.#file
+    const blocks = this.#waiting.splice(0)
+    this.#then(async () => {
+      await (this.#isNoted ? references.move(path, target) : references.forget([target]))
+      await Promise.all([
+        references.add([{ path: target, blocks }]),
+        this.#isNoted && table.write([{ delete: this.#key }]),
+      ])
+    })
+    await this.#noting
+  }
+
+  /** The file stays incomplete. Resolves when its pieces have been recorded, as far as that is possible. */
+  async end(): Promise<void> {
+    if (this.#areAny) this.#note()
+    await this.#noting
+  }
+
+  #note(): void {
+    const { table, references, clock } = this.#deps
+    const blocks = this.#waiting.splice(0)
+    const value = encode({ ...this.#file, pieces: 0, wroteMs: Math.round(clock.nowMs()) })
+    this.#isNoted = true
+    this.#then(() =>
+      Promise.all([table.write([{ put: this.#key, value }]), references.add([{ path: this.#file.path, blocks }])]),
+    )
+  }
+
+  // A failure only means that the pieces have to be fetched again.
+  #then(work: () => Promise<unknown>): void {
+    this.#noting = this.#noting.then(work).catch(() => {})
+  }
+}
+
+/** Files of one piece each, recorded in batches. */
+export class WholeFiles implements AsyncDisposable {
+  readonly #folder: string
+  readonly #references: References
+  #waiting: ReferencedFile[] = []
+  #noting: Promise<void> = Promise.resolve()
+
+  constructor(folder: string, references: References) {
+    this.#folder = folder
+    this.#references = references
+  }
+
+  /** It lies at its path now. */
+  add({ cid, path, sizeBytes }: { cid: CID; path: string; sizeBytes: number }): void {
+    // Other blocks have more in them than the file, and a root is in the store.
+    if (cid.code !== codecs.raw || path === this.#folder) return
+    this.#waiting.push({ path, blocks: [{ cid, offset: 0, length: sizeBytes }] })
+    if (this.#waiting.length >= limits.folderNotesTogether) this.#note()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#note()
+    await this.#noting
+  }
+
+  #note(): void {
+    const files = this.#waiting.splice(0)
+    const record = async () => {
+      await this.#references.forget(files.map(({ path }) => path))
+      await this.#references.add(files)
+    }
+    this.#noting = this.#noting.then(record).catch(() => {})
+  }
+}
+
+/** Undefined for a row whose file had been forgotten. */
+function legacyPiece(table: Table, key: string, value: Uint8Array): ReferencedFile | undefined {
+  const note = table.get(files + Buffer.from(value.subarray(0, idCharacters)).toString('latin1'))
+  if (!note) return undefined
+  const offset = readVarint(value, idCharacters)
+  const length = readVarint(value, offset.next)
+  const cid = CID.createV1(codecs.raw, Digest.decode(Buffer.from(key.slice(pieces.length), 'hex')))
+  const path = decode(note).path + Buffer.from(value.subarray(length.next)).toString()
+  return { path, blocks: [{ cid, offset: offset.value, length: length.value }] }
+}
+
+async function isMissing({ path }: Note): Promise<boolean> {
+  return (await describe(path).catch(() => 'there')) === undefined
+}
+
+/** What a half-written file is for. */
+export function halfKey(root: CID, target: string): string {
+  return `${root} ${target}`
+}

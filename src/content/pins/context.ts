@@ -1,0 +1,37 @@
+// What the parts of replication on one peer share: the ports, and the state that parts.ts opens before all others.
+
+import type { Turns } from '../../base/turns.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { BlockStore } from '../../core/ports.ts'
+import type { Rights } from '../../core/rights.ts'
+import type { NamedRoots } from '../../core/roots.ts'
+import type { ClusterTime } from './cluster-time.ts'
+import type { Custody } from './custody/custody.ts'
+import type { Holdings } from './holder/holdings.ts'
+import type { Locks } from './locks/locks.ts'
+import type { Peers } from './peers.ts'
+import type { PinsDeps } from './ports.ts'
+import type { Presence } from './presence.ts'
+import type { Room } from './room.ts'
+import type { ProvenTime } from './time/proven-time.ts'
+import type { Upgrades } from './upgrades.ts'
+
+export interface Context extends PinsDeps {
+  self: PeerId
+  readable: BlockStore
+  rights: Rights
+  named: NamedRoots
+  copyLog: NonNullable<PinsDeps['copyLog']>
+  trashMs: number
+  holdings: Holdings
+  custody: Custody
+  locks: Locks
+  room: Room
+  presence: Presence
+  peers: Peers
+  upgrades: Upgrades
+  time: ClusterTime
+  passed: ProvenTime
+  /** Audits of every block take turns: many at once would time out on a slow disk. */
+  fullAudits: Turns
+}

@@ -1,0 +1,175 @@
+// Decides the next step for one pin or group: whom to ask, whom to release, and what to write into its record. It changes nothing
+// and sends nothing; coordinator.ts executes the decision. plan.ts chooses the holders.
+
+import type { CopyEvent } from '../../../core/copy-log.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { times } from '../../../core/times.ts'
+import { hasExpiredWish, mayBeRemoved } from '../expiry.ts'
+import type { HoldRequest } from '../messages.ts'
+import { copiesOf, encodePin, isTrash, type Pin } from '../pin.ts'
+import { isSmall, smallPins } from '../small-pins.ts'
+import { afterEnds, type Deadline } from '../trash.ts'
+import { holderChanges, removalOfAll } from './holder-changes.ts'
+import type { Plan, Standing } from './plan.ts'
+import { type ClusterState, planFor, possibleHolders, provenHolders, standingOf } from './situation.ts'
+import { isConfirmed, isWorthAsking, type Timers, type TrackedPin } from './tracked-pin.ts'
+
+export interface DecisionInput extends ClusterState {
+  /** Monotonic time. */
+  nowMs: number
+  /** Cluster time and proven time, by which pin requests expire. */
+  deadline: Deadline
+  trashMs: number
+  /** False while this machine is cut off. It may know an old record, which would name former holders if it were written again. */
+  mayExpire: boolean
+  queues?: ReadonlyMap<PeerId, QueuePosition>
+}
+
+/** When a member last reported on queued small pins, and when it had accepted the first of those. */
+export interface QueuePosition {
+  reportedAtMs: number
+  acceptedAtMs: number
+}
+
+export interface Decision {
+  /** False if the pin is to be decided on again soon. */
+  isSettled?: boolean
+  ask?: ReadonlyMap<PeerId, HoldRequest>
+  /** Members that are told to compare their copy with the record. That alone deletes nothing. */
+  release?: readonly PeerId[]
+  /** The next value of the record, or its removal. */
+  write?: Pin | 'remove' | undefined
+  /** The holders that the write adds or removes, and why. */
+  changes?: readonly CopyEvent[] | undefined
+  /** A holder waits for its first audit of this revision. */
+  needsAudit?: boolean
+  forgetsAnswers?: boolean
+  timers?: Timers
+}
+
+export function decide(tracked: TrackedPin, input: DecisionInput): Decision {
+  const [{ pin, answers, released }, { deadline, presence }] = [tracked, input]
+  if (hasExpiredWish(input, pin, deadline))
+    return input.mayExpire
+      ? { write: afterEnds(pin, deadline.nowMs, input.trashMs, deadline.provenMs) }
+      : { isSettled: false }
+  if (pin.wishes.length === 0) return decideEnded(tracked, input)
+  if (isTrash(pin)) {
+    // Members with a complete copy keep it, and the others stop fetching.
+    const involved = [...new Set([...pin.holders, ...answers.keys()])]
+    return { isSettled: true, release: involved.filter((peer) => !released.has(peer) && presence.seesPeer(peer)) }
+  }
+  // The groups of a large pin have records of their own.
+  return pin.set ? { isSettled: true } : decideRequested(tracked, input)
+}
+
+/** Every member that may have a copy is released. Then the record loses its holders, and much later it is removed. */
+function decideEnded({ key, pin, answers, released, isSplit }: TrackedPin, input: DecisionInput): Decision {
+  const { presence, deadline } = input
+  const involved = new Set([...pin.holders, ...pin.ended.map(({ by }) => by), ...answers.keys()])
+  const left = [...involved].filter((peer) => !released.has(peer) && !presence.isGone(peer))
+  if (left.length > 0) return { isSettled: false, release: left.filter((peer) => presence.seesPeer(peer)) }
+  const done = { isSettled: true, forgetsAnswers: true }
+  if (pin.holders.length > 0 || isSplit)
+    return { ...done, write: { ...pin, holders: [] }, changes: removalOfAll({ key, pin }, 'ended') }
+  return mayBeRemoved(input, pin, deadline.nowMs) ? { ...done, write: 'remove' } : done
+}
+
+function decideRequested(tracked: TrackedPin, input: DecisionInput): Decision {
+  const [{ pin, answers, released }, { presence, nowMs }] = [tracked, input]
+  const plan = planFor(input, tracked, { nowMs })
+  // A member that had no space is asked again, but not counted on: copies would seem to be missing each time.
+  const retries = answers.values().some((answer) => isWorthAsking(answer, nowMs))
+  const toAdd = [...plan.toAdd, ...(retries ? planFor(input, tracked, { nowMs, isOptimistic: true }).toAdd : [])]
+  const { length } = plan.target
+  const hasCopies = plan.isHeld && (length >= copiesOf(pin) || length >= possibleHolders(input, pin))
+  const refreshes = hasCopies && nowMs - (tracked.settledAtMs ?? Number.NEGATIVE_INFINITY) > times.pinsConfirmedMs
+  const present = [...new Set([...toAdd, ...pin.holders])].filter((peer) => presence.seesPeer(peer))
+  const { write, unrecordedAtMs } = nextRecord(tracked, plan, input)
+  const isNeeded = (peer: PeerId): boolean => [pin.holders, plan.target, toAdd].some((peers) => peers.includes(peer))
+  const isSurplus = (peer: PeerId): boolean =>
+    !isNeeded(peer) && answers.get(peer)!.state !== 'full' && !released.has(peer) && presence.seesPeer(peer)
+  const standing = (peer: PeerId): Standing => standingOf(input, tracked, peer, { nowMs })
+  const awaitsRecord = (peer: PeerId): boolean =>
+    isSmall(pin) && pin.holders.length === 0 && !released.has(peer) && isConfirmed(tracked, peer, nowMs)
+  const isExpected = (peer: PeerId): boolean =>
+    (awaitsRecord(peer) && !refreshes) || isReportExpected(tracked, peer, input)
+  const ask = requestsTo(
+    present.filter((peer) => !isExpected(peer)),
+    tracked,
+    { nowMs, refreshes },
+  )
+  const tellsAll = isSmall(pin) && ask.size === present.length
+  return {
+    isSettled: hasCopies && toAdd.length === 0 && plan.toRemove.length === 0,
+    ask,
+    release: plan.isHeld ? [...answers.keys()].filter(isSurplus) : [],
+    write,
+    changes: write && holderChanges(tracked, write, { plan, standing }),
+    needsAudit: present.some((peer) => awaitsAudit(tracked, peer)),
+    timers: { unrecordedAtMs, settledAtMs: refreshes || tellsAll ? nowMs : tracked.settledAtMs },
+  }
+}
+
+function isReportExpected({ answers }: TrackedPin, peer: PeerId, { nowMs, queues }: DecisionInput): boolean {
+  const [answer, queue] = [answers.get(peer), queues?.get(peer)]
+  if (!answer?.isQueued) return false
+  const { atMs, advancedAtMs } = answer
+  // The member has gone on to later pins, so this one's report may have been lost.
+  if (queue && queue.acceptedAtMs > atMs) return nowMs - atMs < smallPins.silenceMs
+  // One that has confirmed that the pin is still queued is slow, and has not lost its report.
+  const silenceMs = smallPins.silenceMs + 10 * Math.max(0, atMs - advancedAtMs)
+  const heardAtMs = Math.max(atMs, queue?.reportedAtMs ?? atMs)
+  return nowMs - heardAtMs < silenceMs && nowMs - atMs < smallPins.answerCountsMs
+}
+
+function awaitsAudit({ answers }: TrackedPin, peer: PeerId): boolean {
+  return answers.get(peer)?.awaitsProof === true && answers.get(peer)?.failedAudits === 0
+}
+
+/** `refreshes`: confirmed holders are asked too, so that they know that they are still counted on. */
+function requestsTo(
+  peers: readonly PeerId[],
+  tracked: TrackedPin,
+  { nowMs, refreshes }: { nowMs: number; refreshes: boolean },
+): Map<PeerId, HoldRequest> {
+  const { key, pin, answers } = tracked
+  const confirmed = pin.holders.filter((peer) => isConfirmed(tracked, peer, nowMs))
+  const requests = new Map<PeerId, HoldRequest>()
+  for (const peer of peers) {
+    const answer = answers.get(peer)
+    const isRecent = answer !== undefined && nowMs - answer.atMs < times.pinsUnsettledMs / 2
+    if (isRecent || awaitsAudit(tracked, peer) || (confirmed.includes(peer) && !refreshes)) continue
+    const from = [...confirmed, ...pin.wishes.map(({ by }) => by)].slice(0, limits.pinSourcesMax)
+    const again = answer?.state === 'held' && answer.failedAudits > 0
+    const others = confirmed.filter((other) => other !== peer).length
+    requests.set(peer, { key, pin: encodePin(pin), others, from, again })
+  }
+  return requests
+}
+
+/** The record with the holders and proofs that are known now, if it is to be written. */
+function nextRecord(
+  tracked: TrackedPin,
+  plan: Plan,
+  input: DecisionInput,
+): { write: Pin | undefined; unrecordedAtMs: number | undefined } {
+  const [{ pin, answers, released, isSplit }, { nowMs }] = [tracked, input]
+  // A target becomes a holder once it has accepted. An answer from before its release does not count.
+  const accepted = plan.toAdd.filter((peer) => {
+    const state = answers.get(peer)?.state
+    return !released.has(peer) && (state === 'held' || state === 'fetching')
+  })
+  const holders = [...new Set([...pin.holders.filter((peer) => !plan.toRemove.includes(peer)), ...accepted])].sort()
+  const proven = provenHolders(input, tracked, holders, nowMs)
+  const unrecordedAtMs = proven.join() === (pin.proven ?? []).join() ? undefined : (tracked.unrecordedAtMs ?? nowMs)
+  // Proofs that arrive together are recorded together. One that no longer holds is removed at once.
+  const isRefuted = pin.proven?.some((peer) => !proven.includes(peer))
+  const isDue =
+    unrecordedAtMs !== undefined && (plan.isHeld || isRefuted || nowMs - unrecordedAtMs >= times.pinsUnsettledMs)
+  // The first holders of a small pin are recorded with their proofs, in one write.
+  const mayWait = pin.holders.length === 0 && plan.target.some((peer) => answers.get(peer)?.isQueued)
+  const isChanged = (accepted.length > 0 && !mayWait) || plan.toRemove.length > 0 || isSplit
+  return { write: isChanged || isDue ? { ...pin, holders, proven } : undefined, unrecordedAtMs }
+}

@@ -1,0 +1,42 @@
+// Why a write adds or removes each holder of a record, for the log of copies. Pure.
+import type { AdditionReason, CopyEvent, RemovalReason } from '../../../core/copy-log.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { setOfKey } from '../group-keys.ts'
+import { offloadersOf, type Pin, pinnedCidOf } from '../pin.ts'
+import type { Plan, Standing } from './plan.ts'
+
+interface Keyed {
+  key: string
+  pin: Pin
+}
+
+const subjectOf = ({ key, pin }: Keyed): string => pinnedCidOf(pin) ?? setOfKey(key)
+
+export function holderChanges(
+  before: Keyed,
+  { holders }: Pin,
+  { plan, standing }: { plan: Plan; standing: (peer: PeerId) => Standing },
+): CopyEvent[] {
+  const { pin } = before
+  const whyAdded = (peer: PeerId): AdditionReason => {
+    if (!pin.proven?.length) return 'new'
+    if (pin.group?.placement.preferred.includes(peer)) return 'open'
+    return peer === plan.server ? 'server' : 'needed'
+  }
+  const whyRemoved = (peer: PeerId): RemovalReason => {
+    if (offloadersOf(pin).has(peer)) return 'excluded'
+    return (['left', 'gone', 'full', 'unfit'] as const).find((reason) => standing(peer)[reason]) ?? 'displaced'
+  }
+  const added = holders.filter((peer) => !pin.holders.includes(peer))
+  const removed = pin.holders.filter((peer) => !holders.includes(peer))
+  if (added.length + removed.length === 0) return []
+  const common = { subject: subjectOf(before), provers: holders.filter((peer) => standing(peer).holds) }
+  return [
+    ...added.map((holder): CopyEvent => ({ ...common, event: 'added', holder, reason: whyAdded(holder) })),
+    ...removed.map((holder): CopyEvent => ({ ...common, event: 'removed', holder, reason: whyRemoved(holder) })),
+  ]
+}
+
+export function removalOfAll(before: Keyed, reason: RemovalReason, provers: readonly PeerId[] = []): CopyEvent[] {
+  return before.pin.holders.map((holder) => ({ event: 'removed', subject: subjectOf(before), holder, reason, provers }))
+}

@@ -1,0 +1,258 @@
+// The reports that coordinators give about their pins, and how other members ask for them. Many keys go into one message. If an owner
+// does not coordinate a key, or does not answer, the next owner is asked.
+
+import type { Abortable } from '../../../base/abort.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import { chunksOf } from '../../../base/parallel.ts'
+import { partitionOf } from '../../../core/keyspace.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { times } from '../../../core/times.ts'
+import { formatSize, formatTime } from '../../../core/units.ts'
+import type { Context } from '../context.ts'
+import type { Cause, CoordinatorReport, ReportedHolder, Told } from '../messages.ts'
+import { copiesOf, encodePin, type Pin } from '../pin.ts'
+import type { Presence } from '../presence.ts'
+import { keptText } from '../safety/verdict.ts'
+import type { Coordinator } from './coordinator.ts'
+import type { Plan } from './plan.ts'
+import type { TrackedPin } from './tracked-pin.ts'
+
+export type ReportDeps = Pick<Context, 'presence' | 'peers' | 'log'> & { coordinator: Coordinator }
+
+/** A key that no owner reports on is left out. */
+export async function askCoordinators(
+  { coordinator, presence, peers, log }: ReportDeps,
+  keys: Iterable<string>,
+  { signal }: Abortable = {},
+): Promise<Map<string, CoordinatorReport>> {
+  const told = new Map<string, CoordinatorReport>()
+  let open = [...keys]
+  const asked = new Map<string, Set<PeerId>>(open.map((key) => [key, new Set()]))
+  while (open.length > 0) {
+    const nextOwner = (key: string): PeerId | undefined =>
+      coordinator.ownersOf(partitionOf(key)).find((peer) => presence.seesPeer(peer) && !asked.get(key)!.has(peer))
+    const byPeer = new Map([...Map.groupBy(open, nextOwner)].filter((one): one is [PeerId, string[]] => !!one[0]))
+    for (const [peer, list] of byPeer) for (const key of list) asked.get(key)!.add(peer)
+    const ask = async ([peer, list]: [PeerId, string[]]) => {
+      for (let at = 0; at < list.length; ) {
+        const part = list.slice(at, at + limits.pinsPerMessage)
+        const answer = await peers.ask(peer, { kind: 'tell', keys: part, isDetailed: true }, 'told', { signal })
+        for (const [index, one] of answer.reports.entries()) if (one && part[index]) told.set(part[index], one)
+        // What did not fit comes after all that did, and is asked for again.
+        const last = part.findLastIndex((key) => told.has(key))
+        at += last === -1 ? part.length : last + 1
+      }
+    }
+    const asking = [...byPeer].map((one) =>
+      ask(one).catch((error: unknown) => {
+        signal?.throwIfAborted()
+        log.debug(`${one[0]} did not tell of its pins: ${sentenceOf(error)}`)
+      }),
+    )
+    await Promise.all(asking)
+    const before = open
+    open = open.filter((key) => !told.has(key) && byPeer.size > 0)
+    if (byPeer.size === 0 || open.length === 0) break
+    if (open.length === before.length && [...asked.values()].every(({ size }) => size >= limits.copiesMax)) break
+  }
+  return told
+}
+
+/** Sends a holder's progress. A coordinator that is not reached learns it with its next request. */
+export async function tellCoordinators(
+  { peers, log }: Pick<ReportDeps, 'peers' | 'log'>,
+  coordinator: Coordinator,
+  all: readonly Told[],
+): Promise<void> {
+  const tell = async ([peer, some]: [PeerId | undefined, Told[]]): Promise<void> => {
+    try {
+      if (peer)
+        for (const progress of chunksOf(some, limits.pinsPerMessage))
+          await peers.ask(peer, { kind: 'report', progress }, 'noted')
+    } catch (error) {
+      log.debug(`${peer} was not told of ${some.length} copies: ${sentenceOf(error)}`)
+    }
+  }
+  await Promise.all(
+    Array.from(
+      Map.groupBy(all, ({ key }) => coordinator.coordinatorOf(partitionOf(key), key)),
+      tell,
+    ),
+  )
+}
+
+/** Undefined unless this machine coordinates the key. */
+export function reportOn(
+  { coordinator, presence }: Pick<ReportDeps, 'coordinator' | 'presence'>,
+  key: string,
+): CoordinatorReport | undefined {
+  const tracked = coordinator.get(key)
+  if (!tracked || !coordinator.coordinates(tracked)) return undefined
+  const pin = encodePin(tracked.pin)
+  // Its groups are reported one by one, and a release checks them.
+  if (tracked.pin.set) return { ...nothingKnown, pin, enough: true }
+  const plan = coordinator.plan(tracked)
+  const peers = new Set([...tracked.pin.holders, ...plan.target, ...tracked.answers.keys()])
+  const holders = [...peers]
+    .map((peer) => holderOf(tracked, peer, plan, { coordinator, presence }))
+    .filter((holder) => holder !== undefined)
+    // An excluded member refuses as if it were full, but more room would not help.
+    .filter(({ peer, state }) => state !== 'full' || !tracked.pin.group?.placement.excluded.includes(peer))
+  const rates = [...tracked.answers.values()].map(({ bytesPerSecond }) => bytesPerSecond)
+  const { copiesWithAway, absent } = keptBy(tracked, holders, { coordinator, presence })
+  const obstacle = whyNot(tracked, plan, { holders, kept: copiesWithAway }, { coordinator, presence })
+  return {
+    pin,
+    // A target that is not recorded yet would release the copy that is counted here.
+    enough: plan.isHeld && plan.toAdd.length === 0,
+    holders,
+    bytesPerSecond: rates.reduce((sum, rate) => sum + rate, 0),
+    why: obstacle?.why,
+    cause: obstacle?.cause,
+    possible: coordinator.possibleFor(tracked.pin),
+    copiesWithAway,
+    absent,
+  }
+}
+
+const nothingKnown = {
+  holders: [],
+  bytesPerSecond: 0,
+  why: undefined,
+  cause: undefined,
+  possible: undefined,
+  copiesWithAway: undefined,
+  absent: undefined,
+}
+
+function holderOf(
+  tracked: TrackedPin,
+  peer: PeerId,
+  { target }: Plan,
+  { coordinator, presence }: Pick<ReportDeps, 'coordinator' | 'presence'>,
+): ReportedHolder | undefined {
+  const answer = tracked.answers.get(peer)
+  const isNamed = tracked.pin.holders.includes(peer)
+  if (!presence.seesPeer(peer))
+    return isNamed
+      ? { peer, state: 'away', doneBytes: answer?.doneBytes ?? 0, why: awayText(peer, presence) }
+      : undefined
+  if (!answer && presence.isUnresponsive(peer, { hasCopy: false }))
+    return { peer, state: 'failing', doneBytes: 0, why: 'it is online, but does not answer requests about pins' }
+  if (!answer) return { peer, state: 'asked', doneBytes: 0, why: undefined }
+  // Its report has crossed its release. It is neither asked nor audited at once, so it would seem to be fetching for good.
+  const isPending = answer.state === 'fetching' || (answer.awaitsProof && answer.failedAudits === 0)
+  if (isPending && tracked.released.has(peer) && !isNamed && !target.includes(peer)) return undefined
+  const { doneBytes, why } = answer
+  if (answer.failedAudits > 0)
+    return { peer, state: 'failing', doneBytes, why: 'it says that it holds everything, but could not prove it' }
+  if (answer.awaitsProof) return { peer, state: 'fetching', doneBytes, why }
+  // A member with a copy that is not in the record is about to be recorded, or released.
+  if (answer.state === 'held' && !isNamed)
+    return target.includes(peer) ? { peer, state: 'fetching', doneBytes, why } : undefined
+  if (answer.state === 'held' && !coordinator.confirms(tracked, peer))
+    return {
+      peer,
+      state: 'failing',
+      doneBytes,
+      why: 'it says that it holds everything, but has not proven it recently',
+    }
+  return { peer, state: answer.state, doneBytes, why }
+}
+
+function awayText(peer: PeerId, presence: Presence): string {
+  const leftMs = presence.goneInMs(peer)
+  if (leftMs === undefined) return 'it does not answer'
+  return leftMs === 0
+    ? 'it has been away for too long, and is being replaced'
+    : `it does not answer; it is replaced if it stays away for ${formatTime(Math.ceil(leftMs / 60_000) * 60_000)} more`
+}
+
+/** Why there are fewer copies than wanted; undefined when nothing is in the way. */
+function whyNot(
+  { pin }: TrackedPin,
+  plan: Plan,
+  { holders, kept }: { holders: ReportedHolder[]; kept: number },
+  { coordinator, presence }: Pick<ReportDeps, 'coordinator' | 'presence'>,
+): { cause: Cause; why: string } | undefined {
+  const copies = copiesOf(pin)
+  const held = holders.filter(({ state }) => state === 'held').length
+  if (held >= copies) return undefined
+  const possible = coordinator.possibleFor(pin)
+  const isTooLarge = pin.sizeBytes > coordinator.largestRoom && !pin.group?.placement.preferred.length
+  const onAll = { cause: 'members', why: onAllText(pin, pin.group ? Math.max(possible, held) : possible) } as const
+  // No absent member could add a copy.
+  if (held >= possible && !isTooLarge && holders.length === held) return onAll
+  // Other groups of the same content may have fewer copies, so only their summary gives a count.
+  const away = (why: string) => ({ cause: 'away', why: why + (pin.group ? '' : keptText(kept)) }) as const
+  if (!presence.seesMost && !presence.mayAdd) {
+    const { joined, seen } = presence.votes
+    if (joined < presence.counted.joined)
+      return away('the other machines wait for those that stay on before they make more copies')
+    return away(
+      `only ${seen} of ${joined} machines ${seen === 1 ? 'is' : 'are'} here, and others get copies only while more than half are`,
+    )
+  }
+  // A holder that is being replaced is not waited for.
+  const isWaitedFor = ({ peer, state }: ReportedHolder) =>
+    state === 'failing' || (state === 'away' && !presence.isGone(peer))
+  const reason = holders.find(isWaitedFor)
+  if (reason?.state === 'away')
+    return away(
+      `${reason.peer} is ${presence.sleeps(reason.peer) ? 'asleep' : 'away'}; another gets a copy if it stays away`,
+    )
+  if (reason) return { cause: 'failing', why: `${reason.peer}: ${reason.why}` }
+  // Members that had no room may be asked again; until then that is what the pin waits for.
+  const isMoving = holders.some(({ state }) => state === 'fetching' || state === 'asked')
+  if (plan.target.length >= Math.min(copies, pin.group ? possible : copies) && isMoving) return undefined
+  const full = holders.filter(({ state }) => state === 'full').length
+  if (isTooLarge) return tooLarge(pin, coordinator)
+  if (full > 0) {
+    const unused = pin.wishes.some(({ offload }) => offload) ? ', and the machine that offloaded it is not used' : ''
+    const why = `${full} ${full === 1 ? 'member has' : 'members have'} no room for it${unused}; 'potluck doctor' there shows whether its capacity is reached or a disk is full or missing; or add a machine, or unpin what is not needed`
+    return { cause: 'room', why }
+  }
+  const seen = plan.target.filter((peer) => presence.seesPeer(peer)).length
+  if (seen >= Math.min(copies, possible)) return possible >= copies ? undefined : onAll
+  return away(
+    `${wantedText(copies)}, and of the ${possible} members that can hold it only ${seen} ${seen === 1 ? 'answers' : 'answer'} now`,
+  )
+}
+
+export function tooLarge(
+  { sizeBytes }: Pin,
+  { largestRoom, spreadAdvice }: Coordinator,
+): { cause: Cause; why: string } {
+  return {
+    cause: 'room',
+    why: `it has ${formatSize(sizeBytes)}, and no member offers more than ${formatSize(largestRoom)}; ${spreadAdvice}`,
+  }
+}
+
+/** The copies, with the proven ones of absent members; 0 while no present member has one. */
+function keptBy(
+  tracked: TrackedPin,
+  holders: ReportedHolder[],
+  { coordinator, presence }: Pick<ReportDeps, 'coordinator' | 'presence'>,
+): { copiesWithAway: number; absent: PeerId[] } {
+  const held = holders.filter(({ state }) => state === 'held').length
+  const open = tracked.pin.series?.others.filter((peer) => presence.seesPeer(peer)) ?? []
+  // A laptop with a folder is still a copy after a long weekend, although another member has one by then if it can.
+  const isExpected = (peer: PeerId) =>
+    !presence.isGone(peer) ||
+    (tracked.pin.group?.placement.preferred.includes(peer) && presence.awayMs(peer) < times.folderAwayMs)
+  const asleep = holders.filter(({ peer, state }) => state === 'away' && isExpected(peer))
+  const hadIt = asleep.filter(({ peer }) => tracked.pin.proven?.includes(peer) || coordinator.confirms(tracked, peer))
+  const here = held + open.length
+  return { copiesWithAway: here === 0 ? 0 : here + hadIt.length, absent: hadIt.map(({ peer }) => peer) }
+}
+
+const wantedText = (copies: number) => (copies === 1 ? '1 copy is wanted' : `${copies} copies are wanted`)
+
+function onAllText(pin: Pin, possible: number): string {
+  // Of a shared folder those that have it open have a copy too.
+  const having = pin.series?.others.length ?? 0
+  const most = possible + having
+  return `${wantedText(copiesOf(pin) + having)}, and ${most} ${most === 1 ? 'member' : 'members'} can hold it; others follow when more join`
+}

@@ -1,0 +1,137 @@
+// Executes the decisions of one step. Each member gets its requests in few messages, the pins with the fewest copies first, and then
+// the records are written. What fails is decided on again in a later step.
+
+import { sentenceOf } from '../../../base/errors.ts'
+import { chunksOf } from '../../../base/parallel.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Context } from '../context.ts'
+import type { HolderProgress, HoldRequest } from '../messages.ts'
+import { encodePin } from '../pin.ts'
+import { smallPins } from '../small-pins.ts'
+import type { Decision } from './decide.ts'
+import { forgetAnswers, isWorthAsking, noteAnswer, noteQueued, noteReleased, type TrackedPin } from './tracked-pin.ts'
+
+export interface Outcome {
+  /** Members that were asked to hold something, in order, and whether they answered. */
+  asked: { peer: PeerId; answered: boolean }[]
+  /** Keys for which a member's state has changed. */
+  changed: Set<string>
+  /** Keys that a member has refused again, so that the next one is to be asked. */
+  refused: Set<string>
+  /** Keys for which a member could not be asked, or whose record could not be written. */
+  failed: Set<string>
+  /** True if some fetch has made progress. */
+  isMoving: boolean
+}
+
+export type RoundDeps = Pick<Context, 'records' | 'peers' | 'clock' | 'log' | 'copyLog'>
+
+type Round = RoundDeps & { outcome: Outcome; signal: AbortSignal }
+type Write = Pick<Decision, 'changes'> & { tracked: TrackedPin; write: NonNullable<Decision['write']>; context: string }
+type Asked = { peer: PeerId; tracked: TrackedPin; request: HoldRequest }
+
+export async function execute(
+  deps: RoundDeps,
+  decisions: ReadonlyMap<TrackedPin, Decision>,
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const outcome: Outcome = { asked: [], changed: new Set(), refused: new Set(), failed: new Set(), isMoving: false }
+  const [round, all] = [{ ...deps, outcome, signal }, [...decisions]]
+  const asks = all.flatMap(([tracked, { ask = [] }]) =>
+    Array.from(ask, ([peer, request]) => ({ peer, tracked, request })),
+  )
+  const releases = all.flatMap(([tracked, { release = [] }]) => release.map((peer) => ({ peer, tracked })))
+  const writes = all.flatMap(([tracked, { write, changes }]) =>
+    write ? { tracked, write, changes, context: tracked.context } : [],
+  )
+  const byPeer = <T extends { peer: PeerId }>(list: T[]): Map<PeerId, T[]> => Map.groupBy(list, ({ peer }) => peer)
+  await Promise.all([
+    ...Array.from(byPeer(asks), ([peer, list]) => ask(round, peer, list)),
+    ...Array.from(byPeer(releases), ([peer, list]) => release(round, peer, list)),
+  ])
+  for (const some of chunksOf(writes, smallPins.writesAtOnce)) await Promise.all(some.map((one) => write(round, one)))
+  return outcome
+}
+
+async function ask({ peers, clock, log, outcome, signal }: Round, peer: PeerId, list: Asked[]): Promise<void> {
+  list.sort((a, b) => a.request.others - b.request.others)
+  for (let at = 0, part = fitting(list, at); part.length > 0; at += part.length, part = fitting(list, at)) {
+    try {
+      const question = { kind: 'hold', pins: part.map(({ request }) => request) } as const
+      const known = part.map(({ tracked }) => tracked.answers.get(peer))
+      const { progress } = await peers.ask(peer, question, 'progress', { signal })
+      outcome.asked.push({ peer, answered: true })
+      for (const [index, { tracked, request }] of part.entries()) {
+        const [given, before] = [progress[index], tracked.answers.get(peer)]
+        if (!given) continue
+        const answer = unlessOvertaken(given, before === known[index] ? undefined : before)
+        noteAnswer(tracked, peer, answer, clock.monotonicMs(), request.pin)
+        if (before === known[index]) noteQueued(tracked, peer)
+        if (answer.state !== before?.state) outcome.changed.add(tracked.key)
+        else if (isWorthAsking(before, clock.monotonicMs())) outcome.refused.add(tracked.key)
+        else if (answer.doneBytes !== before.doneBytes) outcome.isMoving = true
+      }
+    } catch (error) {
+      if (signal.aborted) return
+      log.debug(`${peer} did not say how far it is: ${sentenceOf(error)}`)
+      outcome.asked.push({ peer, answered: false })
+      for (const { tracked } of list.slice(at)) {
+        forgetAnswers(tracked, peer)
+        outcome.failed.add(tracked.key)
+      }
+      return
+    }
+  }
+}
+
+/** A report that came during the request may be newer than its answer. A failure or a claim that it contradicts is asked about again. */
+function unlessOvertaken(answer: HolderProgress, report: HolderProgress | undefined): HolderProgress {
+  const isContradicted =
+    answer.state === 'held'
+      ? report !== undefined && report.state !== 'held'
+      : answer.state === 'failing' && (report?.state === 'fetching' || report?.state === 'held')
+  return isContradicted ? { ...answer, state: 'fetching', why: undefined } : answer
+}
+
+/** As many requests, from an index on, as fit into one message. */
+function fitting(list: readonly Asked[], from: number): Asked[] {
+  let roomBytes = limits.pinBytesPerMessage
+  const part: Asked[] = []
+  for (const one of list.slice(from, from + limits.pinsPerMessage)) {
+    roomBytes -= one.request.pin.byteLength
+    if (roomBytes < 0 && part.length > 0) break
+    part.push(one)
+  }
+  return part
+}
+
+async function release(round: Round, peer: PeerId, list: { tracked: TrackedPin }[]): Promise<void> {
+  const { peers, clock, log, outcome, signal } = round
+  try {
+    for (const part of chunksOf(list, limits.pinsPerMessage)) {
+      await peers.ask(peer, { kind: 'release', keys: part.map(({ tracked }) => tracked.key) }, 'noted', { signal })
+      for (const { tracked } of part) {
+        noteReleased(tracked, peer, clock.monotonicMs())
+        outcome.changed.add(tracked.key)
+      }
+    }
+  } catch (error) {
+    log.debug(`${peer} was not told what it need not hold: ${sentenceOf(error)}`)
+  }
+}
+
+/** A record that has changed since the decision is left as it is. */
+async function write(
+  { records, copyLog, log, outcome, signal }: Round,
+  { tracked, write, changes = [], context }: Write,
+): Promise<void> {
+  if (tracked.context !== context) return
+  try {
+    if (write === 'remove') await records.remove(tracked.key, { context, signal })
+    else await copyLog.around(changes, () => records.put(tracked.key, encodePin(write), { context, signal }))
+  } catch (error) {
+    log.debug(`${tracked.key} was not written: ${sentenceOf(error)}`)
+    outcome.failed.add(tracked.key)
+  }
+}

@@ -1,0 +1,128 @@
+// Turns what a coordinator knows about members and one pin into the input of the pure planner (plan.ts).
+// Whole pins follow the ring; groups follow the walk of groups/placement.ts.
+import type { RingMember, View } from '../../../core/member.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Membership } from '../../../core/ports.ts'
+import { ringOf } from '../../placement/ring.ts'
+import { isOfPin } from '../group-keys.ts'
+import { spreadOrder, walkOfGroup } from '../groups/placement.ts'
+import { copiesOf, offloadersOf, type Pin, placeOf } from '../pin.ts'
+import type { Presence } from '../presence.ts'
+import type { Upgrades } from '../upgrades.ts'
+import { type Plan, planOnRing, planPin, type Standing } from './plan.ts'
+import { isConfirmed, isUnfit, type TrackedPin } from './tracked-pin.ts'
+
+/** Only read. */
+export interface ClusterState {
+  membership: Membership
+  presence: Presence
+  upgrades: Pick<Upgrades, 'isOutdated'>
+}
+
+/** `nowMs` is monotonic. `isOptimistic`: as if the members that failed long ago could hold it now. */
+type When = { nowMs: number; isOptimistic?: boolean }
+
+const membersOfView = new WeakMap<View, ReadonlyMap<PeerId, RingMember>>()
+
+export function planFor(deps: ClusterState, tracked: TrackedPin, when: When): Plan {
+  const { key, pin } = tracked
+  const { membership, presence, upgrades } = deps
+  const view = membership.view()
+  const gaveAway = offloadersOf(pin)
+  const standing = (peer: PeerId): Standing => standingOf(deps, tracked, peer, when)
+  const { seesMost: sees, mayAdd } = presence
+  const situation = { named: pin.holders, copies: copiesOf(pin), standing, sees, mayAdd }
+  if (!pin.group) {
+    const candidates = (most: number) => walkOfPin(view, key, pin, most)
+    return planOnRing({ ...situation, candidates, gaveAway })
+  }
+  const outdated = new Set(view.members.map(({ peer }) => peer).filter((peer) => upgrades.isOutdated(peer)))
+  const placed = { key, group: pin.group, copies: situation.copies }
+  const staysOn = isOfPin(key) ? undefined : (peer: PeerId): boolean => membership.member(peer)?.presence === 'always'
+  const plan = planPin({ ...situation, staysOn, ...walkOfGroup(view, { ...placed, except: gaveAway.union(outdated) }) })
+  if (plan.target.length > 0 || !pin.holders.some((peer) => standing(peer).holds)) return plan
+  // Only excluded members are left. One of them takes it, or the last holder could never leave.
+  const { walk } = walkOfGroup(view, { ...placed, except: outdated })
+  const holding = walk.filter(({ peer }) => standing(peer).holds)
+  return planPin({ ...situation, copies: 1, walk: holding.length > 0 ? holding : walk })
+}
+
+/** The first members in the order for a whole pin. */
+export function walkOfPin(
+  view: View,
+  key: string,
+  pin: Pick<Pin, 'wishes' | 'series' | 'isBalanced'>,
+  most: number,
+): RingMember[] {
+  if (pin.isBalanced)
+    return spreadOrder(
+      view.members.filter(({ capacity }) => capacity > 0),
+      key,
+      copiesOf(pin),
+    ).slice(0, most)
+  const byPeer = membersOfView.get(view) ?? new Map(view.members.map((member) => [member.peer, member]))
+  membersOfView.set(view, byPeer)
+  return ringOf(view)
+    .owners(placeOf(key, pin), most)
+    .map((peer) => byPeer.get(peer)!)
+}
+
+export function possibleHolders(
+  { membership, upgrades }: Pick<ClusterState, 'membership' | 'upgrades'>,
+  pin: Pin,
+  full: ReadonlySet<PeerId> = new Set(),
+): number {
+  const offloaders = offloadersOf(pin)
+  const mayHold = ({ peer, capacity }: RingMember): boolean => {
+    if (offloaders.has(peer) || full.has(peer) || (pin.group && upgrades.isOutdated(peer))) return false
+    return pin.group?.placement.preferred.includes(peer) || (capacity > 0 && capacity >= pin.sizeBytes)
+  }
+  return membership.view().members.filter(mayHold).length
+}
+
+/** Those of the holders that have confirmed it, now or according to the record, and have not said otherwise since. */
+export function provenHolders(
+  { presence }: ClusterState,
+  tracked: TrackedPin,
+  holders: readonly PeerId[],
+  nowMs: number,
+): PeerId[] {
+  return holders.filter((peer) => {
+    if (presence.hasLeft(peer)) return false
+    if (isConfirmed(tracked, peer, nowMs)) return true
+    const answer = tracked.answers.get(peer)
+    const isUncontradicted =
+      !answer || (!presence.seesPeer(peer) && answer.state === 'held' && answer.failedAudits === 0)
+    return isUncontradicted && tracked.pin.proven?.includes(peer) === true
+  })
+}
+
+export function standingOf(
+  { presence }: ClusterState,
+  tracked: TrackedPin,
+  peer: PeerId,
+  { nowMs, isOptimistic = false }: When,
+): Standing {
+  const { holders, group, proven } = tracked.pin
+  const answer = tracked.answers.get(peer)
+  const others = holders.some((other) => other !== peer && isConfirmed(tracked, other, nowMs))
+  const isNamed = holders.includes(peer)
+  // A named holder lacks what was appended to a group after it went away.
+  const mayHaveCopy = isNamed && (!group || proven?.includes(peer) || isConfirmed(tracked, peer, nowMs))
+  // Holders of a damaged group take turns at the last free space, and each has some of it.
+  const mayHavePart = group !== undefined && !others && !group.placement.excluded.includes(peer)
+  const isBehind = !mayHaveCopy && presence.isAwayForLong(peer)
+  const lags = isBehind && presence.sleeps(peer) && (isNamed || group?.placement.preferred.includes(peer) === true)
+  return {
+    lags,
+    holds: isConfirmed(tracked, peer, nowMs) && presence.seesPeer(peer),
+    gone: presence.isGone(peer),
+    left: presence.hasLeft(peer),
+    full: answer?.state === 'full' && !isOptimistic && !mayHavePart,
+    unfit:
+      (answer !== undefined && isUnfit(answer, nowMs, { isOptimistic, others })) ||
+      presence.isUnresponsive(peer, { hasCopy: isNamed }) ||
+      // A member that may have a copy is waited for. A new copy goes to one that is here.
+      (isBehind && !lags),
+  }
+}

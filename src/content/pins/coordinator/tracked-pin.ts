@@ -1,0 +1,198 @@
+// What a coordinator knows about one pin or group: its record, and what each member last answered. Only the functions of this file
+// change it. None of it is stored: another owner that takes over asks again.
+
+import { partitionOf } from '../../../core/keyspace.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { times } from '../../../core/times.ts'
+import { hasNewNotice, type Notice } from '../locks/notices.ts'
+import type { HolderProgress } from '../messages.ts'
+import { decodePin, type Pin } from '../pin.ts'
+import { isSmall } from '../small-pins.ts'
+
+/** Times are monotonic, here and below. */
+export interface HolderAnswer extends Readonly<HolderProgress> {
+  readonly atMs: number
+  readonly bytesPerSecond: number
+  /** When its fetch last made progress. */
+  readonly advancedAtMs: number
+  /** When it last passed an audit; before the first one, when it began to claim the copy. */
+  readonly provenAtMs: number
+  /** Audits in a row that it did not pass. */
+  readonly failedAudits: number
+  /** It claims a revision of a group, and has not been audited for that one yet. */
+  readonly awaitsProof?: boolean
+  /** It has accepted a small pin, and will report when it has the copy. */
+  readonly isQueued?: boolean
+  /** It has proven an earlier revision. */
+  readonly hadEarlier?: boolean
+  /** The locks in the last request that it has answered. */
+  readonly toldLocks?: readonly Notice[]
+}
+
+interface TrackedRecord {
+  readonly pin: Pin
+  /** The version of the record, and whether several values make it up. */
+  readonly context: string
+  readonly isSplit: boolean
+}
+
+/** The part that each decision hands to the next. */
+export interface Timers {
+  /** When the holders were last asked again although the pin was settled. */
+  readonly settledAtMs?: number | undefined
+  /** Since when the record has lacked a proof that is known here. */
+  readonly unrecordedAtMs?: number | undefined
+}
+
+export interface TrackedPin extends TrackedRecord, Timers {
+  readonly key: string
+  readonly partition: number
+  readonly auditedAtMs: number
+  readonly answers: ReadonlyMap<PeerId, HolderAnswer>
+  /** Members that were told that they need not hold it. */
+  readonly released: ReadonlySet<PeerId>
+}
+
+const nobody: ReadonlySet<PeerId> = new Set()
+const never = Number.NEGATIVE_INFINITY
+
+const change = <T extends TrackedPin | HolderAnswer>(target: T, fields: Partial<T>): void =>
+  void Object.assign(target, fields)
+const answersOf = ({ answers }: TrackedPin): Map<PeerId, HolderAnswer> => answers as Map<PeerId, HolderAnswer>
+
+export function track(key: string, record: TrackedRecord): TrackedPin {
+  return { key, partition: partitionOf(key), ...record, auditedAtMs: never, answers: new Map(), released: nobody }
+}
+
+/** After a new manifest or a new lock, earlier answers no longer count, and the members are asked again. */
+export function noteRecord(tracked: TrackedPin, record: TrackedRecord, nowMs: number): void {
+  const [before, { cid, group, wishes }] = [tracked.pin, record.pin]
+  // A member that was released is told again when the pin ends, and may be asked again before that.
+  const released = before.wishes.length + wishes.length > 0 ? nobody : tracked.released
+  // The holders of a small pin need to hear only of other pin requests.
+  const isKnown = isSmall(record.pin) && JSON.stringify(before.wishes) === JSON.stringify(wishes)
+  change(tracked, { ...record, released, settledAtMs: isKnown ? tracked.settledAtMs : undefined })
+  if (!group || (before.cid === cid && !hasNewNotice(group.locks, before.group?.locks))) return
+  for (const answer of tracked.answers.values()) {
+    if (answer.state === 'full') continue
+    if (answer.state === 'held')
+      change(answer, { state: 'fetching', advancedAtMs: nowMs, hadEarlier: !answer.awaitsProof || !!answer.hadEarlier })
+    change(answer, { atMs: never, awaitsProof: false })
+  }
+}
+
+/** A member that is asked to hold it is no longer released. */
+export function noteDecision(tracked: TrackedPin, timers: Timers, asked: readonly PeerId[]): void {
+  change(tracked, timers)
+  if (asked.some((peer) => tracked.released.has(peer)))
+    change(tracked, { released: tracked.released.difference(new Set(asked)) })
+}
+
+/** `asked`: the record in the request, if this answers one. */
+export function noteAnswer(
+  tracked: TrackedPin,
+  peer: PeerId,
+  given: HolderProgress,
+  nowMs: number,
+  asked?: Uint8Array,
+): void {
+  const { group, cid, proven, sizeBytes } = tracked.pin
+  const before = tracked.answers.get(peer)
+  const toldLocks = group?.locks && asked ? decodePin(asked).group?.locks : before?.toldLocks
+  // A copy counts only once its holder has the group's locks and its latest manifest.
+  const isUntold = given.state === 'held' && hasNewNotice(group?.locks, toldLocks)
+  const isOutdated = isUntold || (group !== undefined && given.state === 'held' && given.root !== cid)
+  const state = isOutdated ? 'fetching' : given.state
+  const isUnaudited = before?.state === 'held' ? before.awaitsProof : before !== undefined || !proven?.includes(peer)
+  const doneBytes = Math.min(given.doneBytes, sizeBytes)
+  const bytes = before ? doneBytes - before.doneBytes : 0
+  const seconds = before ? (nowMs - before.atMs) / 1_000 : 0
+  answersOf(tracked).set(peer, {
+    ...given,
+    state,
+    doneBytes,
+    ...(toldLocks && { toldLocks }),
+    atMs: isUntold ? never : nowMs,
+    bytesPerSecond: state === 'fetching' && bytes > 0 && seconds > 0 ? bytes / seconds : 0,
+    advancedAtMs: before?.state === state && bytes <= 0 ? before.advancedAtMs : nowMs,
+    provenAtMs: before?.state === 'held' ? before.provenAtMs : nowMs,
+    // A member that fetches claims nothing, and its next claim is audited again.
+    failedAudits: state === 'held' ? (before?.failedAudits ?? 0) : 0,
+    ...(group && { awaitsProof: state === 'held' && isUnaudited === true, hadEarlier: before?.hadEarlier === true }),
+  })
+}
+
+/** After an answer that no report has overtaken. Any other progress may be the last that is heard without asking. */
+export function noteQueued({ pin, answers }: TrackedPin, peer: PeerId): void {
+  const answer = answers.get(peer)
+  if (isSmall(pin) && answer?.state === 'fetching' && answer.doneBytes === 0) change(answer, { isQueued: true })
+}
+
+/** Of one member, or of all. */
+export function forgetAnswers(tracked: TrackedPin, peer?: PeerId): void {
+  if (peer === undefined) answersOf(tracked).clear()
+  else answersOf(tracked).delete(peer)
+}
+
+/** A failure is remembered, or the same member would be chosen again at once. */
+export function noteReleased(tracked: TrackedPin, peer: PeerId, nowMs: number): void {
+  change(tracked, { released: new Set([...tracked.released, peer]) })
+  const answer = tracked.answers.get(peer)
+  if (answer?.failedAudits === 0 && answer.state !== 'failing' && !isStuck(answer, nowMs)) forgetAnswers(tracked, peer)
+}
+
+export function noteAuditBegun(tracked: TrackedPin, nowMs: number): void {
+  change(tracked, { auditedAtMs: nowMs })
+}
+
+export function noteAuditPassed(answer: HolderAnswer, nowMs: number): void {
+  change(answer, { provenAtMs: nowMs, failedAudits: 0, awaitsProof: false })
+}
+
+export function noteAuditFailed(answer: HolderAnswer): void {
+  change(answer, { failedAudits: answer.failedAudits + 1 })
+}
+
+/** Members could neither prove nor report anything while this machine slept, so that time is not held against them. */
+export function noteSleep({ answers }: TrackedPin, sleptMs: number): void {
+  for (const answer of answers.values())
+    change(answer, { provenAtMs: answer.provenAtMs + sleptMs, advancedAtMs: answer.advancedAtMs + sleptMs })
+}
+
+/** True for a member that claims a complete copy, and has proven it lately. A new claim for a whole pin counts as a proof. */
+export function isConfirmed({ answers }: TrackedPin, peer: PeerId, nowMs: number): boolean {
+  const last = answers.get(peer)
+  return last?.state === 'held' && last.failedAudits === 0 && !last.awaitsProof && !isUnproven(last, nowMs)
+}
+
+function isUnproven({ state, provenAtMs }: HolderAnswer, nowMs: number): boolean {
+  return state === 'held' && nowMs - provenAtMs > times.proofCountsMs
+}
+
+function isStuck({ state, advancedAtMs }: HolderAnswer, nowMs: number): boolean {
+  return state === 'fetching' && nowMs - advancedAtMs > times.holdStuckMs
+}
+
+/**
+ * True for a member that is skipped while others can hold the pin. `isOptimistic`: old failures are ignored. `others`: another
+ * member has a copy, so a failure to fetch is this member's own.
+ */
+export function isUnfit(
+  answer: HolderAnswer,
+  nowMs: number,
+  { isOptimistic, others }: { isOptimistic: boolean; others: boolean },
+): boolean {
+  const { state, atMs, failedAudits } = answer
+  if (isUnproven(answer, nowMs)) return true
+  const isForgiven = isOptimistic && nowMs - atMs >= times.holderRetryMs
+  const isRefuted = failedAudits >= limits.auditsFailedMax
+  return !isForgiven && (isRefuted || state === 'full' || (state === 'failing' && others) || isStuck(answer, nowMs))
+}
+
+/** True if the member failed so long ago that it is asked again. */
+export function isWorthAsking(answer: HolderAnswer, nowMs: number): boolean {
+  const { state, atMs, failedAudits } = answer
+  const hasFailed = state === 'full' || state === 'failing' || failedAudits >= limits.auditsFailedMax
+  return (hasFailed || isStuck(answer, nowMs)) && nowMs - atMs >= times.holderRetryMs
+}

@@ -1,0 +1,185 @@
+// Custody: roots that this machine keeps although the records no longer ask for them. Any member can forge a record, so in a
+// cluster with restricted roles a holder does not free content on a record's word. This file takes roots into custody and
+// stores them; sweeper.ts ends their custody.
+
+import { equals } from 'multiformats/bytes'
+import { CID } from 'multiformats/cid'
+import { Lru } from '../../../base/lru.ts'
+import { TurnsByKey } from '../../../base/turns.ts'
+import { keyOfBlock } from '../../../core/block.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { TableOperation } from '../../../core/ports.ts'
+import type { Rights } from '../../../core/rights.ts'
+import type { NamedRoots, Reason } from '../../../core/roots.ts'
+import { isOfPin, prefixOfSet } from '../group-keys.ts'
+import { compareManifests } from '../groups/manifest.ts'
+import type { Pin } from '../pin.ts'
+import type { PinsDeps } from '../ports.ts'
+import { type CustodyEntry, entries, type Observed, observations, rowsBelow, wholeMs } from './formats.ts'
+import { Journal } from './journal.ts'
+import { custodyLimits, custodyTimes } from './limits.ts'
+import { compareRanks, isSafeMove, observe, parseCid, rankOf } from './rules.ts'
+
+type CustodyDeps = Pick<PinsDeps, 'table' | 'store' | 'clock'> & { rights: Rights; named: NamedRoots }
+
+/** A copy on this machine. `isHeld`: it counts against the capacity. */
+export interface Copy {
+  key: string
+  pin: Pin
+  root: CID
+  isHeld: boolean
+}
+
+/** Of the row, and of the named root. */
+const prefix = 'custody/'
+const observedPrefix = 'observed/'
+const nameOf = ({ key, root }: Pick<CustodyEntry, 'key' | 'root'>): string => `${prefix}${key} ${root}`
+
+export class Custody {
+  readonly journal: Journal
+  readonly #deps: CustodyDeps
+  readonly #turns = new TurnsByKey<string>()
+  /** By key, removed blocks that an entry of the present time bucket keeps. */
+  readonly #recent = new Lru<string, { bucket: number; blocks: ReadonlySet<string> }>(
+    custodyLimits.recentBlocks,
+    ({ blocks }) => blocks.size + 1,
+  )
+  /** Called when a record is seen for the first time, or gets an entry. */
+  onChange: (key: string) => void = () => {}
+
+  private constructor(deps: CustodyDeps) {
+    this.#deps = deps
+    this.journal = new Journal(deps.table)
+  }
+
+  /** Releases before 0.4.0 wrote a row before its root, and deleted it before its root. A crash of theirs is repaired here. */
+  static async open(deps: CustodyDeps): Promise<Custody> {
+    const { table, named } = deps
+    const custody = new Custody(deps)
+    for (const entry of custody.entries())
+      if (!named.kept(nameOf(entry))) await named.keep(nameOf(entry), CID.parse(entry.root))
+    const rowless = named.names(prefix).filter((name) => !table.get(name))
+    await named.release(rowless, { kind: 'leftover' })
+    return custody
+  }
+
+  get isActive(): boolean {
+    return this.#deps.rights.isRestricted
+  }
+
+  /** A record that was observed stays so while every member is an admin, or its last snapshot would seem to be the latest. */
+  tracks(key: string): boolean {
+    return this.#deps.rights.hasRoles && (this.isActive || this.observed(key) !== undefined)
+  }
+
+  observed(key: string): Observed | undefined {
+    const bytes = this.#deps.table.get(observedPrefix + key)
+    return bytes && observations.decode(bytes)
+  }
+
+  observedKeys(): string[] {
+    return Array.from(this.#deps.table.range(rowsBelow(observedPrefix)), ([row]) => row.slice(observedPrefix.length))
+  }
+
+  /** All entries, or those of one record or one set. */
+  entries(of?: { key: string } | { set: string }): CustodyEntry[] {
+    const start = !of ? '' : 'key' in of ? `${of.key} ` : prefixOfSet(of.set)
+    const found = Array.from(this.#deps.table.range(rowsBelow(prefix + start)), ([, value]) => entries.decode(value))
+    return of && 'key' in of ? found.filter(({ key }) => key === of.key) : found
+  }
+
+  heldRoots(): CID[] {
+    return this.entries().flatMap(({ root, isHeld }) => (isHeld ? [CID.parse(root)] : []))
+  }
+
+  /** Remembers a value of a record. `isComplete`: all blocks of its root are here. */
+  async observe(key: string, pin: Pin, { isComplete = false } = {}): Promise<void> {
+    if (!this.tracks(key)) return
+    await this.#turns.run(key, async () => {
+      const [before, nowMs] = [this.observed(key), this.#nowMs()]
+      let after = observe(before, key, pin, nowMs)
+      if (isComplete && compareRanks(rankOf(pin), after.rank) > 0) after = { ...after, rank: rankOf(pin) }
+      const subject = parseCid(pin.group?.subject)?.toString()
+      const isOfFolder = pin.group !== undefined && !isOfPin(key)
+      const writes = !isOfFolder
+        ? []
+        : isComplete
+          ? this.journal.changes(key, { subject, rank: after.rank }, nowMs)
+          : this.journal.heard(key, { subject, rank: rankOf(pin) }, nowMs)
+      if (!before || !equals(observations.encode(before), observations.encode(after))) writes.push(put(key, after))
+      if (writes.length > 0) await this.#deps.table.write(writes)
+      if (!before) this.onChange(key)
+    })
+  }
+
+  /** Keeps a manifest if `next`, which replaces it, lacks any of its live blocks. */
+  async beforeReplace(copy: Copy, next: CID): Promise<void> {
+    if (!this.isActive || copy.root.equals(next)) return
+    await this.#turns.run(copy.key, async () => {
+      const difference = await compareManifests(this.#deps.store, copy.root, next).catch(() => undefined)
+      const removed = difference?.removed.live.map(({ cid }) => keyOfBlock(cid))
+      const bucket = Math.floor(this.#nowMs() / custodyTimes.bucketMs)
+      const recent = this.#recent.get(copy.key)
+      const blocks = recent?.bucket === bucket ? recent.blocks : new Set<string>()
+      if (removed?.every((block) => blocks.has(block))) return
+      await this.#keep(copy)
+      this.#recent.set(copy.key, { bucket, blocks: blocks.union(new Set(removed)) })
+    })
+  }
+
+  /** Keeps a root that is released, unless enough other machines have just proven it. */
+  async beforeDrop(copy: Copy, provers: readonly PeerId[]): Promise<void> {
+    const { key } = copy
+    if (!this.tracks(key)) return
+    await this.#turns.run(key, async () => {
+      const { copies, rank } = observe(this.observed(key), key, copy.pin, this.#nowMs())
+      if (this.isActive && !isSafeMove(this.#deps.rights, copies, provers)) await this.#keep(copy)
+      const writes = this.journal.changes(key, { subject: undefined, rank, isDropped: true }, this.#nowMs())
+      if (writes.length > 0) await this.#deps.table.write(writes)
+    })
+  }
+
+  async keep(copy: Copy): Promise<void> {
+    if (this.isActive) await this.#turns.run(copy.key, () => this.#keep(copy))
+  }
+
+  /** Ends the custody of those entries of a record for which `isOver` is true. Returns true if there were any. */
+  end(key: string, reason: Reason, isOver: (entry: CustodyEntry, observed: Observed) => boolean): Promise<boolean> {
+    return this.#turns.run(key, async () => {
+      const [{ table, named }, observed] = [this.#deps, this.observed(key)]
+      const over = this.entries({ key }).flatMap((entry) => (observed && isOver(entry, observed) ? nameOf(entry) : []))
+      if (over.length === 0) return false
+      this.#recent.delete(key)
+      await named.release(over, reason, table.prepare(over.map((name) => ({ delete: name }))))
+      return true
+    })
+  }
+
+  /** Forgets a record of which nothing is left on this machine. */
+  forgetIfUnused(key: string, isHere: () => boolean): Promise<void> {
+    return this.#turns.run(key, async () => {
+      if (isHere() || this.journal.has(key) || this.entries({ key }).length > 0) return
+      await this.#deps.table.write([{ delete: observedPrefix + key }])
+    })
+  }
+
+  async #keep({ key, pin, root, isHeld }: Copy): Promise<void> {
+    const { table, named } = this.#deps
+    const atMs = this.#nowMs()
+    const observed = observe(this.observed(key), key, pin, atMs)
+    const rank =
+      pin.cid === root.toString() && compareRanks(rankOf(pin), observed.rank) > 0 ? rankOf(pin) : observed.rank
+    const entry = { key, root: root.toString(), rank, atMs, isHeld }
+    const rows = table.prepare([{ put: nameOf(entry), value: entries.encode(entry) }, put(key, observed)])
+    await named.keep(nameOf(entry), root, { rows })
+    this.onChange(key)
+  }
+
+  #nowMs(): number {
+    return wholeMs(this.#deps.clock.nowMs())
+  }
+}
+
+function put(key: string, observed: Observed): TableOperation {
+  return { put: observedPrefix + key, value: observations.encode(observed) }
+}

@@ -1,0 +1,223 @@
+// Custody as the rest of the program uses it: admins write releases and periods, and ask the holders what they have kept.
+// Nothing is written or asked in a cluster without roles, except to release locks.
+
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import { eachOf } from '../../../base/parallel.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { may, type Role } from '../../../core/rights.ts'
+import { isOfPin } from '../group-keys.ts'
+import type { GroupsContext } from '../groups/groups.ts'
+import { groupLimits } from '../groups/limits.ts'
+import { lockReleasePrefix, lockReleases } from '../locks/formats.ts'
+import { isReleasableMode, lastSerial } from '../locks/notices.ts'
+import type { Answer, Request } from '../messages.ts'
+import { type GroupPin, type Pin, pinKey } from '../pin.ts'
+import {
+  claimedPeriodKey,
+  durations,
+  endedKey,
+  isReleasable,
+  lowestRank,
+  type Release,
+  releasePrefix,
+  releases,
+  type Snapshot,
+  statedPeriodKey,
+  wholeMs,
+} from './formats.ts'
+import { custodyTimes } from './limits.ts'
+import { parseCid, rankOf, valuesOf } from './rules.ts'
+
+/** The most trustworthy first. `members`: at least two of them report the same subject. */
+export const sources = ['admin', 'storage', 'members', 'member'] as const
+export type Source = (typeof sources)[number]
+
+export interface Snapshots {
+  bySource: Record<Source, Snapshot[]>
+  /** Manifests in custody that may list their blocks. */
+  manifests: CID[]
+}
+
+const trusted: readonly Role[] = ['admin', 'storage', 'member']
+
+export class History {
+  readonly #deps: GroupsContext
+
+  constructor(deps: GroupsContext) {
+    this.#deps = deps
+  }
+
+  /** True on an admin of a cluster that has roles. */
+  get mayRelease(): boolean {
+    const { rights, self } = this.#deps
+    return rights.hasRoles && may(rights, self, 'releaseCustody')
+  }
+
+  /** An admin's user has chosen a folder's retention period. From any other machine it is only a claim. */
+  async statePeriod(set: string, keepMs: number, options: Abortable): Promise<void> {
+    if (!this.mayRelease) return await this.claimPeriod(set, keepMs, options)
+    await this.#write(statedPeriodKey(set), durations.encode({ ms: wholeMs(keepMs) }), options)
+  }
+
+  /** Tells the holders a period that applies if no admin has stated one. It can only lengthen their custody. */
+  async claimPeriod(set: string, keepMs: number, options: Abortable): Promise<void> {
+    const { records, rights } = this.#deps
+    if (!rights.hasRoles || keepMs <= custodyTimes.folderMs) return
+    const record = await records.get(claimedPeriodKey(set), options)
+    if (valuesOf(record, durations).some(({ ms }) => ms >= keepMs)) return
+    await records.put(record.key, durations.encode({ ms: wholeMs(keepMs) }), { ...options, context: record.context })
+  }
+
+  /** After a purge: releases all manifests of a set that are older than these, and its groups that have ended. */
+  async releaseEarlier(set: string, current: ReadonlyMap<string, GroupPin>, options: Abortable): Promise<void> {
+    if (!this.mayRelease) return
+    const all = new Map([...(await this.#deps.groups.list(set, options)), ...current])
+    await this.#writeAll(all.keys(), options, (key) => {
+      const pin = all.get(key)!
+      if (pin.wishes.length === 0) return this.#ending(pin, 0)
+      return current.has(key)
+        ? { ...this.#ending(pin, 0), wishes: undefined, rank: rankOf(pin), root: pin.cid }
+        : 'keep'
+    })
+  }
+
+  /** Ends the governance locks and holds that these records have. Holders accept it only from an admin. */
+  async releaseLocks(
+    groups: ReadonlyMap<string, GroupPin>,
+    { isReplaced, ...options }: Abortable & { isReplaced: boolean },
+  ): Promise<void> {
+    await eachOf(groups, groupLimits.writesAtOnce, async ([key, { group }]) => {
+      const value = lockReleases.encode({ serial: lastSerial(group.locks), isReplaced })
+      if (group.locks?.some(isReleasableMode)) await this.#write(lockReleasePrefix + key, value, options)
+    })
+  }
+
+  /** The same for all groups of a folder that has none any more. */
+  async releaseAllLocks(set: string, options: Abortable): Promise<void> {
+    await this.releaseLocks(await this.#deps.groups.list(set, options), { ...options, isReplaced: false })
+  }
+
+  /** Releases a folder's groups for the time when they leave the trash. */
+  async releaseFolder(set: string, options: Abortable): Promise<void> {
+    if (!this.mayRelease) return
+    const { groups, trashMs, clock } = this.#deps
+    await this.#write(endedKey(set), durations.encode({ ms: wholeMs(clock.nowMs()) }), options)
+    const all = await groups.list(set, options)
+    await this.#writeAll(all.keys(), options, (key) => this.#ending(all.get(key)!, trashMs))
+  }
+
+  /** The folder is back from the trash. */
+  async retainFolder(set: string, options: Abortable): Promise<void> {
+    if (!this.mayRelease) return
+    await this.#writeAll((await this.#deps.groups.list(set, options)).keys(), options, () => undefined)
+    await this.#write(endedKey(set), undefined, options)
+  }
+
+  /** True if an admin has removed the folder. Undefined if too few members answered to tell. */
+  async isFolderReleased(set: string, options: Abortable): Promise<boolean | undefined> {
+    const record = await this.#deps.records.get(endedKey(set), options)
+    return valuesOf(record, durations, this.#deps.rights).length > 0 || (record.stale ? undefined : false)
+  }
+
+  /** Releases a pin and its groups after a delay. */
+  async releasePin(cid: CID, pin: Pin, delayMs: number, options: Abortable): Promise<void> {
+    if (!this.mayRelease) return
+    await this.#writeAll(await this.#keysOfPin(cid, pin, options), options, () => ({
+      ...this.#ending(pin, delayMs),
+      pin: pinKey(cid),
+    }))
+  }
+
+  /** Releases a pin that somebody else has ended. False if nobody has it in custody, or its record is gone. */
+  async releaseEndedPin(cid: CID, pin: Pin | undefined, options: Abortable): Promise<boolean> {
+    if (!pin || !(await this.custodians(cid, options))) return false
+    await this.releasePin(cid, pin, 0, options)
+    return true
+  }
+
+  /** The pin is back from the trash. */
+  async retainPin(cid: CID, pin: Pin, options: Abortable): Promise<void> {
+    if (this.mayRelease) await this.#writeAll(await this.#keysOfPin(cid, pin, options), options, () => undefined)
+  }
+
+  /** What the holders of a folder's groups saw at a time. Empty unless this machine is an admin. */
+  async snapshots(set: string, atMs: number, options: Abortable): Promise<Snapshots> {
+    const answers = await this.#askAll({ kind: 'snapshots', set, atMs: wholeMs(atMs) }, 'snapshots', options)
+    const manifests = new Set(answers.flatMap(({ answer }) => answer.manifests))
+    const reported = answers.flatMap(({ answer }) => [...new Set(answer.snapshots.map(({ subject }) => subject))])
+    const reports = Map.groupBy(reported, (subject) => subject)
+    const bySource: Snapshots['bySource'] = { admin: [], storage: [], members: [], member: [] }
+    for (const { role, answer } of answers)
+      for (const snapshot of answer.snapshots) {
+        const isConfirmed = role === 'member' && reports.get(snapshot.subject)!.length > 1
+        bySource[isConfirmed ? 'members' : role].push(snapshot)
+      }
+    return {
+      bySource,
+      manifests: [...manifests].flatMap((text) => parseCid(text) ?? []),
+    }
+  }
+
+  /** The machines that have some of a pin in custody, and how the most trustworthy one knew it. */
+  async custodians(
+    cid: CID,
+    options: Abortable,
+  ): Promise<{ peers: PeerId[]; copies: number; label: string | undefined } | undefined> {
+    const answers = await this.#askAll({ kind: 'custody', key: pinKey(cid) }, 'custody', options)
+    const having = answers.filter(({ answer }) => answer.isKept)
+    const first = having[0]?.answer
+    return first && { peers: having.map(({ peer }) => peer), copies: first.copies, label: first.label }
+  }
+
+  /** The most trustworthy first. Machines that do not answer are left out. */
+  async #askAll<K extends Answer['kind']>(
+    request: Request,
+    kind: K,
+    { signal }: Abortable,
+  ): Promise<{ peer: PeerId; role: Role; answer: Answer & { kind: K } }[]> {
+    if (!this.mayRelease) return []
+    const { self, rights, groups, peers } = this.#deps
+    const ask = async (peer: PeerId) => {
+      const role = rights.roleOf(peer)
+      const answer = await peers
+        .ask(peer, request, kind, { signal, timeoutMs: custodyTimes.askMs })
+        .catch(() => undefined)
+      return role && answer ? [{ peer, role, answer }] : []
+    }
+    const answers = (await Promise.all([self, ...groups.here()].map(ask))).flat()
+    signal?.throwIfAborted()
+    return answers.sort((a, b) => trusted.indexOf(a.role) - trusted.indexOf(b.role))
+  }
+
+  async #keysOfPin(cid: CID, { set }: Pin, options: Abortable): Promise<string[]> {
+    const groups = set ? [...(await this.#deps.groups.list(set.id, options)).keys()] : []
+    return [pinKey(cid), ...groups.filter(isOfPin)]
+  }
+
+  #ending({ wishes, ended }: Pin, delayMs: number): Release {
+    const atMs = wholeMs(this.#deps.clock.nowMs())
+    const ids = [...wishes, ...ended].map(({ id }) => id)
+    const notBeforeMs = delayMs > 0 ? atMs + delayMs : 0
+    return { atMs, notBeforeMs, rank: lowestRank, root: undefined, wishes: ids, pin: undefined }
+  }
+
+  /** `releaseOf` returns undefined to withdraw the release of a record. */
+  async #writeAll(
+    keys: Iterable<string>,
+    options: Abortable,
+    releaseOf: (key: string) => Release | 'keep' | undefined,
+  ): Promise<void> {
+    await eachOf([...keys].filter(isReleasable), groupLimits.writesAtOnce, async (key) => {
+      const release = releaseOf(key)
+      if (release !== 'keep') await this.#write(releasePrefix + key, release && releases.encode(release), options)
+    })
+  }
+
+  async #write(key: string, value: Uint8Array | undefined, { signal }: Abortable): Promise<void> {
+    const { records } = this.#deps
+    const { context, siblings } = await records.get(key, { signal })
+    if (value) await records.put(key, value, { context, signal })
+    else if (siblings.some((sibling) => sibling.value)) await records.remove(key, { context, signal })
+  }
+}

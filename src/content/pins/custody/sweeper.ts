@@ -1,0 +1,171 @@
+// Ends custody: frees roots and snapshots whose period has passed by this machine's clock, or that an admin has released.
+// It sends nothing in a cluster that has never had a restricted role or a lock.
+
+import { sentenceOf } from '../../../base/errors.ts'
+import type { StepResult, Worker } from '../../../base/worker.ts'
+import { counted } from '../../../core/units.ts'
+import { isGroupKey, isOfPin, setOfKey } from '../group-keys.ts'
+import type { GroupsContext } from '../groups/groups.ts'
+import { LockExpiry } from '../locks/expiry.ts'
+import {
+  claimedPeriodKey,
+  durations,
+  isReleasable,
+  periods,
+  releasePrefix,
+  releases,
+  rowsBelow,
+  statedPeriodKey,
+  wholeMs,
+} from './formats.ts'
+import { custodyTimes } from './limits.ts'
+import { folderPeriodMs, isReleased, valuesOf } from './rules.ts'
+
+const periodPrefix = 'period/'
+const isOfFolder = (key: string): boolean => isGroupKey(key) && !isOfPin(key)
+
+export class CustodySweeper implements Worker, Disposable {
+  readonly name = 'custody of removed content'
+  readonly #deps: GroupsContext
+  readonly #due = new Set<string>()
+  readonly #stops: (() => void)[]
+  readonly #locks: LockExpiry
+  #isWatching = false
+  #sweptAtMs = Number.NEGATIVE_INFINITY
+  #wake = (): void => {}
+
+  constructor(deps: GroupsContext) {
+    this.#deps = deps
+    this.#locks = new LockExpiry(deps, () => this.#wake())
+    deps.custody.onChange = (key) => this.#checkSoon(key)
+    const onRights = (): void => {
+      this.#sweptAtMs = Number.NEGATIVE_INFINITY
+      this.#wake()
+    }
+    this.#stops = [deps.rights.onChange(onRights)]
+  }
+
+  onWork(wake: () => void): void {
+    this.#wake = wake
+    if (this.#deps.activity) this.#stops.push(this.#deps.activity.onResume(wake))
+  }
+
+  status(): string {
+    return `keeps ${counted(this.#deps.custody.entries().length, 'removed root')}`
+  }
+
+  [Symbol.dispose](): void {
+    for (const stop of this.#stops) stop()
+    this.#locks[Symbol.dispose]()
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { custody, rights, presence, clock, log, activity, locks } = this.#deps
+    const isIdle = activity?.isIdle === true
+    const locksMs = locks.groups.size > 0 ? await this.#locks.sweep({ isIdle, signal }) : Number.POSITIVE_INFINITY
+    if (!rights.hasRoles) return { next: 'later', delayMs: Math.min(locksMs, custodyTimes.sweepMs) }
+    this.#watch()
+    const nowMs = wholeMs(clock.nowMs())
+    if (custody.isActive && presence.counted.seen > 1) await custody.journal.notePresence(nowMs, { isIdle })
+    if (!isIdle && Math.abs(nowMs - this.#sweptAtMs) >= custodyTimes.sweepMs) {
+      await this.#observeAll()
+      const keys = custody.observedKeys()
+      for (const key of keys) this.#due.add(key)
+      await this.#forgetFolders(new Set(keys.filter(isOfFolder).map(setOfKey)))
+      this.#sweptAtMs = nowMs
+    }
+    const periodsBySet = new Map<string, number>()
+    for (const key of [...this.#due]) {
+      this.#due.delete(key)
+      await this.#check(key, periodsBySet, signal).catch((error: unknown) => {
+        signal.throwIfAborted()
+        this.#due.add(key)
+        log.debug(`the custody of ${key} was not checked: ${sentenceOf(error)}`)
+      })
+    }
+    return { next: 'later', delayMs: Math.min(locksMs, custodyTimes.presenceMs) }
+  }
+
+  #checkSoon(key: string): void {
+    this.#due.add(key)
+    this.#wake()
+  }
+
+  #watch(): void {
+    if (this.#isWatching) return
+    this.#isWatching = true
+    const { records, custody } = this.#deps
+    const onRelease = ({ key }: { key: string }): void => {
+      const released = key.slice(releasePrefix.length)
+      if (custody.observed(released)) this.#checkSoon(released)
+    }
+    this.#stops.push(records.watch(releasePrefix, onRelease))
+  }
+
+  /** Copies from before the first restricted role. */
+  async #observeAll(): Promise<void> {
+    const { custody, holdings } = this.#deps
+    await Promise.all([
+      ...Array.from(holdings.all(), ({ key, pin, isHeld }) => custody.observe(key, pin, { isComplete: isHeld })),
+      ...holdings.ownKeys().map((key) => custody.observe(key, holdings.ownPin(key)!)),
+    ])
+  }
+
+  /** Deletes the periods of other sets than these, and absences that are older than every period. */
+  async #forgetFolders(sets: ReadonlySet<string>): Promise<void> {
+    const { table, custody } = this.#deps
+    let longestMs: number = custodyTimes.folderMs
+    for (const [row, value] of [...table.range(rowsBelow(periodPrefix))]) {
+      if (sets.has(row.slice(periodPrefix.length)))
+        longestMs = Math.max(longestMs, folderPeriodMs(periods.decode(value)))
+      else await table.write([{ delete: row }])
+    }
+    await custody.journal.forgetAbsences(this.#deps.passed.expiredBeforeMs(longestMs))
+  }
+
+  async #check(key: string, periodsBySet: Map<string, number>, signal: AbortSignal): Promise<void> {
+    const { custody, holdings, records, rights, room, clock, passed, trashMs } = this.#deps
+    const set = isOfFolder(key) ? setOfKey(key) : undefined
+    if (set !== undefined && !periodsBySet.has(set)) periodsBySet.set(set, await this.#readPeriod(set, signal))
+    const periodMs = set === undefined ? trashMs : periodsBySet.get(set)!
+    const observed = custody.observed(key)
+    if (observed && (custody.entries({ key }).length > 0 || custody.journal.has(key))) {
+      const found = isReleasable(key)
+        ? valuesOf(await records.get(releasePrefix + key, { signal }), releases, rights)
+        : []
+      const nowMs = clock.nowMs()
+      const expiredMs = passed.expiredBeforeMs(periodMs + custodyTimes.bucketMs)
+      const isExpired = (atMs: number): boolean => atMs < expiredMs
+      await custody.journal.prune(
+        key,
+        expiredMs + periodMs + custodyTimes.bucketMs,
+        (span) => isExpired(span.untilMs) || found.some((release) => isReleased(release, span, observed, nowMs)),
+      )
+      const hasExpired = await custody.end(key, { kind: 'expired' }, ({ atMs }) => isExpired(atMs))
+      const wasReleased = await custody.end(key, { kind: 'released' }, (entry, latest) =>
+        found.some((release) => isReleased(release, entry, latest, nowMs)),
+      )
+      if (hasExpired || wasReleased) {
+        room.letGo()
+        room.collect()
+      }
+    }
+    await custody.forgetIfUnused(key, () => Boolean(holdings.get(key) ?? holdings.ownPin(key)))
+  }
+
+  /** What was seen is stored, because a member can make a record disappear. */
+  async #readPeriod(set: string, signal: AbortSignal): Promise<number> {
+    const { records, rights, table } = this.#deps
+    const bytes = table.get(periodPrefix + set)
+    const before = bytes ? periods.decode(bytes) : { statedMs: undefined, longestMs: 0 }
+    const stated = valuesOf(await records.get(statedPeriodKey(set), { signal }), durations, rights).map(({ ms }) => ms)
+    const claimed = valuesOf(await records.get(claimedPeriodKey(set), { signal }), durations).map(({ ms }) => ms)
+    const after = {
+      statedMs: stated.length > 0 ? Math.max(...stated) : before.statedMs,
+      longestMs: Math.max(before.longestMs, ...claimed),
+    }
+    if (after.statedMs !== before.statedMs || after.longestMs !== before.longestMs)
+      await table.write([{ put: periodPrefix + set, value: periods.encode(after) }])
+    return folderPeriodMs(after)
+  }
+}

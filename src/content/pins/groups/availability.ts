@@ -1,0 +1,55 @@
+// Finds out which blocks of a set no member that is here can serve, so that a status can name the files that are gone.
+// It asks only about the blocks of groups without a proven holder, and about those already declared missing.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import type { Random } from '../../../base/random.ts'
+import { BlockIndex } from '../../../core/block-index.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Losses } from '../folder-set.ts'
+import { type GroupState, isDown } from '../safety/verdict.ts'
+import type { Groups } from './groups.ts'
+import type { Contents } from './manifest.ts'
+import { sortedPeers } from './record.ts'
+
+/** Undefined if every block can be had. */
+export async function lossesOf(
+  { groups, random }: { groups: Groups; random: Random },
+  states: readonly GroupState[],
+  options: Abortable,
+): Promise<Losses | undefined> {
+  const { down = [], healthy = [] } = Object.groupBy(states, (state) => (isDown(state) ? 'down' : 'healthy'))
+  const damaged = [...down, ...healthy.filter(({ pin }) => pin?.group.missing)]
+  const peers = damaged.flatMap(({ pin }) => (pin ? [...pin.holders, ...pin.wishes.map(({ by }) => by)] : []))
+  const { away, absent } = probedLosses(groups, sortedPeers(peers), options)
+  const contentsOf = async ({ pin }: GroupState): Promise<Contents | undefined> => {
+    const contents = pin && (await groups.contents(pin, options))
+    return contents === 'lost' ? undefined : contents
+  }
+  const gone = new BlockIndex(random)
+  let areManifestsKnown = true
+  for (const state of damaged) {
+    const contents = await contentsOf(state)
+    areManifestsKnown &&= contents !== undefined
+    const suspects = [...(contents?.missing ?? []), ...(down.includes(state) ? (contents?.live ?? []) : [])]
+    for (const cid of await absent(suspects.map(({ cid }) => cid))) gone.set(cid)
+  }
+  // The caller asks for plaintext, which may have another sealed name than the one that is gone.
+  if (groups.isSealed && (gone.size > 0 || !areManifestsKnown)) return { away, absent }
+  if (areManifestsKnown)
+    return gone.size === 0 ? undefined : { away, absent: async (blocks) => blocks.filter((cid) => gone.has(cid)) }
+  // A manifest was lost with its group: any block that no healthy group lists may have been in it.
+  const held = new BlockIndex(random)
+  for (const state of healthy) for (const { cid } of (await contentsOf(state))?.live ?? []) held.set(cid)
+  return { away, absent: (blocks) => absent(blocks.filter((cid) => !held.has(cid))) }
+}
+
+/** Asks all members for each block. `away` begins with those of `peers` that are away, and gains members that do not answer. */
+export function probedLosses(groups: Groups, peers: Iterable<PeerId>, options: Abortable): Losses {
+  const away = [...new Set(peers)].filter((peer) => groups.isAway(peer))
+  const absent = async (blocks: readonly CID[]): Promise<CID[]> => {
+    const { absent, silent } = await groups.probe(blocks, options)
+    if (absent.length > 0) away.push(...silent.filter((peer) => !away.includes(peer)))
+    return absent
+  }
+  return { away, absent }
+}

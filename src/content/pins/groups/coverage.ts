@@ -1,0 +1,164 @@
+// Makes sure that every block of a folder's state is listed in a group. The author of a change appends its blocks at once.
+// Other machines only check that, and adopt the blocks if the author has not done it after a while. A block that no machine
+// has is listed as missing, so that the state still counts as examined and the loss is on record.
+import type { CID } from 'multiformats/cid'
+import { BlockIndex } from '../../../core/block-index.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { type Kind, walkBlocks } from '../../../core/walk.ts'
+import type { Entry } from '../sealing.ts'
+import { groupLimits } from './limits.ts'
+import type { Append, LiveSet } from './live-set.ts'
+import { entryOf } from './manifest.ts'
+
+export interface Cover extends Omit<Append, 'kind' | 'subject'> {
+  /** `check` appends nothing. `author` appends what is here. `adopt` also fetches the rest, or declares it missing. */
+  role: 'check' | 'author' | 'adopt'
+  /** Fetches single blocks into the store. */
+  fetch: (blocks: CID[]) => Promise<void>
+  /** Machines that probably have the blocks. */
+  sources: readonly PeerId[]
+  /** False once the folder has a newer state: blocks of the old one may have been collected for good reason. */
+  isLatest: () => boolean
+  /** Told of appended blocks that are only in the user's files. */
+  onReferenced?: (key: string, entries: readonly Entry[]) => void
+  /** Runs when all blocks are in groups, before the state counts as covered. */
+  onGrouped?: (() => Promise<void>) | undefined
+}
+
+/** True if all of the state is in groups now; it is then the set's covered state. */
+export async function coverState(set: LiveSet, root: CID, how: Cover): Promise<boolean> {
+  // An author appends the root last.
+  if (how.role === 'check' && !set.groupOf(root)) return false
+  return await new Coverage(set, root, how).run()
+}
+
+class Coverage {
+  readonly #set: LiveSet
+  readonly #root: CID
+  readonly #how: Cover
+  readonly #batches: Record<Kind, { entries: Entry[]; bytes: number }> = {
+    data: { entries: [], bytes: 0 },
+    index: { entries: [], bytes: 0 },
+  }
+  /** In a batch or in `#absent`. */
+  readonly #queued: BlockIndex
+  readonly #missing: BlockIndex
+  readonly #groupBytes: number
+  #absent: { cid: CID; kind: Kind }[] = []
+  /** Some block is in no group. */
+  #hasGap = false
+  /** Some node is in a group and cannot be read now, so nothing below it was checked. */
+  #isBlind = false
+
+  constructor(set: LiveSet, root: CID, how: Cover) {
+    this.#set = set
+    this.#root = root
+    this.#how = how
+    this.#queued = new BlockIndex(set.deps.random)
+    this.#missing = new BlockIndex(set.deps.random)
+    this.#groupBytes = set.deps.groups.bytesMax
+    for (const entries of set.missing.values()) for (const { cid } of entries) this.#missing.set(cid)
+  }
+
+  async run(): Promise<boolean> {
+    const [set, root, { signal }] = [this.#set, this.#root, this.#how]
+    const options = { base: set.covered, fetch: async (nodes: CID[]) => void (await this.#obtain(nodes)), signal }
+    await walkBlocks(set.deps, root, (cid, kind) => this.#visit(cid, kind), options)
+    await this.#adoptAbsent()
+    await this.#flush('data')
+    const rootBytes = set.deps.readable.sizeOf(root)
+    const isRootDue = !this.#hasGap && !set.groupOf(root) && rootBytes !== undefined
+    if (isRootDue) this.#batches.index.entries.push(entryOf(root, rootBytes))
+    await this.#flush('index', isRootDue ? root : undefined)
+    if (this.#hasGap || this.#isBlind || !set.groupOf(root)) return false
+    if (this.#how.onGrouped) await this.#how.onGrouped()
+    await set.setCovered(root)
+    return true
+  }
+
+  #visit(cid: CID, found: Kind | 'unreadable'): Promise<void> | undefined {
+    const { role } = this.#how
+    if (this.#set.groupOf(cid)) {
+      this.#isBlind ||= found === 'unreadable'
+      return undefined
+    }
+    if (this.#queued.has(cid) || cid === this.#root) return undefined
+    if (this.#missing.has(cid) && role !== 'adopt') return undefined
+    const kind = found === 'unreadable' ? 'index' : found
+    const isHere = found !== 'unreadable' && this.#set.deps.readable.has(cid)
+    if (role === 'check' || (!isHere && role === 'author')) {
+      this.#hasGap = true
+      return undefined
+    }
+    this.#queued.set(cid)
+    if (isHere && !this.#missing.has(cid)) return this.#add(cid, kind)
+    this.#absent.push({ cid, kind })
+    return this.#absent.length >= groupLimits.blocksAdopted ? this.#adoptAbsent() : undefined
+  }
+
+  #add(cid: CID, kind: Kind): Promise<void> | undefined {
+    const batch = this.#batches[kind]
+    const sizeBytes = this.#set.deps.readable.sizeOf(cid) ?? 0
+    batch.entries.push(entryOf(cid, sizeBytes))
+    batch.bytes += sizeBytes
+    return batch.entries.length >= groupLimits.blocksMax || batch.bytes >= this.#groupBytes
+      ? this.#flush(kind)
+      : undefined
+  }
+
+  async #flush(kind: Kind, root?: CID): Promise<void> {
+    const { store, sealing } = this.#set.deps
+    const batch = this.#batches[kind].entries
+    this.#batches[kind] = { entries: [], bytes: 0 }
+    let entries = sealing && batch.length > 0 ? await sealing.seal(batch, this.#how) : batch
+    // A file may have changed since it was scanned.
+    this.#hasGap ||= entries.length < batch.length
+    const subject = root && sealing ? (this.#hasGap ? undefined : entries.at(-1)?.cid) : root
+    while (entries.length > 0) {
+      const { key, count } = await this.#set.append('live', entries, { ...this.#how, kind, subject })
+      this.#how.onReferenced?.(
+        key,
+        entries
+          .slice(0, count)
+          .slice(-groupLimits.recentMax)
+          .filter(({ cid }) => !store.has(cid)),
+      )
+      entries = entries.slice(count)
+    }
+  }
+
+  async #adoptAbsent(): Promise<void> {
+    const { readable } = this.#set.deps
+    const absent = this.#absent
+    this.#absent = []
+    if (absent.length === 0) return
+    // A reference to a file that has changed is noticed only when it is read.
+    for (const { cid } of absent) if (readable.has(cid)) await readable.get(cid, this.#how).catch(() => {})
+    const nowhere = await this.#obtain(absent.map(({ cid }) => cid))
+    let lost: Entry[] = []
+    for (const { cid, kind } of absent) {
+      if (readable.has(cid)) {
+        // The links of a node that has only just come have not been followed.
+        this.#isBlind ||= kind === 'index'
+        await this.#add(cid, kind)
+      } else if (this.#missing.has(cid)) continue
+      else if (nowhere.has(cid) && this.#how.isLatest()) lost.push(entryOf(cid, 0))
+      else this.#hasGap = true
+    }
+    const { sealing } = this.#set.deps
+    if (sealing && lost.length > 0) lost = await sealing.placeholders(lost)
+    while (lost.length > 0)
+      lost = lost.slice((await this.#set.append('missing', lost, { ...this.#how, kind: 'index' })).count)
+  }
+
+  /** Fetches those of the blocks that some member has. Returns the ones that no member who is here has. */
+  async #obtain(blocks: CID[]): Promise<ReadonlySet<CID>> {
+    const { groups, readable } = this.#set.deps
+    const { sources, signal, fetch } = this.#how
+    const { absent, isComplete } = await groups.probe(blocks, { first: sources, signal })
+    const nowhere = new Set(absent)
+    const elsewhere = blocks.filter((cid) => !nowhere.has(cid) && !readable.has(cid))
+    if (elsewhere.length > 0) await fetch(elsewhere).catch(() => signal?.throwIfAborted())
+    return isComplete ? nowhere : new Set()
+  }
+}

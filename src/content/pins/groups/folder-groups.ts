@@ -1,0 +1,292 @@
+// Implements `FolderSet`, which documents the methods: what a folder's groups prove about its copies, writes and blocks.
+// grouping.ts is the worker that changes the groups.
+
+import { CID } from 'multiformats/cid'
+import type { Replication } from '../../../api/pins.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import { lazy } from '../../../base/lazy.ts'
+import { chunksOf } from '../../../base/parallel.ts'
+import { Block, codecs, keyOfBlock } from '../../../core/block.ts'
+import { BlockIndex } from '../../../core/block-index.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { walkBlocks } from '../../../core/walk.ts'
+import type {
+  BlockLevels,
+  FolderSet,
+  Listed,
+  OpaqueState,
+  Probed,
+  Proven,
+  ProvenOptions,
+  ReplicatedFolder,
+} from '../folder-set.ts'
+import type { FolderDeps } from '../locks/announcer.ts'
+import { inForce } from '../locks/notices.ts'
+import { copiesOf, type GroupPin } from '../pin.ts'
+import { byOtherHolders } from '../safety/deletion.ts'
+import { type Parts, spreadOf, zonesIn } from '../safety/tolerance.ts'
+import {
+  type GroupState,
+  holdersOf,
+  isDown,
+  isSubject,
+  summarize,
+  withoutCopies,
+  withRecentCopies,
+} from '../safety/verdict.ts'
+import { Grouping } from './grouping.ts'
+import { groupLimits } from './limits.ts'
+import { plainEntries } from './live-index.ts'
+import { LiveSet } from './live-set.ts'
+import { LostFileFinder } from './lost-files.ts'
+import { buildManifest, bytesOf, entryOf, noContents } from './manifest.ts'
+import { RecentCopies } from './recent-copies.ts'
+
+export class FolderGroups extends LiveSet implements FolderSet {
+  readonly worker: Grouping
+  readonly readable: FolderSet['readable']
+  readonly #folder: ReplicatedFolder
+  readonly #deps: FolderDeps
+  readonly #recent: RecentCopies
+  readonly #lostFiles: LostFileFinder
+  readonly #stopListening: () => void
+
+  constructor(folder: ReplicatedFolder, deps: FolderDeps) {
+    super(deps, folder.options.id)
+    this.readable = deps.readable
+    this.#folder = folder
+    this.#deps = deps
+    this.#recent = new RecentCopies(deps.clock)
+    this.worker = new Grouping(folder, deps, this)
+    this.#lostFiles = new LostFileFinder(folder, deps.hooks, this)
+    this.#stopListening = deps.store.onLost(() => {
+      this.#recent.forget()
+      this.worker.noteLoss()
+    })
+  }
+
+  override [Symbol.dispose](): void {
+    this.#stopListening()
+    super[Symbol.dispose]()
+  }
+
+  get isActive(): boolean {
+    return this.worker.isActive
+  }
+
+  get hasNotices(): boolean {
+    return this.records.values().some(({ group }) => inForce(group.locks).length > 0)
+  }
+
+  onCovered(listener: () => void): () => void {
+    return this.worker.covered.add(listener)
+  }
+
+  appendNow(): void {
+    this.worker.appendNow()
+  }
+
+  async load(options: Abortable): Promise<void> {
+    for (const id of this.#folder.ids) this.follow(id)
+    if (!this.worker.isLoaded) await this.refresh(options)
+  }
+
+  async status(options: Abortable): Promise<Replication> {
+    const { state, options: opened } = this.#folder
+    const [{ cid }, { top }] = [state, state.state]
+    const wasCovered = this.covered?.equals(cid) === true
+    const states = await this.states(options)
+    const isWorking = !opened.isView && !opened.isPaused
+    const isCovered =
+      (wasCovered && !this.mayHaveShrunk) || (!isWorking && cid && (await this.#isSubject(states, cid, options)))
+    const { hooks, membership, presence } = this.#deps
+    const summary = summarize(states, hooks.copies(), zonesIn(membership))
+    const { lost, isOutdated } = await this.#lostFiles.find(states, options)
+    const unproven = { ...withoutCopies(summary), ...(lost && { lost }) }
+    if (lost?.files) return { ...unproven, state: 'unavailable' }
+    // The losses must be those of the same state.
+    const isProven = isCovered && !isOutdated && (!lost || cid === state.cid)
+    const why = opened.isPaused ? 'it is paused here, and its last changes have no copies' : this.worker.failure
+    if (!isProven && why !== undefined) return { ...unproven, state: 'waiting', why, cause: 'failing' }
+    const verdict = isProven ? { ...summary, ...(lost && { lost }) } : unproven
+    const recent = lost
+      ? undefined
+      : this.#recent.of(top?.names)?.map((some) => some.filter((peer) => presence.seesPeer(peer)))
+    return recent ? withRecentCopies(verdict, states, recent) : verdict
+  }
+
+  noteStaged({ top: next }: OpaqueState, stagers: Parts): void {
+    const [{ cid }, { top }] = [this.#folder.state, this.#folder.state.state]
+    const isCovered = this.covered?.equals(cid) && this.isCurrent && !this.mayHaveShrunk
+    const recorded = isCovered ? this.#listing().map(([, { proven = [] }]) => proven) : []
+    const recent = this.#recent.of(top?.names) ?? []
+    const before = spreadOf(recorded) > spreadOf(recent) ? recorded : recent
+    if (next && (!top || before.length > 0)) this.#recent.note(next.names, [...before, ...stagers])
+  }
+
+  /** The groups that list any block. */
+  #listing(): [string, GroupPin][] {
+    return [...this.records].filter(([, { group }]) => group.blocks > 0)
+  }
+
+  async #isSubject(states: readonly GroupState[], root: CID, options: Abortable): Promise<boolean> {
+    const [names = [root]] = (await this.deps.sealing?.namesOf([root], options)) ?? []
+    return names.some((name) => isSubject(states, name))
+  }
+
+  async isProvenElsewhere(needed?: number): Promise<boolean> {
+    const { self, readable, groups } = this.deps
+    const isHolder = this.#folder.state.roots.keeps === 'all'
+    const states = (await this.states({})).filter(({ pin }) => pin?.group.blocks !== 0)
+    const cases = states.map((state) => ({ ...byOtherHolders(state, self, isHolder), ...(needed && { needed }) }))
+    const isHeld = await groups.areJustified(cases)
+    return isHeld && this.worker.isLoaded && !this.mayHaveShrunk && !this.ungrouped().some((cid) => readable.has(cid))
+  }
+
+  async survey(options: Abortable): ReturnType<FolderSet['survey']> {
+    const wasCovered = this.covered?.equals(this.#folder.state.cid) === true
+    for (const id of this.#folder.ids) this.follow(id)
+    await this.refresh(options)
+    const states = await this.states(options)
+    return { states, isComplete: wasCovered && !this.mayHaveShrunk && !states.some(({ pin }) => pin?.group.missing) }
+  }
+
+  async levels(all: readonly (GroupState & { level: number })[], { signal }: Abortable): Promise<BlockLevels> {
+    const { groups, sealing, readable, random } = this.deps
+    const [listed, heldSealed] = [new BlockIndex(random), new BlockIndex(random)]
+    let isComplete = true
+    for (const { pin, level } of all.toSorted((a, b) => b.level - a.level)) {
+      const contents = pin && (await groups.contents(pin, { signal }))
+      isComplete &&= typeof contents === 'object'
+      for (const entry of typeof contents === 'object' ? contents.live : []) {
+        const plain = sealing?.plainOf(entry)
+        listed.set(plain ?? entry.cid, level)
+        if (plain && level > 0 && readable.has(entry.cid)) heldSealed.set(plain)
+      }
+    }
+    return { levelOf: (cid) => listed.get(cid), isHere: (cid) => readable.has(cid) || heldSealed.has(cid), isComplete }
+  }
+
+  async keepUnproven(options: Abortable): ReturnType<FolderSet['keepUnproven']> {
+    const blocks: Awaited<ReturnType<FolderSet['keepUnproven']>> = []
+    await this.sync(options)
+    for (const state of await this.states(options)) {
+      if (holdersOf(state).length > 0 || state.report?.absent?.length) continue
+      await this.deps.local.markPending(state.key)
+      const { live = [] } = (await this.contents(state.key, options)) ?? {}
+      for (const { cid, sizeBytes } of plainEntries(this.deps, live) ?? []) blocks.push({ cid, sizeBytes })
+    }
+    return blocks
+  }
+
+  probe(blocks: readonly CID[], options: Abortable): Promise<Probed> {
+    return this.deps.groups.probe(blocks, options)
+  }
+
+  async blocksOf(contents: readonly CID[], options: Abortable): Promise<CID[]> {
+    const blocks: CID[] = []
+    for (const root of contents) await walkBlocks(this.deps, root, (cid) => void blocks.push(cid), options)
+    return blocks
+  }
+
+  async list(
+    given: readonly (CID | Block)[],
+    inlineMax: { bytes: number; blocks: number },
+    options: Abortable,
+  ): Promise<Listed | undefined> {
+    const { readable, sealing, random } = this.deps
+    const blocks = given.map((one) => (one instanceof Block ? one : { cid: one, bytes: undefined }))
+    const plain = blocks.map(({ cid, bytes }) => entryOf(cid, bytes?.byteLength ?? readable.sizeOf(cid) ?? 0))
+    const entries = (await sealing?.seal(plain, options)) ?? plain
+    if (entries.length < plain.length) return undefined
+    // Equal content that is written twice must not be released with its first commit.
+    const basis = random.bytes(8)
+    const built = chunksOf(entries, groupLimits.blocksMax).map((live) =>
+      buildManifest({ ...noContents, live }, basis, this.isSealed),
+    )
+    const nodes = built.flatMap(({ blocks }) => blocks)
+    const sizeBytes = bytesOf(entries)
+    const isSmall = sizeBytes <= inlineMax.bytes && entries.length <= inlineMax.blocks
+    const read = async ({ cid }: { cid: CID }, at: number): Promise<Listed['blocks'][number]> => ({
+      cid,
+      bytes: (sealing ? undefined : blocks[at]!.bytes) ?? (await readable.unverified(cid)),
+    })
+    const pushed = isSmall ? [...(await Promise.all(entries.map(read))), ...nodes] : []
+    const last = (this.isSealed ? entries : blocks).at(-1)!.cid
+    return { manifests: built.map(({ root }) => root), blocks: pushed, last, sizeBytes, nodes }
+  }
+
+  async stateIn(manifest: CID, options: Abortable): Promise<CID | undefined> {
+    const { groups } = this.deps
+    if ((await this.probe([manifest], options)).absent.length > 0) return undefined
+    const contents = await groups.contents({ cid: manifest.toString(), holders: groups.here() }, options)
+    const last = typeof contents === 'object' ? contents.live.at(-1)?.cid : undefined
+    return last && (this.isSealed ? last : CID.createV1(codecs.dagCbor, last.multihash))
+  }
+
+  async heldStates(options: Abortable): Promise<CID[]> {
+    const { groups } = this.deps
+    await this.load(options)
+    const states: CID[] = []
+    for (const [key, pin] of [...this.records].filter(([, { group }]) => group.kind === 'index'))
+      for (const { subject } of (await groups.heldRevisions(key, pin, options)).revisions) {
+        if (!subject || (await groups.probe([subject], options)).absent.length > 0) continue
+        const state = await this.stateOf(subject, [], options).catch(() => void options.signal?.throwIfAborted())
+        if (state) states.push(state)
+      }
+    return states
+  }
+
+  async recognize(blocks: readonly Block[], options: Abortable): Promise<void> {
+    await this.deps.sealing?.seal(
+      blocks.map(({ cid, bytes }) => entryOf(cid, bytes.byteLength)),
+      options,
+    )
+  }
+
+  holders(): Set<PeerId> {
+    return new Set(this.records.values().flatMap(({ holders }) => holders))
+  }
+
+  async provenBy(
+    count: number,
+    { top }: OpaqueState,
+    { voters, ...options }: ProvenOptions,
+  ): Promise<Proven | undefined> {
+    const { groups, sealing } = this.deps
+    if (!this.isCurrent) return undefined
+    const listing = this.#listing()
+    const isEnough = (pin: GroupPin | undefined, provers: readonly PeerId[]): boolean =>
+      provers.length >= count &&
+      (!voters || !pin || provers.some((peer) => voters.has(peer)) || provers.length >= copiesOf(pin))
+    const unproven = listing.filter(([, pin]) => !isEnough(pin, pin.proven ?? []))
+    const states = await groups.states(new Map(unproven), options)
+    const weak = states.filter((one) => !isEnough(one.pin, holdersOf(one)))
+    const provers = new Map(listing.map(([key, { proven = [] }]) => [key, proven]))
+    for (const state of states) provers.set(state.key, holdersOf(state))
+    const { covered } = this
+    if (!covered) return undefined
+    const isNewest = top?.names.equals(this.#folder.state.state.top?.names)
+    if (top && isNewest && !this.mayHaveShrunk) this.#recent.note(top.names, [...provers.values()])
+    const weakIndex = weak.filter(({ pin }) => pin?.group.kind !== 'data')
+    // Waiting does not help a group that no machine has. The root is in no group while the index is being built again.
+    const isReady = weakIndex.every((one) => one.report && isDown(one)) && this.groupOf(covered) !== undefined
+    const missing = new Set(this.ungrouped().map(keyOfBlock))
+    // The record may count machines that have gone away since.
+    const unconfirmed = lazy(async () => {
+      const cases = Array.from(provers, ([key, provers]) => ({ key, provers, needed: count }))
+      const confirmed = new Set((await groups.justified(cases, options)).map(({ key }) => key))
+      return new Set([...provers.keys().filter((key) => !confirmed.has(key)), ...weak.map(({ key }) => key)])
+    })
+    const replaces = async (manifest: CID): Promise<boolean> => {
+      if (!isReady) return false
+      const keys = await unconfirmed()
+      if (keys.size + missing.size === 0) return true
+      const contents = await groups.contents({ cid: manifest.toString(), holders: groups.here() }, options)
+      if (typeof contents !== 'object') return false
+      const blocks = contents.live.flatMap((entry) => (sealing ? (sealing.plainOf(entry) ?? []) : entry.cid))
+      return blocks.every((cid) => !keys.has(this.groupOf(cid) ?? '') && !missing.has(keyOfBlock(cid)))
+    }
+    return { hasMap: weakIndex.length === 0, replaces }
+  }
+}

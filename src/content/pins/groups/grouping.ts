@@ -1,0 +1,310 @@
+// Keeps a folder's groups in step with its state on this machine: after each change, all blocks of the new state are looked
+// up in the groups, and this machine appends those that it wrote. It also keeps its own role in their placement up to date.
+
+import type { CID } from 'multiformats/cid'
+import { sentenceOf } from '../../../base/errors.ts'
+import { Listeners } from '../../../base/listeners.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
+import type { RingMember } from '../../../core/member.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Keeps, OpaqueState, ReplicatedFolder } from '../folder-set.ts'
+import type { FolderDeps } from '../locks/announcer.ts'
+import type { GroupPin } from '../pin.ts'
+import type { Entry } from '../sealing.ts'
+import { type Cover, coverState } from './coverage.ts'
+import { groupLimits, groupTimes } from './limits.ts'
+import type { LiveSet } from './live-set.ts'
+import { declareMissing, keepUnproven } from './maintenance.ts'
+import { type Role, roleChange, withPlacement } from './placement.ts'
+import { type Placement, sortedPeers } from './record.ts'
+import { Upkeep } from './upkeep.ts'
+
+const roles: Record<Keeps, Role> = { all: 'preferred', files: 'excluded', nothing: 'ordinary' }
+
+export class Grouping extends WakeableWorker {
+  readonly name: string
+  /** Told when a state has been found completely in groups. */
+  readonly covered: Listeners<void>
+  readonly #folder: ReplicatedFolder
+  readonly #deps: FolderDeps
+  readonly #set: LiveSet
+  readonly #upkeep: Upkeep
+  /** The value of `state.authored` when the state was last covered. */
+  #authored = 0
+  /** Monotonic times since when the state has not been covered, and since when no other machine has appended. */
+  #uncovered: { sinceMs: number; quietMs: number; isUrgent?: boolean } | undefined
+  #appendedAtMs = Number.NEGATIVE_INFINITY
+  #refreshedAtMs = Number.NEGATIVE_INFINITY
+  /** The store has lost a block. The manifests are read again, and the state too unless this machine repairs it as a holder. */
+  #isDamaged = false
+  /** A state that this machine groups in place of its author. */
+  #standsInFor: CID | undefined
+  #isAdapted = false
+  /** The conversion of a folder that is held whole waits for its holders. */
+  #isDeferred: boolean
+  /** Until then, writes of the last process may be ungrouped. */
+  #hasCovered = false
+  /** Newly appended blocks that are only in the user's files. */
+  #recent: { key: string; entry: Entry }[] = []
+  /** Why the last step failed. */
+  failure: string | undefined
+
+  constructor(folder: ReplicatedFolder, deps: FolderDeps, set: LiveSet) {
+    super()
+    this.name = `groups of folder ${folder.options.name}`
+    this.#folder = folder
+    this.#deps = deps
+    this.#set = set
+    this.#isDeferred = folder.state.roots.whole !== undefined
+    this.covered = new Listeners(deps.log, 'the groups of a folder')
+    this.#upkeep = new Upkeep(folder, deps, set)
+    folder.state.onChange(() => this.wake())
+    set.onChange = () => {
+      if (this.#uncovered) this.#uncovered.quietMs = deps.clock.monotonicMs()
+      this.wake()
+    }
+  }
+
+  get isActive(): boolean {
+    if (this.#set.isSealed) return true
+    const isUpgraded = this.#deps.upgrades.pending().length === 0
+    return (isUpgraded && !this.#isDeferred) || this.#set.records.size > 0 || this.#folder.state.roots.keeps !== 'all'
+  }
+
+  /** True once all records have been read. */
+  get isLoaded(): boolean {
+    return Number.isFinite(this.#refreshedAtMs)
+  }
+
+  get #isSettled(): boolean {
+    return (
+      this.isActive &&
+      this.isLoaded &&
+      !this.#uncovered &&
+      this.#set.isCurrent &&
+      this.#upkeep.isSettled(this.#rank() === 0)
+    )
+  }
+
+  appendNow(): void {
+    this.#standsInFor = this.#folder.state.cid
+    this.wake()
+  }
+
+  noteLoss(): void {
+    this.#isDamaged = true
+    this.wake()
+  }
+
+  status(): string {
+    if (!this.isActive) return 'waits until all members are upgraded, and the holders of the folder are here'
+    return (
+      this.failure ??
+      (this.#uncovered ? 'new blocks are being grouped' : `all blocks are in ${this.#set.records.size} groups`)
+    )
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    try {
+      const delayMs = this.#folder.isKnown ? await this.#work(signal) : groupTimes.appendEveryMs
+      this.failure = undefined
+      return whileActive(delayMs, { unless: !this.#isSettled })
+    } catch (error) {
+      this.failure = sentenceOf(error)
+      throw error
+    }
+  }
+
+  /** Returns when to go on. */
+  async #work(signal: AbortSignal): Promise<number> {
+    const { state, ids } = this.#folder
+    const { clock } = this.#deps
+    for (const id of ids) this.#set.follow(id)
+    if (!this.isLoaded) await this.#folder.refresh(signal)
+    if (clock.monotonicMs() - this.#refreshedAtMs >= groupTimes.alignMs) await this.#refresh(signal)
+    this.#isDeferred = await this.#awaitsHolder(signal)
+    if (!this.isActive) return groupTimes.appendEveryMs
+    if (!this.#isAdapted) await state.adapt({ signal })
+    this.#isAdapted = true
+    if (this.#isDamaged) await this.#set.invalidate({ manifestsOnly: state.roots.keeps === 'all' })
+    this.#isDamaged = false
+    await this.#set.sync({ signal })
+    await this.#align(signal)
+    if (this.#folder.access !== 'write')
+      return (await this.#cover({ isAuthor: false, isRecovering: false }, signal)) ?? groupTimes.maintainMs
+    await this.#dropDestroyed(signal)
+    const isRecovering = await this.#upkeep.recover(signal)
+    // Between changes, because the root of a write is kept before its state is.
+    const written = state.roots.written().size > 0 ? await state.between(async () => state.roots.written()) : new Map()
+    const coverMs = await this.#cover({ isAuthor: written.size > 0 && !this.#hasCovered, isRecovering }, signal)
+    this.#hasCovered ||= coverMs === undefined
+    if (coverMs === undefined && written.size > 0 && this.#set.isCurrent) {
+      await keepUnproven(this.#set, written.values(), { signal })
+      await state.roots.releaseWritten([...written.keys()])
+    }
+    const upkeepMs = await this.#upkeep.step({ isKeeper: this.#rank() === 0, signal })
+    return Math.min(coverMs ?? upkeepMs, upkeepMs, this.#set.isCurrent ? upkeepMs : groupTimes.adoptMs)
+  }
+
+  /** A holder that is away could not prove the first groups, and a spare member would fetch the whole folder in its place. */
+  async #awaitsHolder(signal: AbortSignal): Promise<boolean> {
+    const { membership, upgrades, groups } = this.#deps
+    const { others, state } = this.#folder
+    if (this.#set.records.size > 0 || !state.roots.whole || this.#set.isSealed) return false
+    if (upgrades.pending().length > 0) return true
+    const having = [
+      ...others.flatMap(({ peer, isWhole }) => (isWhole ? [peer] : [])),
+      ...(await this.#upkeep.legacyHolders(signal)),
+    ]
+    const isSpare = ({ peer, capacity }: RingMember): boolean =>
+      capacity > 0 && peer !== membership.self && !having.includes(peer)
+    return having.some((peer) => groups.isAwaited(peer)) && membership.view().members.some(isSpare)
+  }
+
+  async #refresh(signal: AbortSignal): Promise<void> {
+    await this.#set.refresh({ signal })
+    this.#refreshedAtMs = this.#deps.clock.monotonicMs()
+  }
+
+  /** Undefined if the state is covered now; otherwise when to try again. */
+  async #cover(
+    { isAuthor, isRecovering }: { isAuthor: boolean; isRecovering: boolean },
+    signal: AbortSignal,
+  ): Promise<number | undefined> {
+    const { clock } = this.#deps
+    const { cid, state, authored } = this.#folder.state
+    const before = this.#set.covered
+    if (!cid || before?.equals(cid)) {
+      this.#uncovered = undefined
+      return undefined
+    }
+    const nowMs = clock.monotonicMs()
+    const isDelayed = this.#folder.delaysGroups && before !== undefined
+    this.#uncovered ??= { sinceMs: nowMs, quietMs: nowMs }
+    const patienceMs = groupTimes.adoptMs * (1 + this.#rank())
+    const adoptAtMs = Math.min(
+      this.#uncovered.quietMs + patienceMs,
+      this.#uncovered.sinceMs + groupTimes.adoptMostMs + patienceMs,
+    )
+    const isOwn = authored > this.#authored
+    const isAlone = this.#folder.others.length === 0
+    const isDue = isRecovering || nowMs >= adoptAtMs
+    const role =
+      this.#folder.access !== 'write' || isDelayed
+        ? 'check'
+        : isDue
+          ? 'adopt'
+          : isOwn || isAuthor || isAlone || cid === this.#standsInFor
+            ? 'author'
+            : 'check'
+    // A later commit does not take the urgency from an earlier change.
+    this.#uncovered.isUrgent ||= !this.#folder.state.isCommitted || this.#set.isSealed
+    const { isUrgent } = this.#uncovered
+    const pauseMs = this.#appendedAtMs + (isUrgent ? groupTimes.appendEveryMs : groupTimes.appendStagedMs) - nowMs
+    if (role !== 'check' && pauseMs > 0) return pauseMs
+    if (role === 'adopt') {
+      await this.#refresh(signal)
+      await this.#set.sync({ signal })
+    }
+    if (role !== 'check') this.#appendedAtMs = nowMs
+    if (await coverState(this.#set, cid, this.#coverOf(cid, state, role, signal))) {
+      this.#uncovered = undefined
+      this.#authored = authored
+      this.covered.tell()
+      await this.#upkeep.covered(state, before, isOwn, signal)
+      return undefined
+    }
+    if (isDelayed) {
+      // The patience with the author begins at the checkpoint, which wakes this worker.
+      this.#uncovered = undefined
+      return groupTimes.maintainMs
+    }
+    if (this.#folder.access !== 'write') return groupTimes.adoptMs
+    if (role !== 'adopt') return Math.max(1, adoptAtMs - clock.monotonicMs())
+    // What could not be adopted now is tried again less and less often.
+    const waitMs = Math.min(groupTimes.adoptMostMs, (clock.monotonicMs() - this.#uncovered.sinceMs) / 2)
+    this.#uncovered.quietMs = clock.monotonicMs() + waitMs - patienceMs
+    return Math.max(groupTimes.appendEveryMs, waitMs)
+  }
+
+  #coverOf(cid: CID, state: OpaqueState, role: Cover['role'], signal: AbortSignal): Cover {
+    const { options, others, state: shared } = this.#folder
+    const announces = this.#folder.access === 'write' && this.#deps.hooks.locks.mayHave(state)
+    const announce = (): Promise<void> =>
+      this.#upkeep.locks.announce(cid, state, { isAuthor: role !== 'check', signal })
+    return {
+      onGrouped: announces ? announce : undefined,
+      role,
+      signal,
+      label: options.name,
+      basis: this.#deps.hooks.basisOf(state),
+      sources: others.map(({ peer }) => peer),
+      fetch: (blocks) => shared.bringAll(blocks, { linksOf: () => [], signal }),
+      isLatest: () => shared.cid === cid,
+      placement: (holding) => this.#placement(holding, signal),
+      onReferenced: (key, entries) => {
+        this.#recent = [...this.#recent, ...entries.map((entry) => ({ key, entry }))].slice(-groupLimits.recentMax)
+      },
+    }
+  }
+
+  async #placement(holding: ReadonlySet<PeerId>, signal: AbortSignal): Promise<Placement> {
+    const { options, others, state } = this.#folder
+    const { membership, groups, hooks } = this.#deps
+    const machines = [{ peer: membership.self, keeps: state.roots.keeps }, ...others]
+    const withRole = (role: Role): PeerId[] =>
+      sortedPeers(machines.flatMap(({ peer, keeps = 'all' }) => (roles[keeps] === role ? [peer] : [])))
+    const [preferred, excluded] = [withRole('preferred'), withRole('excluded')]
+    const setBytes = sizeOf(state.state)
+    const having = new Set(holding.size > 0 ? holding : await this.#upkeep.legacyHolders(signal))
+    const content = { setBytes, copies: Math.max(0, hooks.copies() - preferred.length), holding: having }
+    const places = await groups.places({ ...content, except: [...preferred, ...excluded] }, { signal })
+    return { stamp: 0, series: options.id, setBytes, ...places, preferred, excluded, copies: hooks.copies() }
+  }
+
+  /** Each machine sets its own role. The first also sets the number of copies, and the size that decides about metadata. */
+  async #align(signal: AbortSignal): Promise<void> {
+    const { membership, groups, hooks } = this.#deps
+    const { roots, state } = this.#folder.state
+    const isKeeper = this.#rank() === 0 && this.#folder.access === 'write'
+    const setBytes = sizeOf(state)
+    const change = (pin: GroupPin): GroupPin => {
+      const { kind, placement } = pin.group
+      const hasGrown = kind === 'index' && setBytes > 1.25 * placement.setBytes + groups.bytesMax
+      const role = roleChange(placement, membership.self, roles[roots.keeps])
+      return withPlacement(pin, { ...role, ...(isKeeper && { copies: hooks.copies(), ...(hasGrown && { setBytes }) }) })
+    }
+    for (const [key, known] of [...this.#set.records]) {
+      if (change(known) === known) continue
+      const pin = await groups.update(key, (now) => change((now as GroupPin | undefined) ?? known), {
+        signal,
+      })
+      if (pin) this.#set.note(key, pin as GroupPin)
+    }
+  }
+
+  /** An edit destroys the bytes of a lean file. If no holder has fetched them by then, all would wait for them in vain. */
+  async #dropDestroyed(signal: AbortSignal): Promise<void> {
+    const { local, readable } = this.#deps
+    const { gone = [], here = [] } = Object.groupBy(
+      this.#recent.filter(({ key }) => local.get(key)?.isPending),
+      ({ entry }) => (readable.has(entry.cid) ? 'here' : 'gone'),
+    )
+    for (const [key, some] of Map.groupBy(gone, ({ key }) => key))
+      await declareMissing(this.#set, key, { suspects: some.map(({ entry }) => entry), signal })
+    this.#recent = here
+  }
+
+  /** This machine's place among those that are here and work on the folder; machines with all of it come first. */
+  #rank(): number {
+    const { membership, presence } = this.#deps
+    const order = (peer: PeerId, keeps: Keeps = 'all'): string => `${Number(keeps !== 'all')} ${peer}`
+    const own = order(membership.self, this.#folder.state.roots.keeps)
+    const working = this.#folder.others.filter(
+      ({ peer, keeps, trouble, grouped }) => keeps && !trouble && grouped !== null && presence.awayMs(peer) === 0,
+    )
+    return working.filter(({ peer, keeps }) => order(peer, keeps) < own).length
+  }
+}
+
+const sizeOf = ({ top, bucket }: OpaqueState): number => Math.max(top?.bytes ?? 0, bucket?.bytes ?? 0)

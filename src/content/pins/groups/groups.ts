@@ -1,0 +1,339 @@
+// The groups of the cluster as any member reaches them: their records, their drivers' reports, their manifests, and which
+// members have a block. Pins (pin-sets.ts) and folders (live-set.ts) are built on this.
+
+import { CID } from 'multiformats/cid'
+import { equals } from 'uint8arrays/equals'
+import { type Abortable, withDeadline } from '../../../base/abort.ts'
+import { codeOf } from '../../../base/errors.ts'
+import { chunksOf, eachOf } from '../../../base/parallel.ts'
+import type { Block } from '../../../core/block.ts'
+import { isSealed } from '../../../core/block.ts'
+import { limits } from '../../../core/limits.ts'
+import type { RingMember } from '../../../core/member.ts'
+import type { PeerId, PeerInfo } from '../../../core/peer.ts'
+import type { BlockReader, Lease } from '../../../core/ports.ts'
+import type { Context } from '../context.ts'
+import type { Coordinator } from '../coordinator/coordinator.ts'
+import { askCoordinators } from '../coordinator/reports.ts'
+import { PinsError } from '../errors.ts'
+import type { Probed } from '../folder-set.ts'
+import { prefixOfSet } from '../group-keys.ts'
+import type { HeldRevision } from '../messages.ts'
+import { decodePinOf, encodePin, type GroupPin, isGroup, mergePins, type Pin, pinOf } from '../pin.ts'
+import type { PinRecord, PinRecords, PinsSettings } from '../ports.ts'
+import { anySample, askForProof } from '../proof.ts'
+import { isJustified, type Justification } from '../safety/deletion.ts'
+import type { GroupState } from '../safety/verdict.ts'
+import type { Sealing } from '../sealing.ts'
+import { groupLimits, groupTimes } from './limits.ts'
+import { type Contents, readManifest } from './manifest.ts'
+import { groupBytesOf, initialPlaces } from './placement.ts'
+import { compareRevisions, type Placement } from './record.ts'
+
+export type GroupsContext = Context & { groups: Groups }
+
+interface GroupsDeps extends Context {
+  coordinator: Coordinator
+  /** Has this peer compare its copies of these groups with their records now. */
+  release: (keys: string[]) => void
+  sealing?: Sealing
+}
+
+export class Groups {
+  readonly #deps: GroupsDeps
+  readonly #fixedBytes: number | undefined
+
+  constructor(deps: GroupsDeps, { groupBytes }: Pick<PinsSettings, 'groupBytes'> = {}) {
+    this.#deps = deps
+    this.#fixedBytes = groupBytes
+  }
+
+  /** The same, except that `probe` takes the plaintext CIDs of a private folder, and asks for their sealed names. */
+  sealed(sealing: Sealing): Groups {
+    return new Groups({ ...this.#deps, sealing }, { groupBytes: this.#fixedBytes })
+  }
+
+  get isSealed(): boolean {
+    return this.#deps.sealing !== undefined
+  }
+
+  /** The size up to which a group is filled. */
+  get bytesMax(): number {
+    return this.#fixedBytes ?? groupBytesOf(this.#deps.membership.view())
+  }
+
+  /** All groups of a set whose records can be reached, ended ones included. */
+  async list(
+    set: string,
+    { signal, unreached }: Abortable & { unreached?: Set<PeerId> } = {},
+  ): Promise<Map<string, GroupPin>> {
+    const found = new Map<string, GroupPin>()
+    for (let after: string | undefined = prefixOfSet(set); after !== undefined; ) {
+      const page: Awaited<ReturnType<PinRecords['list']>> = await this.#deps.records.list(prefixOfSet(set), {
+        after,
+        signal,
+      })
+      for (const record of page.entries) {
+        const pin = pinOf(record)
+        if (isGroup(pin)) found.set(record.key, pin)
+      }
+      for (const peer of page.unreached) unreached?.add(peer)
+      after = page.next
+    }
+    return found
+  }
+
+  watch(set: string, listener: (key: string, pin: GroupPin) => void): () => void {
+    return this.#deps.records.watch(prefixOfSet(set), (record) => {
+      const pin = pinOf(record)
+      if (isGroup(pin)) listener(record.key, pin)
+    })
+  }
+
+  /** Reads a record before a write. A peer that reaches nobody writes beside what others have; the values are merged when they meet. */
+  read(key: string, options: Abortable): Promise<PinRecord> {
+    return this.#deps.records.get(key, options).catch((error: unknown) => {
+      if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
+      return { key, siblings: [], context: 'none' }
+    })
+  }
+
+  /** Reads, changes and writes a record. Nothing is written if nothing changes. Returns the record as it is now. */
+  async update(
+    key: string,
+    change: (pin: Pin | undefined) => Pin | undefined,
+    { signal }: Abortable = {},
+  ): Promise<Pin | undefined> {
+    const { records } = this.#deps
+    const record = await this.read(key, { signal })
+    const before = pinOf(record)
+    const after = change(before)
+    if (!after || (before && equals(encodePin(before), encodePin(after)))) return before
+    await records.put(key, encodePin(after), { context: record.context, signal })
+    if (after.wishes.length === 0) this.#deps.release([key])
+    return after
+  }
+
+  /** Adds what this peer knows of a group to its record. `change` is applied to the result. */
+  async publish(
+    key: string,
+    ours: GroupPin,
+    { change = (pin) => pin, ...options }: Abortable & { change?: (pin: GroupPin) => GroupPin } = {},
+  ): Promise<GroupPin> {
+    const merge = (pin: Pin | undefined): Pin =>
+      change(pin ? ({ ...mergePins(pin, ours), holders: pin.holders } as GroupPin) : ours)
+    return (await this.update(key, merge, options)) as GroupPin
+  }
+
+  /** Changes those of the groups that exist. */
+  async updateAll(keys: Iterable<string>, change: (pin: GroupPin) => Pin, options: Abortable = {}): Promise<void> {
+    await eachOf(keys, groupLimits.writesAtOnce, (key) =>
+      this.update(key, (pin) => (isGroup(pin) ? change(pin) : undefined), options),
+    )
+  }
+
+  /** Asks their drivers. A report on an earlier revision than the known one is not used. */
+  async states(known: ReadonlyMap<string, GroupPin | undefined>, options: Abortable = {}): Promise<GroupState[]> {
+    const reports = await askCoordinators(this.#deps, known.keys(), options)
+    return Array.from(known, ([key, ours]): GroupState => {
+      const report = reports.get(key)
+      const theirs = report && (decodePinOf(key, report.pin) as GroupPin)
+      if (!theirs) return { key, pin: ours, report: undefined }
+      if (ours && compareRevisions(ours, theirs) > 0) return { key, pin: ours, report: undefined, isBehind: true }
+      return { key, pin: theirs, report }
+    })
+  }
+
+  /** Those of the deletions that are justified now. Each machine that one of them relies on is asked once whether it is here. */
+  async justified<T extends Justification>(cases: readonly T[], { signal }: Abortable = {}): Promise<T[]> {
+    const { presence, peers, clock } = this.#deps
+    const here = new Set(cases.flatMap(({ provers }) => provers).filter((peer) => presence.seesPeer(peer)))
+    const promising = cases.filter((one) => isJustified(one, here))
+    const answering = new Set<PeerId>()
+    const askOne = async (peer: PeerId): Promise<void> => {
+      const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal })
+      const asking = withDeadline(clock, groupTimes.probeMs, `asking ${peer} before a deletion`, ask, { signal })
+      if ((await asking.catch(() => undefined))?.isDamaged === false) answering.add(peer)
+    }
+    await Promise.all([...here.intersection(new Set(promising.flatMap(({ provers }) => provers)))].map(askOne))
+    signal?.throwIfAborted()
+    return promising.filter((one) => isJustified(one, answering))
+  }
+
+  /** True if there are cases, and all are justified now. */
+  async areJustified(cases: readonly Justification[], options: Abortable = {}): Promise<boolean> {
+    const isPromising = cases.length > 0 && cases.every((one) => isJustified(one, new Set(one.provers)))
+    return isPromising && (await this.justified(cases, options)).length === cases.length
+  }
+
+  /** True if a member passes an audit of random blocks below a root now. For content that no group lists. */
+  async proves(peer: PeerId, root: CID, { signal }: Abortable): Promise<boolean> {
+    const samples = Array.from({ length: limits.pinsAudited }, () => anySample(this.#deps, root, [peer], signal))
+    return (await askForProof(this.#deps, peer, await Promise.all(samples), signal)) === 'proven'
+  }
+
+  /** Asks this peer, then the members in `first`, then all others that are here, until each block is found. */
+  async probe(blocks: readonly CID[], options: Abortable & { first?: readonly PeerId[] } = {}): Promise<Probed> {
+    const { sealing } = this.#deps
+    if (!sealing || blocks.every(isSealed)) return await this.#probe(blocks, options)
+    const elsewhere = blocks.filter((cid) => !sealing.store.readable.has(cid))
+    const found = await sealing.namesOf(
+      elsewhere.filter((cid) => !isSealed(cid)),
+      options,
+    )
+    const names = elsewhere.map((cid) => (isSealed(cid) ? [cid] : found.shift()!))
+    const probed = await this.#probe(names.flat(), options)
+    const absent = new Set(probed.absent)
+    return { ...probed, absent: elsewhere.filter((_, at) => names[at]!.every((name) => absent.has(name))) }
+  }
+
+  async #probe(
+    blocks: readonly CID[],
+    { first = [], signal }: Abortable & { first?: readonly PeerId[] } = {},
+  ): Promise<Probed> {
+    const { membership, presence, peers, readable, clock } = this.#deps
+    let absent = blocks.filter((cid) => !readable.has(cid))
+    const silent = new Set<PeerId>()
+    const members = new Set([...first, ...membership.members().map(({ peer }) => peer)])
+    for (const peer of members) {
+      if (peer === membership.self || !presence.seesPeer(peer)) continue
+      const left: CID[] = []
+      for (const some of chunksOf(absent, groupLimits.blocksProbed)) {
+        const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'has', blocks: some }, 'has', { signal })
+        const answer = await withDeadline(clock, groupTimes.probeMs, `asking ${peer} for blocks`, ask, {
+          signal,
+        }).catch(() => undefined)
+        signal?.throwIfAborted()
+        if (!answer) silent.add(peer)
+        left.push(...some.filter((_, at) => answer?.present[at] !== 1))
+      }
+      absent = left
+    }
+    return { absent, isComplete: silent.size === 0 || absent.length === 0, silent: [...silent] }
+  }
+
+  /** Runs work that reads a group's manifest, from the store or from others. Undefined if nobody has its root. */
+  async withManifest<T>(
+    pin: GroupPin,
+    work: (reader: BlockReader, root: CID) => Promise<T>,
+    { lease, signal }: Abortable & { lease?: Lease } = {},
+  ): Promise<T | undefined> {
+    const root = CID.parse(pin.cid)
+    const first = [...pin.wishes.map(({ by }) => by), ...pin.holders]
+    // A fetch would search for half a minute.
+    if ((await this.probe([root], { first, signal })).absent.length > 0) return undefined
+    await using session = this.#deps.fetcher.session(root, lease, {
+      hints: this.reachable(first),
+      patienceMs: groupTimes.probeMs,
+      signal,
+    })
+    return await work(session, root)
+  }
+
+  /** True if every member that is here has answered, and together they lack some node of a group's manifest. */
+  async isManifestLost(pin: GroupPin, options: Abortable = {}): Promise<boolean> {
+    return (await this.contents(pin, options)) === 'lost'
+  }
+
+  /** A group's manifest. It never waits for a node that no member has; `lost` if all that are here have said so. */
+  async contents(
+    pin: Pick<GroupPin, 'cid' | 'holders'>,
+    options: Abortable = {},
+  ): Promise<(Contents & { basis: Uint8Array }) | 'lost' | undefined> {
+    const root = CID.parse(pin.cid)
+    await using session = this.#deps.fetcher.session(root, undefined, {
+      ...options,
+      hints: this.reachable(pin.holders),
+    })
+    let isLost = false
+    const get = async (cid: CID): Promise<Block> => {
+      const { absent, isComplete } = await this.probe([cid], { ...options, first: pin.holders })
+      if (absent.length === 0) return await session.get(cid, options)
+      isLost ||= isComplete
+      throw new PinsError('NOT_KEPT', `no member has ${cid}`)
+    }
+    const contents = await readManifest({ get }, root, options).catch(() => void options.signal?.throwIfAborted())
+    return contents ?? (isLost ? 'lost' : undefined)
+  }
+
+  /** The revisions of a group that its holders have completed, each once. `isComplete`: all that are here have answered. */
+  async heldRevisions(
+    key: string,
+    { holders }: GroupPin,
+    { signal }: Abortable = {},
+  ): Promise<{ revisions: HeldRevision[]; isComplete: boolean }> {
+    const { presence, peers, clock, self } = this.#deps
+    const askOne = (peer: PeerId): Promise<{ revision: HeldRevision | undefined } | undefined> => {
+      const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'revision', key }, 'revision', { signal })
+      return withDeadline(clock, groupTimes.probeMs, `asking ${peer} for its revision`, ask, { signal }).catch(
+        () => void signal?.throwIfAborted(),
+      )
+    }
+    const answers = await Promise.all(
+      [...new Set([self, ...holders])].filter((peer) => presence.seesPeer(peer)).map(askOne),
+    )
+    const distinct = new Map(answers.flatMap((answer) => answer?.revision ?? []).map((one) => [`${one.manifest}`, one]))
+    return { revisions: [...distinct.values()], isComplete: !answers.includes(undefined) }
+  }
+
+  /** The same with their manifests, for a group whose newest manifest cannot be had. */
+  async heldContents(
+    key: string,
+    pin: GroupPin,
+    options: Abortable = {},
+  ): Promise<{ held: (Contents & { basis: Uint8Array } & HeldRevision)[]; isComplete: boolean }> {
+    const { revisions, isComplete } = await this.heldRevisions(key, pin, options)
+    const read = await Promise.all(
+      revisions.map(({ manifest }) => this.contents({ ...pin, cid: `${manifest}` }, options)),
+    )
+    const held = read.flatMap((contents, at) =>
+      typeof contents === 'object' ? { ...contents, ...revisions[at]! } : [],
+    )
+    return { held, isComplete: isComplete && !read.includes(undefined) }
+  }
+
+  /** Asks the members for their free space, and chooses where new content goes. `except`: members that need no choosing. */
+  async places(
+    { except, ...content }: Parameters<typeof initialPlaces>[1] & { except: readonly PeerId[] },
+    { signal }: Abortable = {},
+  ): Promise<Pick<Placement, 'first' | 'crowded'>> {
+    const { membership, presence, peers, clock } = this.#deps
+    const withRoom = async (member: RingMember) => {
+      const { peer } = member
+      const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal })
+      const asking = presence.seesPeer(peer)
+        ? withDeadline(clock, groupTimes.roomMs, `asking ${peer} for its room`, ask, { signal })
+        : undefined
+      return { ...member, freeBytes: (await asking?.catch(() => undefined))?.freeBytes }
+    }
+    const candidates = membership.view().members.filter(({ peer, capacity }) => capacity > 0 && !except.includes(peer))
+    const members = await Promise.all(candidates.map(withRoom))
+    signal?.throwIfAborted()
+    return initialPlaces(members, content)
+  }
+
+  /** Those of these members that are here, other than this peer. Default: of all members. */
+  reachable(peers: Iterable<PeerId> = this.#deps.membership.members().map(({ peer }) => peer)): PeerInfo[] {
+    const { membership, presence } = this.#deps
+    return [...new Set(peers)].flatMap((peer) => {
+      const member = membership.member(peer)
+      return member && peer !== membership.self && presence.isHere(member)
+        ? [{ peer, addresses: member.addresses }]
+        : []
+    })
+  }
+
+  /** All members that are here, other than this peer. */
+  here(): PeerId[] {
+    return this.reachable().map(({ peer }) => peer)
+  }
+
+  /** True for a member that is away, and whose copies are not being replaced yet. */
+  isAwaited(peer: PeerId): boolean {
+    return this.isAway(peer) && !this.#deps.presence.isGone(peer)
+  }
+
+  isAway(peer: PeerId): boolean {
+    return !this.#deps.presence.seesPeer(peer) && !this.#deps.presence.hasLeft(peer)
+  }
+}

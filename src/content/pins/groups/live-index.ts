@@ -1,0 +1,93 @@
+// Which group of a folder lists which block, in memory. For a private folder the blocks are those of the plaintext, so it does not
+// matter under which key a block was sealed. live-set.ts keeps it in step with the manifests.
+
+import type { CID } from 'multiformats/cid'
+import type { Random } from '../../../base/random.ts'
+import { BlockIndex } from '../../../core/block-index.ts'
+import { keyIdIn } from '../../../core/sealed.ts'
+import type { Entry, Sealing } from '../sealing.ts'
+import type { Contents } from './manifest.ts'
+
+/** The block was live once, and is not any more. */
+const unlisted = 0
+/** Any holder can add groups whose labels name keys that do not exist. */
+const unreadableKeysMax = 1_024
+
+interface LiveIndexDeps {
+  random: Random
+  sealing?: Pick<Sealing, 'plainOf' | 'openBytes'>
+}
+
+export class LiveIndex {
+  readonly missing = new Map<string, readonly Entry[]>()
+  readonly #deps: LiveIndexDeps
+  /** From a live block to the number of the first group, by key, that lists it. */
+  #blocks: BlockIndex | undefined
+  #keys: string[] = ['']
+  /** By the ID of a folder key that has not arrived yet, one entry that needs it. */
+  readonly #unreadable = new Map<string | undefined, Entry>()
+
+  constructor(deps: LiveIndexDeps) {
+    this.#deps = deps
+  }
+
+  /** False also once entries can be read that could not when they were added. */
+  get isBuilt(): boolean {
+    return this.#blocks !== undefined && !this.#unreadable.values().some((entry) => this.#deps.sealing?.plainOf(entry))
+  }
+
+  begin(): void {
+    this.#blocks = new BlockIndex(this.#deps.random)
+    this.#keys = ['']
+    this.missing.clear()
+    this.#unreadable.clear()
+  }
+
+  drop(): void {
+    this.#blocks = undefined
+  }
+
+  groupOf(cid: CID): string | undefined {
+    return this.#keys[this.#blocks?.get(cid) ?? unlisted] || undefined
+  }
+
+  add(key: string, { live, missing }: Contents): void {
+    const blocks = this.#blocks
+    if (!blocks) return
+    const number = this.#keys.includes(key) ? this.#keys.indexOf(key) : this.#keys.push(key) - 1
+    for (const { cid } of this.#plain(live)) {
+      const first = this.groupOf(cid)
+      if (first === undefined || key < first) blocks.set(cid, number)
+    }
+    if (missing.length > 0) this.missing.set(key, [...(this.missing.get(key) ?? []), ...this.#plain(missing)])
+  }
+
+  unlist(key: string, entries: readonly Entry[]): void {
+    for (const { cid } of this.#plain(entries)) if (this.groupOf(cid) === key) this.#blocks?.set(cid, unlisted)
+  }
+
+  #plain(entries: readonly Entry[]): readonly Entry[] {
+    if (!this.#deps.sealing) return entries
+    const plain = plainEntries(this.#deps, entries, { orSealed: true }) ?? []
+    for (const [at, entry] of entries.entries())
+      if (entry.label && plain[at]!.cid === entry.cid && this.#unreadable.size < unreadableKeysMax)
+        this.#unreadable.set(keyIdIn(entry.label), entry)
+    return plain
+  }
+}
+
+/** The entries with the CIDs of their plaintext. Undefined if a label cannot be read, unless that entry may stay sealed. */
+export function plainEntries(
+  { sealing }: Pick<LiveIndexDeps, 'sealing'>,
+  entries: readonly Entry[],
+  { orSealed = false } = {},
+): readonly Entry[] | undefined {
+  if (!sealing) return entries
+  const plain = entries.map((entry) => ({ ...entry, cid: sealing.plainOf(entry) ?? entry.cid }))
+  return orSealed || plain.every(({ cid }, at) => cid !== entries[at]!.cid) ? plain : undefined
+}
+
+/** A manifest's basis. One that cannot be decrypted is given as it is, and matches no state. */
+export function openBasis({ sealing }: Pick<LiveIndexDeps, 'sealing'>, basis: Uint8Array): Uint8Array {
+  return sealing?.openBytes(basis) ?? basis
+}

@@ -1,0 +1,434 @@
+// The groups of a folder, as one machine knows them. The machine follows their records, keeps their manifests, and indexes
+// their blocks, so that it can tell which blocks of a new state are in no group yet and append those to its own groups.
+// coverage.ts decides what to append, and maintenance.ts what to rewrite.
+
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import { Breaks } from '../../../base/breaks.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import { keyOfBlock } from '../../../core/block.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Lease } from '../../../core/ports.ts'
+import type { Kind } from '../../../core/walk.ts'
+import type { StoredSet } from '../folder-set.ts'
+import { prefixOfSet } from '../group-keys.ts'
+import { cutLabel, type GroupPin, mergePins } from '../pin.ts'
+import { byHolders } from '../safety/deletion.ts'
+import type { GroupState } from '../safety/verdict.ts'
+import type { Entry, Sealing } from '../sealing.ts'
+import { groupLimits } from './limits.ts'
+import { LiveIndex, openBasis, plainEntries } from './live-index.ts'
+import {
+  appendToManifest,
+  type Built,
+  basisOf,
+  buildManifest,
+  bytesOf,
+  type Contents,
+  compareManifests,
+  type Difference,
+  noContents,
+  readManifest,
+} from './manifest.ts'
+import { compareRevisions, type Placement } from './record.ts'
+import type { SetBuilderDeps } from './set-builder.ts'
+import { newGroup, Tails } from './tails.ts'
+
+export interface LiveSetDeps extends SetBuilderDeps {
+  /** Of a private folder. Its manifests list sealed blocks, while this set's methods take and give plaintext CIDs. */
+  sealing?: Sealing
+}
+
+export interface Append extends Abortable {
+  kind: Kind
+  /** Identifies the folder's state; see manifest.ts. */
+  basis: Uint8Array
+  /** The state, if this append completes its grouping. */
+  subject?: CID | undefined
+  /** For a new group. `holding`: members that have some of the folder already. */
+  placement: (holding: ReadonlySet<PeerId>) => Promise<Placement>
+  label: string
+}
+
+interface Appended {
+  key: string
+  count: number
+}
+
+export const coveredRow = (id: string): string => `covered/${id}`
+
+export class LiveSet implements StoredSet {
+  readonly deps: LiveSetDeps
+  /** The newest known record of each group that has not ended. */
+  readonly records = new Map<string, GroupPin>()
+  /** Groups whose record was last found missing, or older than what this machine knows. */
+  readonly unrecorded = new Set<string>()
+  readonly #id: string
+  readonly #stops = new Map<string, () => void>()
+  /** Groups whose record is newer than the manifest that is kept here, or has ended. */
+  readonly #stale = new Set<string>()
+  /** Groups whose record is on its way to its driver. */
+  readonly #publishing = new Set<string>()
+  readonly #index: LiveIndex
+  readonly #tails: Tails
+  /** Called when another machine has changed a manifest or a placement. */
+  onChange: () => void = () => {}
+  /** Gets each record as it was read, before it is merged. */
+  onNoted: (key: string, told: GroupPin, isNewVersion: boolean) => void = () => {}
+
+  constructor(deps: LiveSetDeps, id: string) {
+    this.deps = deps
+    this.#id = id
+    this.#index = new LiveIndex(deps)
+    this.#tails = new Tails(deps, this)
+    this.follow(id)
+  }
+
+  /** A folder that was shared twice under one name has several sets. This machine writes only to its own. */
+  follow(id: string): void {
+    if (this.#stops.has(id)) return
+    const { groups, local } = this.deps
+    for (const key of local.keys(prefixOfSet(id))) this.records.set(key, local.get(key)!.pin)
+    this.#stops.set(
+      id,
+      groups.watch(id, (key, pin) => this.note(key, pin, true)),
+    )
+  }
+
+  [Symbol.dispose](): void {
+    for (const stop of this.#stops.values()) stop()
+  }
+
+  get covered(): CID | undefined {
+    const bytes = this.deps.table.get(coveredRow(this.#id))
+    return bytes && CID.decode(new Uint8Array(bytes))
+  }
+
+  async setCovered(root: CID | undefined): Promise<void> {
+    if (!root && !this.covered) return
+    const row = coveredRow(this.#id)
+    await this.deps.table.write([root ? { put: row, value: root.bytes } : { delete: row }], {
+      isDeferred: root !== undefined,
+    })
+  }
+
+  /** False while a known change of a manifest has not been read. */
+  get isCurrent(): boolean {
+    return this.#stale.size === 0
+  }
+
+  /** True while a change that may have removed blocks has not been read: `covered` may not hold any more. */
+  get mayHaveShrunk(): boolean {
+    return [...this.#stale].some((key) => this.deps.local.get(key) && (this.records.get(key)?.group.rewrites ?? 1) > 0)
+  }
+
+  note(key: string, told: GroupPin, isNewVersion = false): void {
+    const known = this.records.get(key)
+    const pin = (known ? { ...mergePins(known, told), holders: told.holders } : told) as GroupPin
+    const isEnded = pin.wishes.length === 0
+    if (!isEnded && compareRevisions(pin, told) > 0) this.unrecorded.add(key)
+    else this.unrecorded.delete(key)
+    this.onNoted(key, told, isNewVersion)
+    if (isEnded) this.records.delete(key)
+    else this.records.set(key, pin)
+    const local = this.deps.local.get(key)
+    const isStale = isEnded ? local !== undefined : !local || compareRevisions(pin, local.pin) > 0
+    const isNews =
+      (isStale && (isEnded || pin.cid !== known?.cid)) || pin.group.placement.stamp !== known?.group.placement.stamp
+    if (isStale) this.#stale.add(key)
+    if (isNews && (known || !isEnded)) this.onChange()
+  }
+
+  async refresh(options: Abortable & { unreached?: Set<PeerId> }): Promise<void> {
+    const unlisted = new Set(this.records.keys())
+    for (const id of this.#stops.keys())
+      for (const [key, pin] of await this.deps.groups.list(id, options)) {
+        this.note(key, pin)
+        unlisted.delete(key)
+      }
+    for (const key of unlisted) this.unrecorded.add(key)
+  }
+
+  async states(options: Abortable): Promise<GroupState[]> {
+    const unpublished = new Set(this.#publishing)
+    const states = await this.deps.groups.states(new Map(this.records), options)
+    for (const { key, pin, report } of states) {
+      if (report && pin) this.note(key, pin)
+      else this.unrecorded.add(key)
+    }
+    return states
+      .filter(({ key }) => this.records.has(key))
+      .map((state) => (!state.report && unpublished.has(state.key) ? { ...state, isBehind: true } : state))
+  }
+
+  async makesRedundant(options: Abortable): Promise<boolean> {
+    return await this.deps.groups.areJustified((await this.states(options)).map(byHolders), options)
+  }
+
+  /** Blocks in the section `missing`, by group. */
+  get missing(): ReadonlyMap<string, readonly Entry[]> {
+    return this.#index.missing
+  }
+
+  /** The first group that lists a block as live. Needs `sync`. */
+  groupOf(cid: CID): string | undefined {
+    return this.#index.groupOf(cid)
+  }
+
+  /** Blocks that are listed as missing, and in no group as live. Needs `sync`. */
+  ungrouped(): CID[] {
+    return [...this.missing.values()].flat().flatMap(({ cid }) => (this.groupOf(cid) ? [] : [cid]))
+  }
+
+  /** Reads the manifests that have changed. One that nobody can give now stays as it was known. */
+  async sync({ signal }: Abortable): Promise<void> {
+    const { local, log } = this.deps
+    for (const key of [...this.#stale]) {
+      const pin = this.records.get(key)
+      this.#stale.delete(key)
+      if (!pin) {
+        await this.invalidate()
+        await local.drop(key, { kind: 'ended' })
+        continue
+      }
+      const isRead = await this.#read(key, pin, signal).catch((error: unknown) => {
+        log.debug(`the manifest of ${key} cannot be had now: ${sentenceOf(error)}`)
+        return false
+      })
+      if (!isRead) this.#stale.add(key)
+      signal?.throwIfAborted()
+    }
+    if (!this.#index.isBuilt) await this.#buildIndex(signal)
+  }
+
+  /** A group's manifest as it is kept here. */
+  async contents(key: string, options: Abortable): Promise<(Contents & { basis: Uint8Array }) | undefined> {
+    const local = this.deps.local.get(key)
+    return local && (await readManifest(this.deps.store, CID.parse(local.pin.cid), options))
+  }
+
+  get isSealed(): boolean {
+    return this.deps.sealing !== undefined
+  }
+
+  /** The basis of a manifest that is here. */
+  async basisOf(manifest: CID, options: Abortable): Promise<Uint8Array> {
+    return openBasis(this.deps, await basisOf(this.deps.store, manifest, options))
+  }
+
+  async stateOf(subject: CID, earlier: readonly CID[], options: Abortable): Promise<CID> {
+    return (await this.deps.sealing?.stateOf(subject, earlier, options)) ?? subject
+  }
+
+  /** Appends as many of the entries as fit into one group, and returns how many. Live blocks must be here, and sealed. */
+  async append(section: 'live' | 'missing', entries: readonly Entry[], how: Append): Promise<Appended> {
+    const { groups, store, time, self, random, sealing } = this.deps
+    const { kind, subject, label, signal } = how
+    const basis = (await sealing?.sealBytes(how.basis)) ?? how.basis
+    const repeated = section === 'live' && !this.isCurrent && (await this.#repeatAppend(entries, { ...how, basis }))
+    if (repeated) return repeated
+    const sizeOf = ({ sizeBytes }: Entry): number => (section === 'live' ? sizeBytes : 0)
+    const tail = await this.#tails.find(kind, sizeOf(entries[0]!), { signal })
+    const before = tail ? this.records.get(tail)! : await newGroup(this.records, this.deps, how)
+    const key = tail ?? prefixOfSet(this.#id) + Buffer.from(random.bytes(9)).toString('base64url')
+    let [count, sizeBytes] = [0, before.sizeBytes]
+    while (count < Math.min(entries.length, groupLimits.blocksMax - before.group.blocks)) {
+      if (count > 0 && sizeBytes + sizeOf(entries[count]!) > groups.bytesMax) break
+      sizeBytes += sizeOf(entries[count++]!)
+    }
+    const taken = entries.slice(0, count)
+    const built = await appendToManifest(
+      store,
+      tail ? CID.parse(before.cid) : undefined,
+      { [section]: taken, basis, isSealed: this.isSealed },
+      { signal },
+    )
+    const group = {
+      ...before.group,
+      revision: before.group.revision + 1,
+      rewrites: 0,
+      blocks: before.group.blocks + count,
+      missing: before.group.missing + (section === 'missing' ? count : 0),
+      subject: subject?.toString() ?? before.group.subject,
+    }
+    const stamped = {
+      name: sealing ? undefined : cutLabel(label),
+      by: self,
+      atMs: Math.max(0, Math.round(time.nowMs())),
+    }
+    const pin = { ...before, cid: built.root.toString(), sizeBytes, proven: [], label: stamped, group }
+    await this.#store(key, pin, built, { isAppend: true, signal })
+    this.#tails.appended(kind, key)
+    this.#index.add(key, { live: [], retired: [], missing: [], [section]: taken })
+    await this.#publish(key, pin, signal)
+    return { key, count }
+  }
+
+  /** A writer may go away before anybody has the manifest that its record names. The same append rebuilds that manifest. */
+  async #repeatAppend(entries: readonly Entry[], { kind, basis, signal }: Append): Promise<Appended | undefined> {
+    const { local, store } = this.deps
+    for (const key of [...this.#stale]) {
+      const [pin, known] = [this.records.get(key), local.get(key)?.pin]
+      const count = pin?.group.kind === kind ? pin.group.blocks - (known?.group.blocks ?? 0) : 0
+      if (!pin || count <= 0 || count > entries.length) continue
+      const added = { ...noContents, live: entries.slice(0, count), basis, isSealed: this.isSealed }
+      const built = await appendToManifest(store, known && CID.parse(known.cid), added, { signal }).catch(() => {})
+      if (!built?.root.equals(CID.parse(pin.cid))) continue
+      using lease = store.lease('manifest')
+      await using writer = store.writer(lease)
+      for (const block of built.blocks) await writer.put(block, { signal })
+      await local.set(key, pin, { isMine: false, isPending: true }, writer)
+      this.#index.add(key, added)
+      if (this.records.get(key)?.cid === pin.cid) this.#stale.delete(key)
+      return { key, count }
+    }
+    return undefined
+  }
+
+  /** Replaces a group's manifest. `isChecked`: the caller knows that the covered state needs none of the removed blocks. */
+  async rewrite(
+    key: string,
+    contents: Contents & { basis: Uint8Array },
+    { of: before, isChecked = false, signal }: Abortable & { of: GroupPin; isChecked?: boolean },
+  ): Promise<void> {
+    const { store } = this.deps
+    const built = buildManifest(contents, contents.basis, this.isSealed)
+    const { live, retired, missing } = contents
+    const counts = {
+      blocks: live.length + retired.length + missing.length,
+      missing: missing.length,
+      retired: retired.length,
+    }
+    const state = before.group.subject && keyOfBlock(CID.parse(before.group.subject))
+    const subject = state && live.some(({ cid }) => keyOfBlock(cid) === state) ? before.group.subject : undefined
+    const group = { ...before.group, ...counts, subject, rewrites: before.group.rewrites + 1 }
+    const pin = { ...before, cid: built.root.toString(), sizeBytes: bytesOf(live), proven: [], group }
+    const blocks = new Map(built.blocks.map((block) => [keyOfBlock(block.cid), block]))
+    const reader = { get: async (cid: CID) => blocks.get(keyOfBlock(cid)) ?? (await store.get(cid)) }
+    const difference = await this.#since(key, (from) => compareManifests(reader, from, built.root, { signal }), signal)
+    await this.#apply(key, difference, isChecked, () => this.#store(key, pin, built, { isAppend: false, signal }))
+    await this.#publish(key, pin, signal)
+  }
+
+  async #read(key: string, pin: GroupPin, signal: AbortSignal | undefined): Promise<boolean> {
+    const { groups, local, store } = this.deps
+    const known = local.get(key)
+    if (known && compareRevisions(pin, known.pin) <= 0) return true
+    using lease = store.lease('manifest')
+    const read = (from: CID | undefined): Promise<Difference | undefined> =>
+      groups.withManifest(pin, (reader, root) => compareManifests(reader, from, root, { signal }), { lease, signal })
+    const difference = await this.#since(key, read, signal)
+    if (!difference) return false
+    await this.#sealKnown(difference.added.live, { signal })
+    // A later append than this machine's own comes from a copy of its home.
+    const isMine = known?.isMine === true && pin.group.revision === known.pin.group.revision
+    await this.#apply(key, difference, false, () => local.set(key, pin, { isMine }))
+    return true
+  }
+
+  /** A pushed edit is here as plaintext, and its directories were computed here. Holders must not depend on its author for their ciphertext. */
+  async #sealKnown(added: readonly Entry[], options: Abortable): Promise<void> {
+    const { sealing, readable, store } = this.deps
+    if (!sealing || bytesOf(added) > groupLimits.resealedBytesMax) return
+    const lacking = added.filter(({ cid }) => !readable.has(cid))
+    const known = plainEntries(this.deps, lacking)?.filter(({ cid }) => store.has(cid))
+    // Without the current key, holders fetch the ciphertext as usual.
+    if (known?.length) await sealing.seal(known, options).catch(() => options.signal?.throwIfAborted())
+  }
+
+  /** Compares with the manifest that is kept here, or with none if that one is damaged. */
+  async #since<T>(
+    key: string,
+    compare: (from: CID | undefined) => Promise<T>,
+    signal: AbortSignal | undefined,
+  ): Promise<T> {
+    const known = this.deps.local.get(key)
+    if (!known) return await compare(undefined)
+    const from = CID.parse(known.pin.cid)
+    try {
+      if (this.deps.store.has(from)) return await compare(from)
+    } catch (error) {
+      if (signal?.aborted || (await this.contents(key, { signal }).catch(() => undefined))) throw error
+    }
+    await this.invalidate()
+    return await compare(undefined)
+  }
+
+  /** The covered state is forgotten before a manifest without some of its blocks becomes durable. */
+  async #apply(
+    key: string,
+    { added, removed }: Difference,
+    isChecked: boolean,
+    save: () => Promise<void>,
+  ): Promise<void> {
+    const declared = new Set(added.missing.map(({ cid }) => keyOfBlock(cid)))
+    const isShrunk = removed.missing.length > 0 || removed.live.some(({ cid }) => !declared.has(keyOfBlock(cid)))
+    if (isShrunk && !isChecked) await this.setCovered(undefined)
+    await save()
+    if (isShrunk) this.#index.drop()
+    this.#index.unlist(key, removed.live)
+    this.#index.add(key, added)
+  }
+
+  /** The manifests and the whole state are read again. With `manifestsOnly`, the state is only if one of them is lost. */
+  async invalidate({ manifestsOnly = false } = {}): Promise<void> {
+    if (!manifestsOnly) await this.setCovered(undefined)
+    this.#index.drop()
+  }
+
+  async #buildIndex(signal: AbortSignal | undefined): Promise<void> {
+    const { local, clock } = this.deps
+    const breaks = new Breaks(clock)
+    this.#index.begin()
+    try {
+      for (const key of [...this.records.keys()]) {
+        await breaks.due({ signal })
+        const contents = await this.contents(key, { signal }).catch(() => undefined)
+        signal?.throwIfAborted()
+        if (contents) this.#index.add(key, contents)
+        else if (local.get(key)) await this.#forgetDamaged(key)
+      }
+    } catch (error) {
+      this.#index.drop()
+      throw error
+    }
+  }
+
+  /** The local copy of a manifest has rotted. It is fetched again, and until then the group's blocks count as ungrouped. */
+  async #forgetDamaged(key: string): Promise<void> {
+    const { groups, local, store } = this.deps
+    const { pin, isPending } = local.get(key)!
+    using lease = store.lease('manifest')
+    const contents = await groups
+      .withManifest(pin, (reader, root) => readManifest(reader, root), { lease })
+      .catch(() => undefined)
+    if (contents) return this.#index.add(key, contents)
+    await this.setCovered(undefined)
+    // A pending root still keeps blocks that may exist nowhere else.
+    if (isPending) return await local.set(key, pin, { isMine: false })
+    await local.drop(key, { kind: 'damaged' })
+    this.#stale.add(key)
+  }
+
+  async #store(
+    key: string,
+    pin: GroupPin,
+    { blocks }: Built,
+    { isAppend, signal }: Abortable & { isAppend: boolean },
+  ): Promise<void> {
+    const { store, local } = this.deps
+    using lease: Lease = store.lease('manifest')
+    await using writer = store.writer(lease)
+    for (const block of blocks) await writer.put(block, { signal })
+    // Pending also after a rewrite, so that it is published again if that fails now.
+    await local.set(key, pin, { isMine: isAppend || local.get(key)?.isMine === true, isPending: true }, writer)
+    const known = this.records.get(key)
+    this.records.set(key, known ? (mergePins(known, pin) as GroupPin) : pin)
+  }
+
+  async #publish(key: string, pin: GroupPin, signal: AbortSignal | undefined): Promise<void> {
+    this.#publishing.add(key)
+    const publishing = this.deps.groups.publish(key, pin, { signal })
+    this.note(key, await publishing.finally(() => this.#publishing.delete(key)))
+  }
+}

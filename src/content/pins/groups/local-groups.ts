@@ -1,0 +1,228 @@
+// The manifests that this peer keeps without being a holder: those of the folders that are open here, and those of groups
+// that it has written. While a group that it wrote is pending, the blocks that it lists are kept too. They are released
+// once others have proven their copies.
+
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import { backOffMs } from '../../../base/backoff.ts'
+import { TurnsByKey } from '../../../base/turns.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
+import { limits } from '../../../core/limits.ts'
+import type { BlockWriter } from '../../../core/ports.ts'
+import { type Reason, superseded } from '../../../core/roots.ts'
+import { bytes, flag, message, row } from '../../../core/shapes.ts'
+import { counted } from '../../../core/units.ts'
+import { PinsError } from '../errors.ts'
+import { isOfPin } from '../group-keys.ts'
+import type { Notice } from '../locks/notices.ts'
+import { decodePinOf, encodePin, type GroupPin, isWanted } from '../pin.ts'
+import type { GuardedCopy } from '../protection.ts'
+import { byHolders } from '../safety/deletion.ts'
+import type { GroupState } from '../safety/verdict.ts'
+import type { GroupsContext } from './groups.ts'
+import { groupLimits, groupTimes } from './limits.ts'
+import { readManifest } from './manifest.ts'
+import { withNotices } from './record.ts'
+
+export interface LocalGroup {
+  pin: GroupPin
+  /** This machine created it, and so may append to it. */
+  isMine: boolean
+  isPending: boolean
+}
+
+/** Of the row, and of the named root. */
+const prefix = 'manifest/'
+export const localRange = { from: prefix, to: 'manifest0' }
+export const localRows = message(
+  row('group', { pin: bytes('pin', limits.recordValueBytesMax), isMine: flag, isPending: flag }),
+  {
+    refuse: (what) => new PinsError('PIN_INVALID', `the disk gave ${what} for a group`),
+  },
+)
+
+export class LocalGroups extends WakeableWorker {
+  readonly name = 'waiting for proofs of new groups'
+  readonly #deps: GroupsContext
+  readonly #all = new Map<string, LocalGroup>()
+  /** With the monotonic time at which their driver is asked next, and how often it has been asked since their last change. */
+  readonly #pending = new Map<string, { dueMs: number; attempts: number }>()
+  /** Pending groups of what has been removed: nobody will prove them. */
+  readonly #unwanted = new Set<string>()
+  readonly #turns = new TurnsByKey<string>()
+  #writtenBytes = 0
+
+  private constructor(deps: GroupsContext) {
+    super()
+    this.#deps = deps
+  }
+
+  /** Releases before 0.4.0 wrote a row and its root separately. A crash of theirs is repaired here. */
+  static async open(deps: GroupsContext): Promise<LocalGroups> {
+    const local = new LocalGroups(deps)
+    for (const [name, value] of [...deps.table.range(localRange)]) {
+      const key = name.slice(prefix.length)
+      const { pin, ...flags } = localRows.decode(value)
+      const group = { ...flags, pin: decodePinOf(key, pin) as GroupPin }
+      local.#remember(key, group)
+      if (deps.named.kept(name)?.toString() !== group.pin.cid) await local.#write(key, group)
+    }
+    const rowless = deps.named.names(prefix).filter((name) => !deps.table.get(name))
+    await deps.named.release(rowless, { kind: 'leftover' })
+    return local
+  }
+
+  /** What could not be proven may be now. */
+  onMembersChanged(): void {
+    for (const key of this.#pending.keys()) this.#askSoon(key)
+  }
+
+  status(): string {
+    return `${counted(this.#pending.size, 'new group is', 'new groups are')} not proven elsewhere yet`
+  }
+
+  get(key: string): LocalGroup | undefined {
+    return this.#all.get(key)
+  }
+
+  /** Only a pending group is a copy. Of the others this machine keeps the manifest alone. */
+  copyUnder(name: string | CID): GuardedCopy | undefined {
+    const key = typeof name === 'string' && name.startsWith(prefix) ? name.slice(prefix.length) : ''
+    const local = this.#all.get(key)
+    return local?.isPending ? { kind: 'written', key, pin: local.pin, isHeld: false } : undefined
+  }
+
+  keys(keyPrefix: string): string[] {
+    return [...this.#all.keys()].filter((key) => key.startsWith(keyPrefix))
+  }
+
+  /** Groups that may exist only here. A member that leaves waits for them. */
+  unproven(): LocalGroup[] {
+    return [...this.#pending.keys()].flatMap((key) => (this.#unwanted.has(key) ? [] : this.#all.get(key)!))
+  }
+
+  /** A pending group is durable when it resolves. `isPending`: undefined leaves it as it is. `writer` has the manifest's new blocks. */
+  async set(
+    key: string,
+    pin: GroupPin,
+    flags: { isMine: boolean; isPending?: true },
+    writer?: BlockWriter,
+  ): Promise<void> {
+    await this.#turns.run(key, async () => {
+      const before = this.#all.get(key)
+      const group = { pin, isMine: flags.isMine, isPending: flags.isPending ?? before?.isPending ?? false }
+      const { custody } = this.#deps
+      const isExtension = flags.isPending === true && pin.group.rewrites === 0
+      // Custody and locks read the new manifest.
+      if (!isExtension || custody.tracks(key)) await writer?.flush()
+      if (flags.isPending && custody.tracks(key)) await custody.observe(key, pin)
+      await this.#write(key, group, { kind: 'superseded', by: CID.parse(pin.cid), isExtension }, writer)
+      if (flags.isPending) this.#writtenBytes += Math.max(0, pin.sizeBytes - (before?.pin.sizeBytes ?? 0))
+    })
+  }
+
+  /** Until holders have proven a group, its locks are enforced here. */
+  addNotices(key: string, notices: readonly Notice[]): Promise<void> {
+    return this.#turns.run(key, async () => {
+      const before = this.#all.get(key)
+      if (!before?.isPending) return
+      await this.#write(key, { ...before, pin: withNotices(before.pin, notices) })
+    })
+  }
+
+  /** Keeps the blocks of a group that are here until others have proven it. */
+  markPending(key: string): Promise<void> {
+    return this.#turns.run(key, async () => {
+      const before = this.#all.get(key)
+      if (before) await this.#write(key, { ...before, isPending: true })
+    })
+  }
+
+  drop(key: string, reason: Reason): Promise<void> {
+    return this.#turns.run(key, () => this.#drop(key, reason))
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { clock } = this.#deps
+    const waits = { firstMs: groupTimes.releaseFirstMs, mostMs: groupTimes.releaseMostMs }
+    const due = [...this.#pending].filter(([, { dueMs }]) => dueMs <= clock.monotonicMs())
+    for (const [, next] of due) next.dueMs = clock.monotonicMs() + backOffMs(++next.attempts, waits)
+    await this.releaseProven(
+      due.map(([key]) => key),
+      { signal },
+    )
+    const nextMs = this.#pending.values().reduce((first, { dueMs }) => Math.min(first, dueMs), Number.POSITIVE_INFINITY)
+    return whileActive(Math.min(groupTimes.alignMs, Math.max(0, nextMs - clock.monotonicMs())))
+  }
+
+  #askSoon(key: string): void {
+    const soonMs = this.#deps.clock.monotonicMs() + groupTimes.releaseFirstMs
+    this.#pending.set(key, { dueMs: Math.min(soonMs, this.#pending.get(key)?.dueMs ?? soonMs), attempts: 0 })
+    this.wake()
+  }
+
+  /** Asks the drivers of those of these groups that are pending, and releases what is proven. Returns the states of the rest. */
+  async releaseProven(keys: readonly string[], options: Abortable): Promise<GroupState[]> {
+    const { groups, onLetGo } = this.#deps
+    const asked = new Map(keys.filter((key) => this.#pending.has(key)).map((key) => [key, this.#all.get(key)!]))
+    const states = await groups.states(new Map(Array.from(asked, ([key, { pin }]) => [key, pin])), options)
+    const cases = states.map((state) => ({ ...byHolders(state), key: state.key }))
+    const proofs = new Map((await groups.justified(cases, options)).map(({ key, provers }) => [key, provers]))
+    for (const { key, pin, report } of states) {
+      const local = asked.get(key)!
+      if (pin && !isWanted(pin)) this.#unwanted.add(key)
+      else this.#unwanted.delete(key)
+      // The process may have ended, or the network failed, between writing the group and publishing it.
+      if (!report) await groups.publish(key, local.pin, options)
+      else if (pin?.wishes.length === 0) await this.#release(key, local, { kind: 'ended' })
+      else if (pin && proofs.has(key) && (await this.#hasNoOnlyCopy(pin, options)))
+        await this.#release(key, local, { kind: 'proven', root: CID.parse(pin.cid), provers: proofs.get(key)! })
+    }
+    if (this.#writtenBytes >= groupLimits.collectBytes && states.some(({ key }) => !this.#pending.has(key))) {
+      this.#writtenBytes = 0
+      onLetGo()
+    }
+    return states.filter(({ key }) => this.#pending.has(key))
+  }
+
+  /** Blocks that were declared missing while this machine was away are in nobody's proof. */
+  async #hasNoOnlyCopy(pin: GroupPin, options: Abortable): Promise<boolean> {
+    const { groups, readable } = this.#deps
+    if (pin.group.missing === 0) return true
+    const contents = await groups.withManifest(pin, (reader, root) => readManifest(reader, root, options), options)
+    return contents?.missing.every(({ cid }) => !readable.has(cid)) === true
+  }
+
+  #release(key: string, checked: LocalGroup, reason: Reason): Promise<void> {
+    return this.#turns.run(key, async () => {
+      if (this.#all.get(key) !== checked) return
+      await (isOfPin(key) ? this.#drop(key, reason) : this.#write(key, { ...checked, isPending: false }, reason))
+    })
+  }
+
+  async #drop(key: string, reason: Reason): Promise<void> {
+    const { table, named } = this.#deps
+    if (!this.#all.has(key)) return
+    await named.release([prefix + key], reason, table.prepare([{ delete: prefix + key }]))
+    for (const known of [this.#all, this.#pending, this.#unwanted]) known.delete(key)
+  }
+
+  async #write(key: string, group: LocalGroup, reason = superseded, writer?: BlockWriter): Promise<void> {
+    const [{ table, named }, { pin, isMine, isPending }, name] = [this.#deps, group, prefix + key]
+    const rows = table.prepare([{ put: name, value: localRows.encode({ pin: encodePin(pin), isMine, isPending }) }])
+    await named.change({
+      edits: [{ name, root: CID.parse(pin.cid), metadataOnly: !isPending }],
+      reason,
+      rows,
+      writer,
+      isDeferred: !isPending,
+    })
+    this.#remember(key, group)
+  }
+
+  #remember(key: string, group: LocalGroup): void {
+    this.#all.set(key, group)
+    if (group.isPending) this.#askSoon(key)
+    else this.#pending.delete(key)
+  }
+}

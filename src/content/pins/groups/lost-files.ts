@@ -1,0 +1,71 @@
+// Finds out whether a folder has lost blocks, and has the folder name the files. That walks the whole map, so a result is
+// reused for as long as nothing has changed, and for a while after that.
+
+import type { CID } from 'multiformats/cid'
+import type { LostFiles } from '../../../api/pins.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import { keyOfBlock } from '../../../core/block.ts'
+import { walkBlocks } from '../../../core/walk.ts'
+import type { FolderHooks, ReplicatedFolder } from '../folder-set.ts'
+import { type GroupState, isDown } from '../safety/verdict.ts'
+import { lossesOf } from './availability.ts'
+import { groupTimes } from './limits.ts'
+import type { LiveSet } from './live-set.ts'
+
+export interface Found {
+  lost: LostFiles | undefined
+  /** The folder or its groups have changed since it was found, or a missing block that it needs has turned up and is in no group yet. */
+  isOutdated: boolean
+}
+
+/** The search takes at most this fraction of the time, however often the status is asked for. */
+const timeShare = 1 / 20
+
+export class LostFileFinder {
+  readonly #folder: ReplicatedFolder
+  readonly #hooks: FolderHooks
+  readonly #set: LiveSet
+  #last: { signature: string; found: Found; atMs: number; tookMs: number } | undefined
+
+  constructor(folder: ReplicatedFolder, hooks: FolderHooks, set: LiveSet) {
+    this.#folder = folder
+    this.#hooks = hooks
+    this.#set = set
+  }
+
+  async find(states: readonly GroupState[], options: Abortable): Promise<Found> {
+    const { clock, groups } = this.#set.deps
+    const damaged = states.filter((state) => isDown(state) || state.pin?.group.missing)
+    if (damaged.length === 0) return { lost: undefined, isOutdated: false }
+    const here = groups.here()
+    const { cid: root } = this.#folder.state
+    const signature = [root, ...here, ...damaged.map((state) => `${state.pin?.cid} ${isDown(state)}`)].join()
+    const [last, atMs] = [this.#last, clock.monotonicMs()]
+    const isSame = last?.signature === signature
+    if (
+      last &&
+      atMs - last.atMs < Math.max(isSame ? groupTimes.adoptMs : 0, last.tookMs > 50 ? last.tookMs / timeShare : 0)
+    )
+      return { ...last.found, isOutdated: last.found.isOutdated || !isSame }
+    const losses = await lossesOf(this.#set.deps, states, options)
+    const missing = this.#set.ungrouped()
+    const gone = new Set((await losses?.absent(missing))?.map(keyOfBlock))
+    const turnedUp = new Set(missing.map(keyOfBlock)).difference(gone)
+    const found = {
+      lost: losses && (await this.#hooks.lostFiles(losses, options)),
+      isOutdated: turnedUp.size > 0 && (await this.#mayNeed(root, turnedUp, options)),
+    }
+    this.#last = { signature, found, atMs, tookMs: Math.min(groupTimes.adoptMs, clock.monotonicMs() - atMs) }
+    return found
+  }
+
+  /** Only a writer removes a missing block from its group, so a read-only machine can have one that is obsolete for long. */
+  async #mayNeed(root: CID | undefined, keys: ReadonlySet<string>, options: Abortable): Promise<boolean> {
+    let mayNeed = false
+    const visit = (cid: CID, kind: string): undefined => {
+      mayNeed ||= kind === 'unreadable' || keys.has(keyOfBlock(cid))
+    }
+    if (root) await walkBlocks(this.#set.deps, root, visit, options)
+    return mayNeed
+  }
+}

@@ -1,0 +1,159 @@
+// Rewrites the manifests of a folder's groups: declares blocks missing that keep a group from ever being held, and
+// compacts groups whose blocks the folder no longer needs. A rewrite moves no data; holders only stop keeping some.
+//
+// Compaction has two steps, because another machine may at this moment refer to a block that looks unused here. Blocks are
+// first retired: holders keep them, but writers no longer rely on them, and every machine checks its state again and
+// appends what it still needs. Only a later call releases them.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import { keyOfBlock } from '../../../core/block.ts'
+import { BlockIndex } from '../../../core/block-index.ts'
+import { walkBlocks } from '../../../core/walk.ts'
+import type { GroupPin } from '../pin.ts'
+import { byHolders } from '../safety/deletion.ts'
+import { type GroupState, holdersOf } from '../safety/verdict.ts'
+import type { Entry } from '../sealing.ts'
+import { openBasis, plainEntries } from './live-index.ts'
+import type { LiveSet } from './live-set.ts'
+import { noContents } from './manifest.ts'
+
+/** True if holders have tried in vain, and nobody who might have the rest is away. Pure. */
+export function isStuck(state: GroupState): boolean {
+  const holders = state.report?.holders ?? []
+  const has = (wanted: string): boolean => holders.some(({ state }) => state === wanted)
+  return has('failing') && !has('held') && !has('away')
+}
+
+/** Moves the live blocks that no member has to the section `missing`; `suspects` limits which are looked for. */
+export async function declareMissing(
+  set: LiveSet,
+  key: string,
+  { suspects, signal }: Abortable & { suspects?: readonly Entry[] },
+): Promise<void> {
+  const { groups, local } = set.deps
+  const pin = set.records.get(key)
+  if (!pin) return
+  const contents = await set.contents(key, { signal }).catch(() => undefined)
+  signal?.throwIfAborted()
+  const isKnown = contents !== undefined && local.get(key)?.pin.cid === pin.cid
+  if (!isKnown && (suspects || !(await isManifestLost(set, pin, { signal })))) return
+  // Holders release whatever the new manifest omits, and may have a revision that this machine has never seen.
+  const others = isKnown ? undefined : await groups.heldContents(key, pin, { signal })
+  const [held] = (others?.held ?? [])
+    .filter(({ live }) => live.length > (contents?.live.length ?? 0))
+    .sort((a, b) => b.live.length - a.live.length)
+  const base = held ?? contents
+  if (!base && !others?.isComplete && pin.group.revision + pin.group.rewrites > 1) return
+  const { live, retired, missing, basis } = base ?? { ...noContents, basis: new Uint8Array() }
+  const { absent, isComplete } = await groups.probe(
+    (suspects ?? live).map(({ cid }) => cid),
+    { first: pin.holders, signal },
+  )
+  const keys = new Set(absent.map(keyOfBlock))
+  const { gone = [], kept = [] } = Object.groupBy(live, ({ cid }) => (keys.has(keyOfBlock(cid)) ? 'gone' : 'kept'))
+  if (!isComplete || (isKnown && gone.length === 0)) return
+  const of = held?.subject ? { ...pin, group: { ...pin.group, subject: `${held.subject}` } } : pin
+  await set.rewrite(key, { live: kept, retired, missing: [...missing, ...gone], basis }, { of, signal })
+}
+
+/** The blocks of a lost manifest have been grouped again by then, as far as the folder needs them. */
+async function isManifestLost(set: LiveSet, pin: GroupPin, options: Abortable): Promise<boolean> {
+  const { groups } = set.deps
+  const writers = [...pin.wishes.map(({ by }) => by), ...(pin.label ? [pin.label.by] : [])]
+  return (
+    set.covered !== undefined &&
+    !writers.some((peer) => groups.isAway(peer)) &&
+    (await groups.isManifestLost(pin, options))
+  )
+}
+
+/** Undefined unless the newest manifest is here and can be read: one that is lost must not hold up the others. */
+async function currentContents(set: LiveSet, key: string, { signal }: Abortable): ReturnType<LiveSet['contents']> {
+  if (set.deps.local.get(key)?.pin.cid !== set.records.get(key)?.cid) return undefined
+  return await set.contents(key, { signal }).catch(() => void signal?.throwIfAborted())
+}
+
+export interface Compaction extends Abortable {
+  /** True if the state includes the one for which a group was last appended to. Other groups are left alone. */
+  includes: (basis: Uint8Array, pin: GroupPin) => boolean
+  /** Every group has its copies, so a block that several groups list can stay in the first alone. */
+  mayDeduplicate: boolean
+}
+
+/** The first step, for the covered state. Returns the number of its blocks; undefined if not all of it could be read. */
+export async function retireUnused(
+  set: LiveSet,
+  root: CID,
+  { includes, mayDeduplicate, signal }: Compaction,
+): Promise<number | undefined> {
+  const { random } = set.deps
+  const needed = new BlockIndex(random)
+  let isBlind = false
+  const visit = (cid: CID, kind: string): undefined => {
+    needed.set(cid)
+    isBlind ||= kind === 'unreadable' && set.groupOf(cid) !== undefined
+  }
+  await walkBlocks(set.deps, root, visit, { signal })
+  if (isBlind || !set.groupOf(root)) return undefined
+  const plans: (() => Promise<void>)[] = []
+  // Decided for all groups before the first rewrite, which invalidates the index.
+  for (const [key, pin] of [...set.records]) {
+    const contents = await currentContents(set, key, { signal })
+    if (!contents || !includes(openBasis(set.deps, contents.basis), pin)) continue
+    const [listed, lacked] = [plainEntries(set.deps, contents.live), plainEntries(set.deps, contents.missing)]
+    if (!listed || !lacked) continue
+    const isUsed = listed.map(({ cid }) => needed.has(cid) && (!mayDeduplicate || set.groupOf(cid) === key))
+    const isMissed = lacked.map(({ cid }) => needed.has(cid) && !set.groupOf(cid))
+    if (!isUsed.includes(false) && !isMissed.includes(false)) continue
+    plans.push(async () => {
+      // Read again, so that only one manifest is in memory at a time.
+      const { live, retired, missing, basis } = (await set.contents(key, { signal }))!
+      const unused = [...live.filter((_, at) => !isUsed[at]), ...missing.filter((_, at) => !isMissed[at])]
+      const kept = { live: live.filter((_, at) => isUsed[at]), missing: missing.filter((_, at) => isMissed[at]) }
+      await set.rewrite(key, { ...kept, retired: [...retired, ...unused], basis }, { of: pin, isChecked: true, signal })
+    })
+  }
+  for (const plan of plans) await plan()
+  return needed.size
+}
+
+/** True if every group's current manifest is with a holder, or can be with none. Pure. */
+export function isSettled(states: readonly GroupState[]): boolean {
+  // Waiting for room would never end: releasing the retired blocks is what makes room.
+  const isRefused = ({ report }: GroupState): boolean =>
+    report !== undefined && report.holders.length > 0 && report.holders.every(({ state }) => state === 'full')
+  return states.every((state) => holdersOf(state).length > 0 || state.report?.possible === 0 || isRefused(state))
+}
+
+/** The second step. The caller has heard every writer since the first, and has covered its newest state. */
+export async function releaseRetired(set: LiveSet, keys: Iterable<string>, { signal }: Abortable): Promise<void> {
+  for (const key of keys) {
+    const pin = set.records.get(key)
+    const contents = await currentContents(set, key, { signal })
+    if (pin && contents?.retired.length) await set.rewrite(key, { ...contents, retired: [] }, { of: pin, signal })
+  }
+}
+
+/**
+ * Precedes releasing the roots that keep a machine's own writes. Groups that list their blocks and lack copies become pending, and
+ * so keep those blocks until others have proven them. The state with these writes must be covered, and the set current.
+ */
+export async function keepUnproven(set: LiveSet, written: Iterable<CID>, options: Abortable): Promise<void> {
+  const { local, groups, store } = set.deps
+  const others = [...set.records].filter(([key, pin]) => !local.get(key)?.isPending && pin.group.blocks > 0)
+  const states = await groups.states(new Map(others), options)
+  const current = states.filter(({ key, pin }) => pin?.cid === local.get(key)?.pin.cid)
+  const weak = new Set(states.map(({ key }) => key))
+  const cases = current.map((state) => ({ ...byHolders(state), key: state.key }))
+  for (const { key } of await groups.justified(cases, options)) weak.delete(key)
+  const reliedOn = new Set<string>()
+  const visit = (cid: CID): undefined => {
+    const key = set.groupOf(cid)
+    if (key !== undefined && weak.has(key) && store.has(cid)) reliedOn.add(key)
+  }
+  if (weak.size > 0) for (const root of written) await walkBlocks(set.deps, root, visit, options)
+  // A block that is listed as missing is in nobody's proof.
+  for (const [key, entries] of set.missing)
+    if (entries.some(({ cid }) => !set.groupOf(cid) && store.has(cid))) reliedOn.add(key)
+  for (const key of reliedOn) await local.markPending(key)
+}

@@ -1,0 +1,217 @@
+// A group's manifest: the list of its blocks as a tree of three levels (root, shelves, pages). Every block is linked as a
+// raw CID, so a manifest keeps exactly what it lists. Appending rewrites only the last page and shelf, and two revisions
+// are compared without reading what they share. docs/internals/formats.md describes the format.
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import { chunksOf } from '../../../base/parallel.ts'
+import type { Random } from '../../../base/random.ts'
+import { Block, codecs, isSealed, keyOfBlock, sha256 } from '../../../core/block.ts'
+import { limits } from '../../../core/limits.ts'
+import type { BlockReader } from '../../../core/ports.ts'
+import { labelBytes, sealedCid } from '../../../core/sealed.ts'
+import { bytes, cid, count, exactBytes, flat, list, map, message, type Shape, type TypeOf } from '../../../core/shapes.ts'
+import { PinsError } from '../errors.ts'
+import type { Entry } from '../sealing.ts'
+import { groupLimits } from './limits.ts'
+
+/**
+ * Holders must have the `live` blocks. They keep the others if they have them, but neither fetch nor prove them: `retired`
+ * blocks are about to be released, and `missing` blocks are needed but were not found on any machine.
+ */
+export type Section = 'live' | 'retired' | 'missing'
+export const sections: readonly Section[] = ['live', 'retired', 'missing']
+export type Contents = Record<Section, readonly Entry[]>
+
+const { fanOut, blocksMax } = groupLimits
+const format = 1
+
+const refuse = (what: string): PinsError => new PinsError('PIN_INVALID', `a group's manifest has ${what}`)
+const bounds = { bytesMax: limits.blockBytesMax, refuse }
+const linkOf = (codec: number): Shape<CID> => ({
+  pack: (value) => value,
+  read(value, refuse) {
+    const link = cid('link').read(value, refuse)
+    if (link.code !== codec) throw refuse('a link with the wrong codec')
+    return link
+  },
+})
+
+const shelfLinks = list('list of shelves', linkOf(codecs.dagCbor), blocksMax / fanOut / fanOut)
+const rootShape = map('root', {
+  format: count('format', format),
+  live: shelfLinks,
+  retired: shelfLinks,
+  missing: shelfLinks,
+  /** Opaque: identifies the state of the folder for which blocks were last appended. */
+  basis: bytes('basis', groupLimits.basisBytesMax),
+})
+type Root = TypeOf<typeof rootShape>
+const roots = message(rootShape, bounds)
+const shelves = message(list('list of pages', linkOf(codecs.dagCbor), fanOut), bounds)
+const entry = { cid: linkOf(codecs.raw), sizeBytes: count('size', limits.blockBytesMax) }
+const plainPages = message(flat('page', entry, fanOut), bounds)
+const sealedPages = message(flat('page', { ...entry, label: exactBytes('label', labelBytes) }, fanOut), bounds)
+
+/** A sealed manifest links only to sealed blocks, and a plain one to none. */
+function linked<T>(node: Block, items: readonly T[], cidOf: (item: T) => CID): readonly T[] {
+  if (items.some((item) => isSealed(cidOf(item)) !== isSealed(node.cid))) throw refuse('a link of the wrong kind')
+  return items
+}
+const shelfIn = (node: Block): readonly CID[] => linked(node, shelves.decode(node.bytes), (link) => link)
+const pageIn = (node: Block): readonly Entry[] =>
+  linked<Entry>(node, (isSealed(node.cid) ? sealedPages : plainPages).decode(node.bytes), ({ cid }) => cid)
+
+function rootIn(node: Block): Root {
+  const root = roots.decode(node.bytes)
+  linked(node, [...root.live, ...root.retired, ...root.missing], (link) => link)
+  return root
+}
+
+const emptyRoot: Root = { format, live: [], retired: [], missing: [], basis: new Uint8Array() }
+export const noContents: Contents = { live: [], retired: [], missing: [] }
+
+/** A manifest and those of its blocks that have to be stored. */
+export interface Built {
+  root: CID
+  blocks: Block[]
+}
+
+export function entryOf(block: CID, sizeBytes: number): Entry {
+  return {
+    cid: block.code === codecs.raw && block.version === 1 ? block : CID.createV1(codecs.raw, block.multihash),
+    sizeBytes,
+  }
+}
+
+export function bytesOf(entries: readonly Entry[]): number {
+  return entries.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+}
+
+export function buildManifest(contents: Contents, basis: Uint8Array = emptyRoot.basis, isSealed = false): Built {
+  const nodes: Nodes = { blocks: [], isSealed }
+  const [live = [], retired = [], missing = []] = sections.map((name) => buildShelves([], contents[name], nodes))
+  return { root: store(roots.encode({ format, live, retired, missing, basis }), nodes), blocks: nodes.blocks }
+}
+
+/** The nodes that are being built. */
+interface Nodes {
+  blocks: Block[]
+  isSealed: boolean
+}
+
+/** Gives the same manifest as building all of it again. */
+export async function appendToManifest(
+  reader: BlockReader,
+  before: CID | undefined,
+  { basis, isSealed = false, ...added }: Partial<Contents> & { basis: Uint8Array; isSealed?: boolean },
+  options: Abortable = {},
+): Promise<Built> {
+  const root = { ...(await readRoot(reader, before, options)), basis }
+  const nodes: Nodes = { blocks: [], isSealed }
+  for (const name of sections) {
+    const entries = added[name] ?? []
+    if (entries.length === 0) continue
+    const lastShelf = root[name].at(-1)
+    const shelf = lastShelf ? shelfIn(await reader.get(lastShelf, options)) : []
+    const lastPage = shelf.at(-1)
+    const page = lastPage ? pageIn(await reader.get(lastPage, options)) : []
+    root[name] = [...root[name].slice(0, -1), ...buildShelves(shelf.slice(0, -1), [...page, ...entries], nodes)]
+  }
+  return { root: store(roots.encode(root), nodes), blocks: nodes.blocks }
+}
+
+function buildShelves(firstPages: readonly CID[], entries: readonly Entry[], nodes: Nodes): CID[] {
+  const encode = (page: Entry[]): Uint8Array =>
+    nodes.isSealed ? sealedPages.encode(page as Required<Entry>[]) : plainPages.encode(page)
+  const all = [...firstPages, ...chunksOf(entries, fanOut).map((page) => store(encode(page), nodes))]
+  return chunksOf(all, fanOut).map((shelf) => store(shelves.encode(shelf), nodes))
+}
+
+function store(encoded: Uint8Array, { blocks, isSealed }: Nodes): CID {
+  const block = isSealed
+    ? Block.known(sealedCid(sha256(encoded), codecs.dagCbor), encoded)
+    : Block.of(codecs.dagCbor, encoded)
+  blocks.push(block)
+  return block.cid
+}
+
+export interface Difference {
+  added: Contents
+  removed: Contents
+  basis: Uint8Array
+}
+
+/** Reads only the nodes that one revision has and the other lacks. Throws PIN_INVALID, and what the reader throws. */
+export async function compareManifests(
+  reader: BlockReader,
+  before: CID | undefined,
+  after: CID,
+  options: Abortable = {},
+): Promise<Difference> {
+  const [old, now] = [await readRoot(reader, before, options), await readRoot(reader, after, options)]
+  const difference = { added: { ...noContents }, removed: { ...noContents }, basis: now.basis }
+  const expand = async <T>(links: readonly CID[], decode: (node: Block) => readonly T[]): Promise<T[]> => {
+    const items: T[] = []
+    for (const some of chunksOf(links, groupLimits.pagesAtOnce))
+      for (const block of await Promise.all(some.map((link) => reader.get(link, options)))) items.push(...decode(block))
+    return items
+  }
+  for (const name of sections) {
+    const [oldShelves, newShelves] = withoutShared(old[name], now[name], (link) => link)
+    const [oldPages, newPages] = withoutShared(
+      await expand(oldShelves, shelfIn),
+      await expand(newShelves, shelfIn),
+      (link) => link,
+    )
+    const [removed, added] = withoutShared(
+      await expand(oldPages, pageIn),
+      await expand(newPages, pageIn),
+      (entry) => entry.cid,
+    )
+    difference.removed[name] = removed
+    difference.added[name] = added
+  }
+  return difference
+}
+
+function withoutShared<T>(a: readonly T[], b: readonly T[], cidOf: (item: T) => CID): [readonly T[], readonly T[]] {
+  if (a.length === 0 || b.length === 0) return [a, b]
+  const without = (items: readonly T[], others: readonly T[]): T[] => {
+    const keys = new Set(others.map((item) => keyOfBlock(cidOf(item))))
+    return items.filter((item) => !keys.has(keyOfBlock(cidOf(item))))
+  }
+  return [without(a, b), without(b, a)]
+}
+
+/** Throws as `compareManifests` does. */
+export async function readManifest(
+  reader: BlockReader,
+  root: CID,
+  options: Abortable = {},
+): Promise<Contents & { basis: Uint8Array }> {
+  const { added, basis } = await compareManifests(reader, undefined, root, options)
+  return { ...added, basis }
+}
+
+export async function basisOf(reader: BlockReader, root: CID, options: Abortable = {}): Promise<Uint8Array> {
+  return (await readRoot(reader, root, options)).basis
+}
+
+/** A live block at random, or the last one without `random`; the root if there is none. */
+export async function sampleManifest(
+  read: (cid: CID) => Promise<Block>,
+  root: CID,
+  random: Random | undefined,
+): Promise<Block> {
+  const pick = <T>(items: readonly T[]): T | undefined =>
+    items.at(random ? Math.floor(random.unit() * items.length) : -1)
+  const top = await read(root)
+  const shelf = pick(rootIn(top).live)
+  const page = shelf && pick(shelfIn(await read(shelf)))
+  const entry = page && pick(pageIn(await read(page)))
+  return entry ? await read(entry.cid) : top
+}
+
+async function readRoot(reader: BlockReader, root: CID | undefined, options: Abortable): Promise<Root> {
+  return root ? rootIn(await reader.get(root, options)) : emptyRoot
+}

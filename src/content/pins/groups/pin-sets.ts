@@ -1,0 +1,358 @@
+// Pins that are held as groups. The pin's record remains what users add, remove and restore; its wishes are copied to the
+// groups by whoever changes them, and again by the drivers in case that was interrupted. Large pins that are still held
+// whole are converted where they are, and their whole copies are released once the groups are proven.
+
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { counted } from '../../../core/units.ts'
+import { hasAllBlocks, walkBlocks } from '../../../core/walk.ts'
+import type { Context } from '../context.ts'
+import type { Coordinator } from '../coordinator/coordinator.ts'
+import { removalOfAll } from '../coordinator/holder-changes.ts'
+import { PinsError } from '../errors.ts'
+import { keysOfSet, setOfKey } from '../group-keys.ts'
+import {
+  copiesOf,
+  type GroupPin,
+  isGroup,
+  isWanted,
+  mergePins,
+  offloadersOf,
+  type Pin,
+  pinKey,
+  pinOf,
+  pinPrefix,
+  withoutWishes,
+} from '../pin.ts'
+import { holdersProve } from '../proof.ts'
+import { byHolders } from '../safety/deletion.ts'
+import { type GroupState, holdersOf, isUntracked, proversOf } from '../safety/verdict.ts'
+import type { Groups } from './groups.ts'
+import { groupLimits, groupTimes } from './limits.ts'
+import type { LocalGroups } from './local-groups.ts'
+import { isStuck } from './maintenance.ts'
+import { type GroupSet, stagedWishId } from './record.ts'
+import { SetBuilder, type SetOptions } from './set-builder.ts'
+
+type PinSetsDeps = Context & { coordinator: Coordinator; groups: Groups; local: LocalGroups }
+
+export class PinSets extends WakeableWorker {
+  readonly name = 'pins that are held as groups'
+  readonly #deps: PinSetsDeps
+  /** Keys of driven pins whose groups are to be looked at. */
+  readonly #due = new Set<string>()
+  /** Roots that are announced because groups of them are held here. */
+  #provided = new Set<string>()
+  /** Keys of driven pins with a group that no driver reported on when it was last asked. */
+  readonly untracked = new Set<string>()
+  #sweptAtMs: number
+  #retriedAtMs = 0
+  #isSweepWanted = false
+
+  constructor(deps: PinSetsDeps) {
+    super()
+    this.#deps = deps
+    this.#sweptAtMs = deps.clock.monotonicMs() - groupTimes.alignMs + groupTimes.maintainMs
+  }
+
+  status(): string {
+    return `holds groups of ${counted(this.#provided.size, 'pin')}`
+  }
+
+  /** A pin's record has changed. */
+  changed(key: string): void {
+    if (!this.#deps.coordinator.get(key)?.pin.set) return
+    this.#due.add(key)
+    this.wake()
+  }
+
+  /** Looks at all pins soon, because the members have changed. */
+  sweepSoon(): void {
+    this.#isSweepWanted = true
+    this.#sweptAtMs = Math.min(
+      this.#sweptAtMs,
+      this.#deps.clock.monotonicMs() - groupTimes.alignMs + groupTimes.maintainMs,
+    )
+  }
+
+  /** Somebody waits for the untracked groups, and would give up before the regular retry. */
+  retrySoon(): void {
+    this.#retriedAtMs = Number.NEGATIVE_INFINITY
+  }
+
+  /** True if content of this size is held as groups now. */
+  async isGrouped(
+    { sizeBytes, blocks = 0 }: { sizeBytes: number; blocks?: number | undefined },
+    options: Abortable,
+  ): Promise<boolean> {
+    const { groups, upgrades } = this.#deps
+    return (
+      (sizeBytes > groups.bytesMax || blocks > groupLimits.blocksMax) && (await upgrades.check(options)).length === 0
+    )
+  }
+
+  builder(options: SetOptions): SetBuilder {
+    return new SetBuilder(this.#deps, options)
+  }
+
+  /** Groups a DAG whose blocks are all here and kept. Throws NOT_KEPT if one is not. */
+  async build(
+    root: CID,
+    { sizeBytes, ...options }: Omit<SetOptions, 'setBytes'> & { sizeBytes: number },
+  ): Promise<SetBuilder> {
+    const { store } = this.#deps
+    const builder = this.builder({
+      ...options,
+      series: pinKey(root).slice(pinPrefix.length),
+      setBytes: () => sizeBytes,
+    })
+    try {
+      await walkBlocks(
+        this.#deps,
+        root,
+        (cid, kind) => {
+          if (builder.has(cid)) return undefined
+          const blockBytes = store.sizeOf(cid)
+          if (kind === 'unreadable' || blockBytes === undefined)
+            throw new PinsError('NOT_KEPT', `block ${cid} of ${root} is not here`)
+          if (!builder.fits(kind, blockBytes)) return builder.seal(kind).then(() => builder.add(cid, kind, blockBytes))
+          builder.add(cid, kind, blockBytes)
+          return undefined
+        },
+        options,
+      )
+      await builder.seal('data')
+      await builder.seal('index')
+      return builder
+    } catch (error) {
+      await builder.abandon()
+      throw error
+    }
+  }
+
+  states(set: GroupSet, options: Abortable): Promise<GroupState[]> {
+    const known = keysOfSet(set).map((key) => [key, this.#deps.local.get(key)?.pin] as const)
+    return this.#deps.groups.states(new Map(known), options)
+  }
+
+  /** True if every group is still wanted by somebody, and has a copy or is getting its first. */
+  async isUsable(set: GroupSet, options: Abortable): Promise<boolean> {
+    const isAlive = (state: GroupState): boolean =>
+      Boolean(state.pin?.wishes.length) &&
+      (holdersOf(state).length > 0 || this.#deps.local.get(state.key) !== undefined)
+    return (await this.states(set, options)).every(isAlive)
+  }
+
+  /** Copies a pin's wishes to the groups of a set. */
+  async align(pin: Pin, set: GroupSet, options: Abortable): Promise<void> {
+    const { groups, local, time } = this.#deps
+    const keys = keysOfSet(set)
+    await groups.updateAll(keys, (group) => withWishesOf(group, { ...pin, set }, time.nowMs()), options)
+    if (pin.wishes.length === 0) for (const key of keys) await local.drop(key, { kind: 'ended' })
+  }
+
+  /** Undefined unless the holders of every group prove their copies now. */
+  async provers(set: GroupSet, options: Abortable): Promise<PeerId[] | undefined> {
+    const states = await this.states(set, options)
+    if (!states.every((state) => state.report?.enough && holdersOf(state).length > 0)) return undefined
+    for (const state of states) {
+      const hasOthers = holdersOf(state).some((peer) => peer !== this.#deps.self)
+      if (hasOthers && !(await holdersProve(this.#deps, state.pin!, holdersOf(state), options))) return undefined
+    }
+    return proversOf(states)
+  }
+
+  /** The record of a pin as its groups here say it, for when the record itself cannot be read. */
+  fromGroups(cid: CID): Pin | undefined {
+    const key = pinKey(cid)
+    for (const { pin } of this.#deps.holdings.groups())
+      if (isGroup(pin) && pin.group.set && pin.group.subject && pinKey(CID.parse(pin.group.subject)) === key)
+        return parentOf(pin)
+    return undefined
+  }
+
+  /** Members that hold groups of it, those with its metadata first. */
+  async holders(set: GroupSet, options: Abortable): Promise<PeerId[]> {
+    const pins = [...(await this.#deps.groups.list(set.id, options)).values()]
+    const { index = [], data = [] } = Object.groupBy(pins, ({ group }) => group.kind)
+    return [...new Set([...index, ...data].flatMap(({ holders }) => holders))]
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { clock, coordinator, log } = this.#deps
+    const attempt = (what: string, work: Promise<unknown>): Promise<unknown> =>
+      work.catch((error: unknown) => {
+        signal.throwIfAborted()
+        log.debug(`${what}: ${sentenceOf(error)}`)
+        this.sweepSoon()
+      })
+    const isSweep = clock.monotonicMs() - this.#sweptAtMs >= groupTimes.alignMs
+    if (isSweep) {
+      this.#isSweepWanted = false
+      this.#sweptAtMs = clock.monotonicMs()
+      const sets = new Map<string, GroupPin>()
+      for (const { key, pin } of coordinator.coordinated()) {
+        if (pin.set) this.#due.add(key)
+        else if (isGroup(pin) && pin.group.set && pin.wishes.length > 0) sets.set(setOfKey(key), pin)
+      }
+      for (const [id, pin] of sets) await attempt(`${id} was not compared with its pin`, this.#checkParent(pin, signal))
+      for (const key of this.#deps.holdings.ownKeys())
+        await attempt(`${key} did not get new groups`, this.#rebuild(key, signal))
+      for (const key of this.#convertible())
+        await attempt(`${key} was not divided into groups`, this.#convert(key, signal))
+    }
+    if (clock.monotonicMs() - this.#retriedAtMs >= groupTimes.maintainMs) {
+      this.#retriedAtMs = clock.monotonicMs()
+      for (const key of this.untracked) this.#due.add(key)
+    }
+    for (const key of [...this.#due]) await attempt(`the groups of ${key} were not updated`, this.#drive(key, signal))
+    await this.#provide(isSweep)
+    return whileActive(groupTimes.provideMs, {
+      unless: this.#isSweepWanted || this.#due.size + this.untracked.size > 0,
+    })
+  }
+
+  async #drive(key: string, signal: AbortSignal): Promise<void> {
+    const { coordinator, groups } = this.#deps
+    this.#due.delete(key)
+    const driven = coordinator.get(key)
+    if (!driven?.pin.set || !coordinator.coordinates(driven)) return void this.untracked.delete(key)
+    const { pin } = driven
+    const states = await this.states(pin.set!, { signal })
+    if (isWanted(pin) && states.some(isUntracked)) this.untracked.add(key)
+    else this.untracked.delete(key)
+    const isAligned = ({ pin: group }: GroupState): boolean => group?.group.set !== undefined && hasWishesOf(group, pin)
+    if (!states.every(isAligned)) await this.align(pin, pin.set!, { signal })
+    if (pin.holders.length === 0 || !isWanted(pin)) return
+    const isEnough = states.every(({ report }) => report?.enough)
+    if (!isEnough || !(await groups.areJustified(states.map(byHolders), { signal }))) return void this.#due.add(key)
+    await this.#deps.copyLog.around(removalOfAll(driven, 'grouped', proversOf(states)), () =>
+      groups.update(key, (now) => now && { ...now, holders: [], proven: [] }, { signal }),
+    )
+  }
+
+  /** The pin's record may be lost or deleted, may have been rewritten by an earlier release, or may name a newer set. */
+  async #checkParent(group: GroupPin, signal: AbortSignal): Promise<void> {
+    const { records, groups, time, presence } = this.#deps
+    const set = group.group.set!
+    const end = (): Promise<void> =>
+      groups.updateAll(keysOfSet(set), (one) => withoutWishes(one, () => true, time.nowMs()), { signal })
+    const key = pinKey(CID.parse(group.group.subject!))
+    const record = await records.get(key, { ownersOnly: true, signal })
+    const pin = pinOf(record)
+    if (record.stale || (!pin && record.acks < record.wanted)) return
+    if (!pin && record.siblings.length > 0) {
+      // The group was restored from a holder after its pin had ended, unless a new add of it is still on its way.
+      const isDeleted = record.siblings.every(({ value }) => !value)
+      if (isDeleted && group.wishes.every(({ by }) => presence.isCaughtUp(by))) await end()
+      return
+    }
+    if (!pin) return void (await groups.update(key, (now) => now ?? parentOf(group), { signal }))
+    if (pin.set?.id === set.id) return
+    const newer = pin.set ? await this.states(pin.set, { signal }) : []
+    if (!(await groups.areJustified(newer.map(byHolders), { signal }))) return await this.align(pin, set, { signal })
+    await end()
+  }
+
+  /** Large pins that are whole here, where this peer is the first that has them. */
+  #convertible(): string[] {
+    const { holdings, groups, presence, self } = this.#deps
+    const isLarge = (pin: Pin | undefined): boolean =>
+      pin !== undefined && !pin.group && !pin.set && !pin.series && isWanted(pin) && pin.sizeBytes > groups.bytesMax
+    const isFirst = ({ holders }: Pin): boolean => (holders.find((peer) => presence.seesPeer(peer)) ?? self) === self
+    const held = [...holdings.all()].filter(({ pin, isHeld }) => isHeld && isLarge(pin) && isFirst(pin))
+    return [
+      ...new Set([...held.map(({ key }) => key), ...holdings.ownKeys().filter((key) => isLarge(holdings.ownPin(key)))]),
+    ]
+  }
+
+  async #convert(key: string, signal: AbortSignal): Promise<void> {
+    const { records, groups, holdings } = this.#deps
+    const pin = pinOf(await records.get(key, { signal }))
+    if (pin?.set) await holdings.notePlacement(key, pin)
+    if (!pin || pin.set || !isWanted(pin) || !(await this.isGrouped(pin, { signal }))) return
+    // The whole copies keep counting only if their proofs are on record.
+    if (pin.holders.length > 0 && !pin.proven) return this.sweepSoon()
+    // A holder that is away could not prove the groups, and another member would fetch them in its place.
+    if (pin.holders.some((peer) => groups.isAwaited(peer))) return
+    // A holder is better placed to do it than the machine that added it.
+    if (!holdings.get(key)?.isHeld && pin.proven?.some((peer) => !groups.isAway(peer))) return
+    await this.#replace(key, pin, pin.holders, signal)
+  }
+
+  /** A group whose holders were all lost has lost its manifest too. The copy of the machine that added the pin replaces the set. */
+  async #rebuild(key: string, signal: AbortSignal): Promise<void> {
+    const { records, holdings, groups, membership } = this.#deps
+    const own = holdings.ownPin(key)
+    if (!own?.set) return
+    const states = await this.states(own.set, { signal })
+    if (states.every((state) => !isStuck(state) && state.pin?.wishes.length)) return
+    const pin = pinOf(await records.get(key, { signal }))
+    if (pin) await holdings.notePlacement(key, pin)
+    // A group that nobody reports on may only be out of reach.
+    const isAnyAway = membership.members().some(({ peer }) => groups.isAway(peer))
+    let isBroken = !isAnyAway && states.some((state) => !state.pin?.wishes.length)
+    // New groups do not help with a lost block: holders ask this machine for it anyway.
+    for (const state of states.filter(isStuck)) isBroken ||= await groups.isManifestLost(state.pin!, { signal })
+    if (pin?.set?.id === own.set.id && isWanted(pin) && isBroken)
+      await this.#replace(key, pin, states.flatMap(holdersOf), signal)
+  }
+
+  async #replace(key: string, pin: Pin, holders: readonly PeerId[], signal: AbortSignal): Promise<void> {
+    const { groups, holdings, self } = this.#deps
+    // Building publishes groups as it goes, so each failed attempt would leave records behind.
+    if (!(await hasAllBlocks(this.#deps, CID.parse(pin.cid), { signal }))) return
+    const how = {
+      sizeBytes: pin.sizeBytes,
+      holders,
+      copies: copiesOf(pin),
+      offload: offloadersOf(pin).has(self),
+      signal,
+    }
+    const set = { ...(await this.build(CID.parse(pin.cid), how)).set, stamp: (pin.set?.stamp ?? -1) + 1 }
+    const now = await groups.update(key, (now) => now && mergePins(now, { ...now, set }), { signal })
+    if (!now) return
+    await holdings.notePlacement(key, now)
+    await this.align(now, set, { signal })
+  }
+
+  /** Holders of groups announce the pin's root, as holders of whole pins do. */
+  async #provide(isAgain: boolean): Promise<void> {
+    const { holdings, provide } = this.#deps
+    const before = this.#provided
+    this.#provided = new Set()
+    for (const { pin, wasHeld } of holdings.groups())
+      if (wasHeld && pin.group?.set) this.#provided.add(pin.group.subject!)
+    for (const root of before.difference(this.#provided)) await provide?.(CID.parse(root), false)
+    for (const root of isAgain ? this.#provided : this.#provided.difference(before))
+      await provide?.(CID.parse(root), true)
+  }
+}
+
+/** Pure. The staged wish ends, since the pin's own wishes keep the group from now on. */
+export function withWishesOf(group: GroupPin, { cid, wishes, ended, label, set }: Pin, nowMs: number): Pin {
+  const merged = mergePins(group, { ...group, wishes, ended, label, group: { ...group.group, subject: cid, set } })
+  return withoutWishes(merged, ({ id }) => id.startsWith(stagedWishId), nowMs)
+}
+
+function hasWishesOf(group: Pin, pin: Pin): boolean {
+  const idsOf = ({ wishes }: Pin): string => wishes.map(({ id }) => id).join()
+  return idsOf(mergePins(group, { ...group, wishes: pin.wishes, ended: pin.ended })) === idsOf(group)
+}
+
+function parentOf({ wishes, ended, label, group }: GroupPin): Pin {
+  const sizeBytes = group.placement.setBytes
+  return {
+    cid: group.subject!,
+    sizeBytes,
+    wishes: wishes.slice(0, limits.pinWishesMax),
+    ended,
+    holders: [],
+    label,
+    set: group.set,
+  }
+}

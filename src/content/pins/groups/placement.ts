@@ -1,0 +1,141 @@
+// The order in which members are asked to hold a group. Pure. All groups of content that fits on enough members have the same
+// order, so that each holder has all of it. Other content is spread: each group has its own. Orders are drawn so that all
+// members fill at the same rate (Pareto order sampling, Rosén 1997), and a change of members moves few groups.
+import { sha256Text } from '../../../core/block.ts'
+import { type RingMember, type View, votersOf } from '../../../core/member.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { type Candidate, chooseHolders } from '../choose.ts'
+import type { GroupPin } from '../pin.ts'
+import { groupLimits } from './limits.ts'
+import { changePlacement, type Group, type Placement, sortedPeers } from './record.ts'
+
+export interface GroupWalk {
+  /** Everybody who may hold the group, preferred holders first. */
+  walk: Candidate[]
+  /** Hold it even if enough others do. */
+  preferred: PeerId[]
+  /** Copies to make; more than were asked for if it is the metadata of spread content. */
+  copies: number
+}
+
+export interface PlacedGroup {
+  key: string
+  group: Pick<Group, 'kind' | 'placement'>
+  copies: number
+  /** Members that must not or cannot hold it. */
+  except: ReadonlySet<PeerId>
+}
+
+export function walkOfGroup(view: View, { key, group, copies, except }: PlacedGroup): GroupWalk {
+  const { series, setBytes, first, crowded, preferred: named } = group.placement
+  const allowed = view.members.filter(({ peer }) => !except.has(peer))
+  const preferred = allowed.filter(({ peer }) => named.includes(peer))
+  const others = allowed.filter(({ peer, capacity }) => capacity > 0 && !named.includes(peer))
+  const roomy = others.filter(({ peer, capacity }) => capacity >= setBytes && !crowded.includes(peer))
+  const needed = Math.min(others.length, Math.max(0, copies - preferred.length))
+  const walkWith = (rest: RingMember[]) => ({
+    preferred: preferred.map(({ peer }) => peer),
+    walk: [...preferred, ...rest],
+  })
+  if (roomy.length < needed) {
+    const wide = group.kind === 'index' ? Math.max(copies, groupLimits.indexCopies) : copies
+    return { ...walkWith(spreadOrder(others, series + key.slice(key.lastIndexOf('/')), needed)), copies: wide }
+  }
+  // Each of two voters serves a bucket alone, so both come before the members that sleep.
+  const voters = votersOf(view.members)
+  const pair = voters.length === 2 && view.members.length > 2 ? voters : []
+  const rank = (member: RingMember): number =>
+    roomy.includes(member) ? (pair.includes(member) ? -1 : Number(!first.includes(member.peer))) : 2
+  return { ...walkWith(spreadOrder(others, series, needed).sort((a, b) => rank(a) - rank(b))), copies }
+}
+
+/**
+ * Where new content goes if it fits: to the members that have some of it, then to those with the most free space. `freeBytes`
+ * is undefined for a member that did not say; it is not chosen, and not ruled out.
+ */
+export function initialPlaces(
+  members: readonly (RingMember & { freeBytes: number | undefined })[],
+  { setBytes, copies, holding }: { setBytes: number; copies: number; holding: ReadonlySet<PeerId> },
+): Pick<Placement, 'first' | 'crowded'> {
+  const roomOf = ({ peer, freeBytes }: (typeof members)[number]): number =>
+    holding.has(peer) ? Number.MAX_VALUE : (freeBytes ?? -1)
+  const fitting = members.filter((member) => roomOf(member) >= setBytes).sort((a, b) => roomOf(b) - roomOf(a))
+  const crowded = members.filter((member) => member.freeBytes !== undefined && !fitting.includes(member))
+  return { first: sortedPeers(chooseHolders(fitting, copies)), crowded: sortedPeers(crowded.map(({ peer }) => peer)) }
+}
+
+/** True if whole pins would fill the members unevenly when they follow the ring, which gives no member more than its share. */
+export function isUneven({ members }: View): boolean {
+  const capacities = members.flatMap(({ capacity }) => (capacity > 0 ? [capacity] : []))
+  return (
+    capacities.length <= groupLimits.balancedMembersMax && Math.max(...capacities) >= 1.25 * Math.min(...capacities)
+  )
+}
+
+/** Zones take turns; zones and the members within them are drawn in proportion to their capacity. */
+export function spreadOrder(members: readonly RingMember[], key: string, copies: number): RingMember[] {
+  const zones = [...Map.groupBy(members, ({ zone }) => zone)].map(([name, inside]) => ({
+    name,
+    inside,
+    capacity: inside.reduce((sum, { capacity }) => sum + capacity, 0),
+  }))
+  // Every zone gets the same number of copies, and the remainder goes to those that are drawn first.
+  const [each, rest] = [Math.floor(copies / zones.length), copies % zones.length]
+  const turns = draw(zones, rest, ({ name }) => `${key} zone ${name}`).map(({ inside }, at) =>
+    draw(inside, each + Number(at < rest), ({ peer }) => `${key} ${peer}`),
+  )
+  const order: RingMember[] = []
+  for (let round = 0; order.length < members.length; round++)
+    for (const zone of turns) if (round < zone.length) order.push(zone[round]!)
+  return order
+}
+
+/** An order whose first `count` items include each item with a probability close to its share. */
+function draw<T extends { capacity: number }>(items: readonly T[], count: number, seedOf: (item: T) => string): T[] {
+  const shares = sharesOf(
+    items.map(({ capacity }) => capacity),
+    Math.max(1, count),
+  )
+  const odds = (probability: number): number => probability / (1 - probability + Number.EPSILON)
+  const ranked = items.map((item, at) => {
+    const uniform = (Number.parseInt(sha256Text(seedOf(item), 'hex').slice(0, 12), 16) + 0.5) / 2 ** 48
+    return { item, rank: odds(uniform) / odds(shares[at]!) }
+  })
+  return ranked.sort((a, b) => a.rank - b.rank).map(({ item }) => item)
+}
+
+/** Shares that add up to `count` and are proportional to capacity, except that none exceeds 1. */
+function sharesOf(capacities: readonly number[], count: number): number[] {
+  let left = capacities.reduce((sum, capacity) => sum + capacity, 0)
+  let open = count
+  for (const capacity of capacities.toSorted((a, b) => b - a)) {
+    if (open === 1 || capacity * open < left || capacity === left) break
+    left -= capacity
+    open--
+  }
+  return capacities.map((capacity) => Math.min(1, (capacity * open) / left))
+}
+
+/** The size up to which a group is filled, and above which a pin is divided into groups. */
+export function groupBytesOf({ members }: View): number {
+  const capacities = members.flatMap(({ capacity }) => (capacity > 0 ? [capacity] : [])).sort((a, b) => a - b)
+  const median = capacities[Math.floor((capacities.length - 1) / 2)] ?? Number.POSITIVE_INFINITY
+  const { bytesMin, bytesMax, partsOfMember } = groupLimits
+  return Math.max(bytesMin, Math.min(bytesMax, Math.floor(median / partsOfMember)))
+}
+
+/** How a machine takes part in holding a folder. */
+export type Role = 'preferred' | 'excluded' | 'ordinary'
+
+/** The same object if nothing changes. */
+export function withPlacement(pin: GroupPin, changes: Partial<Placement>): GroupPin {
+  const placement = changePlacement(pin.group.placement, changes)
+  return placement === pin.group.placement ? pin : { ...pin, group: { ...pin.group, placement } }
+}
+
+/** Each machine sets only its own role, so that none needs to know all the others. */
+export function roleChange(placement: Placement, peer: PeerId, role: Role): Pick<Placement, 'preferred' | 'excluded'> {
+  const listed = (name: 'preferred' | 'excluded'): PeerId[] =>
+    sortedPeers([...placement[name].filter((other) => other !== peer), ...(role === name ? [peer] : [])])
+  return { preferred: listed('preferred'), excluded: listed('excluded') }
+}

@@ -1,0 +1,114 @@
+// What makes a pin record a group: its revision and its placement. A group keeps its key while its manifest changes, so an
+// edit updates a record and creates none. Pure; concurrent values merge to the same result everywhere.
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { count, list, maybe, peerId, row, type Shape, type TypeOf, text, word } from '../../../core/shapes.ts'
+import type { Kind } from '../../../core/walk.ts'
+import { mergeNotices, type Notice, notices } from '../locks/notices.ts'
+import { groupLimits } from './limits.ts'
+
+const members = list('list of members', peerId, limits.membersMax)
+
+const placement = row('placement', {
+  /** Raised with every change; the highest wins. */
+  stamp: count('stamp'),
+  /** The same for all groups of a set; it seeds the order in which members are asked. */
+  series: text('series', limits.cidCharactersMax),
+  /** Size of all the content when the group was written. Members that are smaller cannot hold it whole. */
+  setBytes: count('size'),
+  /** Members that are asked first if the content fits: they had it already, or had the most free space. */
+  first: members,
+  /** Members that had no room for all of it then. */
+  crowded: members,
+  /** Machines that keep the content anyway. They hold it outside their capacity. */
+  preferred: members,
+  /** Machines that must not hold it: they have a lean or partial directory. */
+  excluded: members,
+  /** 0: as many as the wishes ask for. */
+  copies: count('number of copies', limits.copiesMax),
+})
+export type Placement = TypeOf<typeof placement>
+
+/** The groups that together hold one pin, numbered from 0. Of several sets the one with the highest stamp counts. */
+export const groupSet = row('set', {
+  id: text('set', groupLimits.idCharactersMax),
+  groups: count('number of groups', groupLimits.groupsMax),
+  stamp: count('stamp'),
+})
+export type GroupSet = TypeOf<typeof groupSet>
+
+const groupFields = {
+  kind: word<Kind>('kind of group', ['data', 'index']),
+  /** Number of appends. Only the machine that created the group appends to it. */
+  revision: count('revision'),
+  /** Rewrites since the last append, by any machine. An append wins over them, because it may hold new data. */
+  rewrites: count('number of rewrites'),
+  /** Entries in all sections of the manifest. */
+  blocks: count('number of blocks', groupLimits.blocksMax),
+  /** Those in the section `missing`. */
+  missing: count('number of blocks', groupLimits.blocksMax),
+  /** Those in the section `retired`. */
+  retired: count('number of blocks', groupLimits.blocksMax),
+  /** The root of its pin, or the last state of its folder that was completely grouped with an append to it. */
+  subject: maybe(text('CID', limits.cidCharactersMax)),
+  /** Of a complete pin; with the subject it restores the pin's record if that is lost. */
+  set: maybe(groupSet),
+  placement,
+}
+const unlocked = row('group', groupFields)
+const locked = row('group', { ...groupFields, locks: notices })
+const unlockedWidth = Object.keys(groupFields).length
+export type Group = TypeOf<typeof unlocked> & { readonly locks?: readonly Notice[] }
+
+/** A group without locks has the bytes that it had in earlier releases. */
+export const group: Shape<Group> = {
+  pack: (value) => (value.locks ? locked.pack({ ...value, locks: value.locks }) : unlocked.pack(value)),
+  read: (packed, refuse) => (Array.isArray(packed) && packed[unlockedWidth] ? locked : unlocked).read(packed, refuse),
+}
+
+export function withNotices<T extends { group: Group }>(pin: T, more: readonly Notice[]): T {
+  return more.length === 0 ? pin : { ...pin, group: { ...pin.group, locks: mergeNotices(pin.group.locks, more) } }
+}
+
+/** The wish that keeps the groups of an add until its pin is written. */
+export const stagedWishId = 'staged'
+
+export function laterSet(a: GroupSet | undefined, b: GroupSet | undefined): GroupSet | undefined {
+  if (!a || !b) return a ?? b
+  return (a.stamp - b.stamp || compare(a.id, b.id)) >= 0 ? a : b
+}
+
+interface Revised {
+  cid: string
+  group: Group
+}
+
+/** Positive if `a` has the later manifest, 0 if both have the same. */
+export function compareRevisions(a: Revised, b: Revised): number {
+  return a.group.revision - b.group.revision || a.group.rewrites - b.group.rewrites || compare(a.cid, b.cid)
+}
+
+export function mergeGroups(a: Revised, b: Revised): Group {
+  const order = compareRevisions(a, b) || compare(a.group.subject ?? '', b.group.subject ?? '')
+  const [ours, theirs] = [a.group.placement, b.group.placement]
+  const isOursLater = (ours.stamp - theirs.stamp || compare(placementText(ours), placementText(theirs))) >= 0
+  return {
+    ...(order >= 0 ? a : b).group,
+    set: laterSet(a.group.set, b.group.set),
+    placement: isOursLater ? ours : theirs,
+    ...((a.group.locks ?? b.group.locks) && { locks: mergeNotices(a.group.locks, b.group.locks) }),
+  }
+}
+
+/** The placement with some changes; the same object if they change nothing. */
+export function changePlacement(before: Placement, changes: Partial<Omit<Placement, 'stamp'>>): Placement {
+  const after = { ...before, ...changes }
+  return placementText(after) === placementText(before) ? before : { ...after, stamp: before.stamp + 1 }
+}
+
+export function sortedPeers(peers: Iterable<PeerId>): PeerId[] {
+  return [...new Set(peers)].sort()
+}
+
+const placementText = (one: Placement): string => JSON.stringify(placement.pack(one))
+const compare = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0)

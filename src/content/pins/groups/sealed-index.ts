@@ -1,0 +1,178 @@
+// Finds the sealed blocks that stand for a block of a private folder. The labels in the folder's manifests say that, and this
+// index copies them into a table as the manifests change. A block has several names if it was sealed under several keys.
+
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import { sameBytes } from '../../../base/bytes.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import { chunksOf } from '../../../base/parallel.ts'
+import type { Random } from '../../../base/random.ts'
+import { Turns } from '../../../base/turns.ts'
+import { BlockIndex } from '../../../core/block-index.ts'
+import { limits } from '../../../core/limits.ts'
+import type { BlockReader, BlockStore, Table, TableOperation } from '../../../core/ports.ts'
+import type { NamedRoots } from '../../../core/roots.ts'
+import { plainCid, sealedCid } from '../../../core/sealed.ts'
+import { prefixOfSet } from '../group-keys.ts'
+import type { GroupPin } from '../pin.ts'
+import type { Entry } from '../sealing.ts'
+import type { Groups } from './groups.ts'
+import { groupLimits } from './limits.ts'
+import { compareManifests, readManifest } from './manifest.ts'
+import { compareRevisions } from './record.ts'
+
+export interface SealedIndexDeps {
+  groups: Groups
+  store: BlockStore & { readonly pins: NamedRoots }
+  table: Table
+  plainOf: (entry: Entry) => CID | undefined
+  random: Random
+  log: Log
+}
+
+/** Of the roots that keep the manifest of each group that was read last. */
+const rootPrefix = 'sealed-index/'
+const digestBytes = 32
+
+export class SealedIndex implements Disposable {
+  readonly #deps: SealedIndexDeps
+  readonly #id: string
+  readonly #records = new Map<string, GroupPin>()
+  readonly #turns = new Turns()
+  readonly #stop: () => void
+  /** A pass that has not begun yet, which further callers can share. */
+  #next: Promise<void> | undefined
+
+  constructor(deps: SealedIndexDeps, id: string) {
+    this.#deps = deps
+    this.#id = id
+    this.#stop = deps.groups.watch(id, (key, pin) => this.#note(key, pin))
+  }
+
+  [Symbol.dispose](): void {
+    this.#stop()
+  }
+
+  /** What is known now; the oldest name first. */
+  known(block: CID): CID[] {
+    const value = this.#deps.table.get(rowOf(block)) ?? new Uint8Array(0)
+    return Array.from({ length: value.byteLength / digestBytes }, (_, at) =>
+      sealedCid(value.slice(at * digestBytes, (at + 1) * digestBytes)),
+    )
+  }
+
+  /** The same after reading the manifests that have changed, if a block is unknown. */
+  async namesOf(blocks: readonly CID[], { signal }: Abortable): Promise<CID[][]> {
+    const names = blocks.map((block) => this.known(block))
+    if (names.every(({ length }) => length > 0)) return names
+    await this.refresh()
+    signal?.throwIfAborted()
+    return blocks.map((block) => this.known(block))
+  }
+
+  /** Reads all records, and the manifests that have changed. One that nobody can give now is tried again next time. */
+  refresh(): Promise<void> {
+    this.#next ??= this.#turns.run(async () => {
+      this.#next = undefined
+      const { groups, log } = this.#deps
+      for (const [key, pin] of await groups.list(this.#id)) this.#note(key, pin)
+      for (const [key, pin] of [...this.#records])
+        await this.#read(key, pin).catch((error: unknown) => log.debug(`${key} was not indexed: ${sentenceOf(error)}`))
+    })
+    return this.#next
+  }
+
+  /** Adds the labels of a manifest that is no group's current one. */
+  addManifest(reader: BlockReader, root: CID, options: Abortable): Promise<void> {
+    return this.#turns.run(async () => {
+      const { live, retired } = await readManifest(reader, root, options)
+      await this.#add([...live, ...retired])
+    })
+  }
+
+  /** Deletes the names of blocks that no manifest lists any more, and that are not here. */
+  sweep(options: Abortable): Promise<void> {
+    return this.#turns.run(async () => {
+      const { store, table, random } = this.#deps
+      const listed = new BlockIndex(random)
+      for (const name of store.pins.names(rootPrefix + prefixOfSet(this.#id))) {
+        const contents = await readManifest(store, store.pins.kept(name)!, options)
+        for (const { cid } of [...contents.live, ...contents.retired, ...contents.missing]) listed.set(cid)
+      }
+      for (let from = ''; ; ) {
+        const rows = Array.from(table.range({ from, limit: limits.tableBatchMax }), ([row]) => row)
+        if (rows.length === 0) return
+        options.signal?.throwIfAborted()
+        const isUnused = (row: string): boolean => {
+          const block = plainCid(Buffer.from(row, 'base64url'))
+          return !store.has(block) && !this.known(block).some((name) => listed.has(name))
+        }
+        await table.write(rows.filter(isUnused).map((row) => ({ delete: row })))
+        from = `${rows.at(-1)}!`
+      }
+    })
+  }
+
+  #note(key: string, pin: GroupPin): void {
+    const known = this.#records.get(key)
+    if (!known || compareRevisions(pin, known) >= 0) this.#records.set(key, pin)
+  }
+
+  async #read(key: string, pin: GroupPin): Promise<void> {
+    const { groups, store } = this.#deps
+    const name = rootPrefix + key
+    const before = store.pins.kept(name)
+    if (pin.wishes.length === 0) return before && (await store.pins.release([name], { kind: 'cache' }))
+    if (before?.toString() === pin.cid) return
+    using lease = store.lease('manifest')
+    const from = before && (await this.#isWhole(before)) ? before : undefined
+    const difference = await groups.withManifest(pin, (reader, root) => compareManifests(reader, from, root), { lease })
+    // Its writer may have gone before anybody had this revision.
+    if (!difference)
+      for (const { live, retired } of (await groups.heldContents(key, pin)).held) await this.#add([...live, ...retired])
+    // With a key that has not arrived yet, the same difference is read again.
+    if (difference && (await this.#add([...difference.added.live, ...difference.added.retired])))
+      await store.pins.keep(name, CID.parse(pin.cid), { metadataOnly: true, isDeferred: true })
+  }
+
+  async #isWhole(manifest: CID): Promise<boolean> {
+    const { store } = this.#deps
+    if (!(store as { hasLosses?: boolean }).hasLosses) return store.has(manifest)
+    return await readManifest(store, manifest).then(Boolean, () => false)
+  }
+
+  /** False if some label could not be read. */
+  async #add(entries: readonly Entry[]): Promise<boolean> {
+    const { table, plainOf } = this.#deps
+    let isComplete = true
+    for (const some of chunksOf(entries, limits.tableBatchMax)) {
+      const rows = new Map<string, Uint8Array>()
+      for (const entry of some) {
+        const block = plainOf(entry)
+        isComplete &&= block !== undefined
+        if (!block) continue
+        const [row, { digest }] = [rowOf(block), entry.cid.multihash]
+        const known = rows.get(row) ?? table.get(row) ?? new Uint8Array(0)
+        if (isNewName(known, digest)) rows.set(row, Buffer.concat([known, digest]))
+      }
+      if (rows.size > 0)
+        await table.write(
+          Array.from(rows, ([put, value]): TableOperation => ({ put, value })),
+          { isDeferred: true },
+        )
+    }
+    return isComplete
+  }
+}
+
+/** Earlier names are never replaced: a writer could otherwise hide a block behind false ones. */
+function isNewName(known: Uint8Array, digest: Uint8Array): boolean {
+  for (let at = 0; at < known.byteLength; at += digestBytes)
+    if (sameBytes(known.subarray(at, at + digestBytes), digest)) return false
+  return digest.byteLength === digestBytes && known.byteLength < groupLimits.namesMax * digestBytes
+}
+
+function rowOf({ multihash }: CID): string {
+  return Buffer.from(multihash.digest).toString('base64url')
+}

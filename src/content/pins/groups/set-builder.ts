@@ -1,0 +1,182 @@
+// Divides the blocks of a large pin into groups as they come. Each group is published as soon as it is full, with a wish of
+// its own that expires, so that members can start to fetch before the root is known and an interrupted add leaves nothing.
+
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import { BlockIndex } from '../../../core/block-index.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { BlockStore, Losses } from '../../../core/ports.ts'
+import type { Kind } from '../../../core/walk.ts'
+import type { Context } from '../context.ts'
+import { PinsError } from '../errors.ts'
+import { keysOfSet, pinSetPrefix, prefixOfSet } from '../group-keys.ts'
+import { type GroupPin, mergePins, type Wish, withoutWishes } from '../pin.ts'
+import { type GroupState, isReplicated } from '../safety/verdict.ts'
+import type { Entry } from '../sealing.ts'
+import type { Groups } from './groups.ts'
+import { groupLimits, groupTimes } from './limits.ts'
+import type { LocalGroups } from './local-groups.ts'
+import { buildManifest, bytesOf, entryOf, noContents } from './manifest.ts'
+import { type GroupSet, type Placement, stagedWishId } from './record.ts'
+
+export type SetBuilderDeps = Omit<Context & { groups: Groups; local: LocalGroups }, 'store'> & {
+  store: BlockStore & Losses
+}
+
+export interface SetOptions extends Abortable {
+  copies: number
+  offload: boolean
+  /** Default: the set's ID. */
+  series?: string
+  /** The size of all the content, as far as it is known by now. */
+  setBytes: () => number
+  /** Members that have the content already. They keep it, so that nothing has to move. */
+  holders?: readonly PeerId[]
+  /** The local space for groups that are on their way. Default: unlimited. */
+  roomBytes?: number
+}
+
+export class SetBuilder {
+  readonly #deps: SetBuilderDeps
+  readonly #options: SetOptions
+  readonly #id: string
+  readonly #groupBytes: number
+  readonly #listed: BlockIndex
+  readonly #open: Record<Kind, { entries: Entry[]; bytes: number }> = {
+    data: { entries: [], bytes: 0 },
+    index: { entries: [], bytes: 0 },
+  }
+  #groups = 0
+  #places: Pick<Placement, 'first' | 'crowded'> | undefined
+  #renewedAtMs: number
+  /** Of the blocks so far, each counted once. */
+  sizeBytes = 0
+
+  constructor(deps: SetBuilderDeps, options: SetOptions) {
+    this.#deps = deps
+    this.#options = options
+    this.#id = pinSetPrefix + Buffer.from(deps.random.bytes(12)).toString('base64url')
+    const partBytes = (options.roomBytes ?? Number.POSITIVE_INFINITY) / groupLimits.partsOfFreeSpace
+    this.#groupBytes = Math.min(deps.groups.bytesMax, Math.max(groupLimits.bytesMin, partBytes))
+    this.#listed = new BlockIndex(deps.random)
+    this.#renewedAtMs = deps.time.nowMs()
+  }
+
+  /** The groups that have been published. */
+  get set(): GroupSet {
+    return { id: this.#id, groups: this.#groups, stamp: 0 }
+  }
+
+  has(cid: CID): boolean {
+    return this.#listed.has(cid)
+  }
+
+  /** False if the open group of this kind has to be sealed first. */
+  fits(kind: Kind, sizeBytes: number): boolean {
+    const { entries, bytes } = this.#open[kind]
+    return entries.length === 0 || (entries.length < groupLimits.blocksMax && bytes + sizeBytes <= this.#groupBytes)
+  }
+
+  add(cid: CID, kind: Kind, sizeBytes: number): void {
+    this.#listed.set(cid)
+    this.#open[kind].entries.push(entryOf(cid, sizeBytes))
+    this.#open[kind].bytes += sizeBytes
+    this.sizeBytes += sizeBytes
+  }
+
+  /** Publishes the open group of a kind, if it has blocks. They must be durable and leased; afterwards the group keeps them. */
+  async seal(kind: Kind): Promise<void> {
+    const { groups, local, store } = this.#deps
+    const { signal } = this.#options
+    const { entries } = this.#open[kind]
+    if (entries.length === 0) return
+    if (this.#groups === 0) this.#renewedAtMs = this.#deps.time.nowMs()
+    this.#open[kind] = { entries: [], bytes: 0 }
+    const { root, blocks } = buildManifest({ ...noContents, live: entries })
+    using lease = store.lease('manifest')
+    await using writer = store.writer(lease)
+    for (const block of blocks) await writer.put(block, { signal })
+    await writer.flush({ signal })
+    const placement = await this.#placement()
+    const group = {
+      kind,
+      revision: 1,
+      rewrites: 0,
+      blocks: entries.length,
+      missing: 0,
+      retired: 0,
+      subject: undefined,
+      set: undefined,
+      placement,
+    }
+    const pin: GroupPin = {
+      cid: root.toString(),
+      sizeBytes: bytesOf(entries),
+      wishes: [this.#wish()],
+      ended: [],
+      holders: [],
+      group,
+    }
+    const key = prefixOfSet(this.#id) + this.#groups++
+    await local.set(key, pin, { isMine: true, isPending: true })
+    await groups.publish(key, pin, { signal })
+    await this.#renew()
+  }
+
+  /** The published groups that others have not proven yet. The local copies of the rest are released. */
+  async unproven(): Promise<GroupState[]> {
+    const { local } = this.#deps
+    await this.#renew()
+    const states = await local.releaseProven(local.keys(prefixOfSet(this.#id)), this.#options)
+    return states.filter((state) => !isReplicated(state))
+  }
+
+  /** Throws NOT_KEPT if holders may have dropped some groups, because their wishes were not renewed in time. */
+  requireUnexpired(): void {
+    if (this.#groups === 0 || this.#deps.time.nowMs() - this.#renewedAtMs < groupTimes.stagedMs * 0.9) return
+    const why = 'the add stood still for a day, and the parts that were sent may have been deleted; add it again'
+    throw new PinsError('NOT_KEPT', why, { retryable: true })
+  }
+
+  /** Ends the groups of a set that will not belong to a pin. What cannot be ended now expires. */
+  async abandon(): Promise<void> {
+    const { groups, local, time } = this.#deps
+    const keys = keysOfSet(this.set)
+    const isStaged = ({ id }: Wish): boolean => id === stagedWishId
+    await groups.updateAll(keys, (pin) => withoutWishes(pin, isStaged, time.nowMs())).catch(() => {})
+    for (const key of keys) await local.drop(key, { kind: 'withdrawn' }).catch(() => {})
+  }
+
+  async #placement(): Promise<Placement> {
+    const { groups } = this.#deps
+    const { series = this.#id, holders = [], copies, offload } = this.#options
+    const setBytes = Math.max(this.#options.setBytes(), this.sizeBytes)
+    const except = offload ? [this.#deps.self] : []
+    this.#places ??= await groups.places({ setBytes, copies, holding: new Set(holders), except }, this.#options)
+    return { stamp: 0, series, setBytes, ...this.#places, preferred: [], excluded: [], copies: 0 }
+  }
+
+  #wish(): Wish {
+    const { copies, offload } = this.#options
+    return {
+      id: stagedWishId,
+      by: this.#deps.self,
+      copies,
+      offload,
+      expiresMs: Math.round(this.#deps.time.nowMs() + groupTimes.stagedMs),
+    }
+  }
+
+  async #renew(): Promise<void> {
+    const { groups, time } = this.#deps
+    if (time.nowMs() - this.#renewedAtMs < groupTimes.stagedMs / 4) return
+    const atMs = time.nowMs()
+    await groups.updateAll(
+      keysOfSet(this.set),
+      (pin) => mergePins(pin, { ...pin, wishes: [this.#wish()] }),
+      this.#options,
+    )
+    this.requireUnexpired()
+    this.#renewedAtMs = atMs
+  }
+}

@@ -1,0 +1,94 @@
+// Chooses the group of a folder to which this machine appends. After a rollback, a group of an earlier run may have revisions that
+// this machine does not know, and one of two appends would be lost. So it continues such a group only after all members have
+// listed its record.
+import { type Abortable, withDeadline } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { SleepWatch } from '../../../base/sleep.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Kind } from '../../../core/walk.ts'
+import { inherited } from '../locks/notices.ts'
+import { type GroupPin, isWanted } from '../pin.ts'
+import { groupLimits, groupTimes } from './limits.ts'
+import { type Placement, withNotices } from './record.ts'
+import type { SetBuilderDeps } from './set-builder.ts'
+
+type TailsDeps = Pick<SetBuilderDeps, 'local' | 'groups' | 'self' | 'random'> & { clock: Clock }
+
+interface KnownGroups {
+  readonly records: ReadonlyMap<string, GroupPin>
+  refresh(options: Abortable & { unreached: Set<PeerId> }): Promise<void>
+}
+
+export class Tails {
+  readonly #deps: TailsDeps
+  readonly #set: KnownGroups
+  readonly #jumps: SleepWatch
+  #last: Partial<Record<Kind, string>> = {}
+
+  constructor(deps: TailsDeps, set: KnownGroups) {
+    this.#deps = deps
+    this.#set = set
+    this.#jumps = new SleepWatch(deps.clock, groupTimes.jumpMs)
+  }
+
+  appended(kind: Kind, key: string): void {
+    this.#last[kind] = key
+  }
+
+  /** The group that was appended to last, or else one of this machine's that is at most half full. */
+  async find(kind: Kind, sizeBytes: number, options: Abortable): Promise<string | undefined> {
+    if (this.#jumps.take()) this.#last = {}
+    const last = this.#last[kind]
+    if (last && this.#hasRoom(last, kind, sizeBytes, 1)) return last
+    const open = (): string[] => [...this.#set.records.keys()].filter((key) => this.#hasRoom(key, kind, sizeBytes, 0.5))
+    if (open().length === 0) return undefined
+    if (await this.#confirm(options)) return open()[0]
+    // A run that was rolled back is unlikely to have drawn the same.
+    const keys = open()
+    return keys.length < groupLimits.openGroupsMax
+      ? undefined
+      : keys[Math.floor(this.#deps.random.unit() * keys.length)]
+  }
+
+  async #confirm({ signal }: Abortable): Promise<boolean> {
+    const unreached = new Set<PeerId>()
+    const refresh = (signal: AbortSignal): Promise<void> => this.#set.refresh({ signal, unreached })
+    try {
+      await withDeadline(this.#deps.clock, groupTimes.confirmMs, 'listing groups', refresh, { signal })
+      return unreached.size === 0
+    } catch {
+      signal?.throwIfAborted()
+      return false
+    }
+  }
+
+  #hasRoom(key: string, kind: Kind, sizeBytes: number, part: number): boolean {
+    const { local, groups, self } = this.#deps
+    const [pin, known] = [this.#set.records.get(key), local.get(key)]
+    if (!pin || !known?.isMine || known.pin.cid !== pin.cid || pin.group.kind !== kind || !isWanted(pin)) return false
+    // A machine that has become lean stays the holder of what nobody else can take, but should not get more.
+    if (pin.holders.includes(self) && pin.group.placement.excluded.includes(self)) return false
+    return pin.group.blocks < groupLimits.blocksMax * part && pin.sizeBytes + sizeBytes <= groups.bytesMax * part
+  }
+}
+
+/** The same in all groups of folders, so that removing and restoring a folder works as for pins. */
+const wishId = 'folder'
+
+export async function newGroup(
+  records: ReadonlyMap<string, GroupPin>,
+  { self, clock }: Pick<TailsDeps, 'self' | 'clock'>,
+  { kind, placement }: { kind: Kind; placement: (holding: ReadonlySet<PeerId>) => Promise<Placement> },
+): Promise<GroupPin> {
+  // The newest groups have not been placed yet, and say where they will go.
+  const placed = ({ holders, group }: GroupPin): readonly PeerId[] =>
+    holders.length > 0 && group.kind === 'data' ? holders : group.placement.first
+  const holding = new Set([...records.values()].flatMap(placed))
+  const counts = { revision: 0, rewrites: 0, blocks: 0, missing: 0, retired: 0 }
+  const group = { kind, ...counts, subject: undefined, set: undefined, placement: await placement(holding) }
+  const wish = { id: wishId, by: self, copies: 1, expiresMs: undefined, offload: false }
+  const pin: GroupPin = { cid: '', sizeBytes: 0, wishes: [wish], ended: [], holders: [], group }
+  // A later holder needs a state to read locked data, and the one that was locked may have left the groups by then.
+  const others = kind === 'index' ? [...records.values()] : []
+  return others.reduce((sum, { group }) => withNotices(sum, inherited(group.locks, clock.nowMs())), pin)
+}

@@ -1,0 +1,358 @@
+// The occasional work on a folder's groups: bringing back missing blocks, freeing groups that are stuck, compacting them,
+// and ending the pins of an earlier release. It decides when each is due and safe; maintenance.ts does it.
+
+import { CID } from 'multiformats/cid'
+import { sentenceOf } from '../../../base/errors.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { count, flag, message, row, type TypeOf } from '../../../core/shapes.ts'
+import { times } from '../../../core/times.ts'
+import { PinsError } from '../errors.ts'
+import type { OpaqueState, ReplicatedFolder } from '../folder-set.ts'
+import { setOfKey } from '../group-keys.ts'
+import { type FolderDeps, LockAnnouncer } from '../locks/announcer.ts'
+import { type GroupPin, isTrash } from '../pin.ts'
+import { groupLimits, groupTimes } from './limits.ts'
+import type { LiveSet } from './live-set.ts'
+import { declareMissing, isSettled, isStuck, releaseRetired, retireUnused } from './maintenance.ts'
+
+const compaction = row('compaction', {
+  /** Content has left the state since the last one; `isOwn`: by a change that was made here. */
+  isDue: flag,
+  isOwn: flag,
+  /** Of the last one: the size of the index groups after it, the blocks of the state, and its wall time. */
+  indexBytes: count('size'),
+  blocks: count('number of blocks'),
+  atMs: count('time'),
+})
+type Compaction = TypeOf<typeof compaction>
+const rows = message(compaction, {
+  refuse: (what) => new PinsError('PIN_INVALID', `the disk gave ${what} for a compaction`),
+})
+
+export class Upkeep {
+  readonly locks: LockAnnouncer
+  readonly #folder: ReplicatedFolder
+  readonly #deps: FolderDeps
+  readonly #set: LiveSet
+  /** Monotonic times at which each kind of work is due. */
+  readonly #dueMs = { recover: 0, probe: 0, inspect: 0, compact: 0, legacy: 0, locks: 0 }
+  /** By key, the manifest with retired blocks that was seen, and the monotonic time since when. */
+  readonly #retired = new Map<string, { cid: string; sinceMs: number }>()
+  /** By key, the manifest whose subject this machine's state includes. */
+  readonly #joined = new Map<string, string>()
+  /** Compactions in a row that left groups out, and the monotonic time before which that alone is no reason for another. */
+  #skippedPasses = 0
+  #retryAtMs = 0
+  #hasLegacy = false
+  /** By key, the manifest that a holder has proven according to the last news. */
+  readonly #proven = new Map<string, string>()
+  /** The number of appends to all groups when this process last compacted. */
+  #compactedAppends: number | undefined
+  #legacyHolders: Promise<PeerId[]> | undefined
+  /** The time of the last purge that a compaction has followed. */
+  #compactedPurgeMs: number | undefined
+  #attemptedPurgeMs: number | undefined
+
+  constructor(folder: ReplicatedFolder, deps: FolderDeps, set: LiveSet) {
+    this.#folder = folder
+    this.#deps = deps
+    this.#set = set
+    this.locks = new LockAnnouncer(deps, set, folder.options.id)
+    set.onNoted = (key, { cid, proven, wishes }, isNewVersion) => {
+      if (isNewVersion) folder.activity?.note()
+      if (proven?.length && wishes.length > 0) this.#proven.set(key, cid)
+      else this.#proven.delete(key)
+    }
+  }
+
+  /** A merged record keeps only the proofs that all news of its revision had, and the first has none. */
+  #hasProof(key: string, { cid, proven }: GroupPin): boolean {
+    return Boolean(proven?.length) || this.#proven.get(key) === cid
+  }
+
+  /** A new state is covered. Compaction is due if it lacks content that the one before had. */
+  async covered(state: OpaqueState, before: CID | undefined, isOwn: boolean, signal: AbortSignal): Promise<void> {
+    const last = this.#last()
+    if (last.isOwn || (last.isDue && !isOwn && this.#skippedPasses === 0)) return
+    if (!before) {
+      // Nothing is garbage after the first grouping.
+      if (last.atMs === 0) await this.#save({ ...last, indexBytes: this.#indexBytes(), atMs: 1 })
+      else if (isOwn) await this.#save({ ...last, isDue: true, isOwn })
+      return
+    }
+    if (!(await this.#deps.hooks.hasDropped(state, before, { signal }).catch(() => true))) return
+    this.#retryAtMs = 0
+    await this.#save({ ...last, isDue: true, isOwn })
+  }
+
+  /** True if a missing block has turned up. The whole state is then checked again. */
+  async recover(signal: AbortSignal): Promise<boolean> {
+    const { readable, groups } = this.#deps
+    const nowMs = this.#deps.clock.monotonicMs()
+    if (nowMs < this.#dueMs.recover || this.#set.missing.size === 0) return false
+    const { here = [], elsewhere = [] } = Object.groupBy(this.#set.ungrouped(), (cid) =>
+      readable.has(cid) ? 'here' : 'elsewhere',
+    )
+    let isFound = false
+    for (const cid of here) isFound ||= await readable.get(cid, { signal }).then(Boolean, () => false)
+    if (!isFound && nowMs >= this.#dueMs.probe) {
+      this.#dueMs.probe = nowMs + groupTimes.maintainMs + elsewhere.length * groupTimes.compactMsPerBlock
+      isFound = (await groups.probe(elsewhere, { signal })).absent.length < elsewhere.length
+    }
+    if (!isFound) return false
+    this.#dueMs.recover = nowMs + this.#pauseMs()
+    await this.#set.setCovered(undefined)
+    // It removes the entries of blocks that are live again, or no longer needed.
+    await this.#save({ ...this.#last(), isDue: true, isOwn: true })
+    return true
+  }
+
+  /** Members that hold states of the folder as whole pins. Its first groups go to them, so that nothing has to move. */
+  legacyHolders(signal: AbortSignal): Promise<PeerId[]> {
+    this.#legacyHolders ??= this.#deps.hooks.legacy.holders({ signal }).catch(() => [])
+    return this.#legacyHolders
+  }
+
+  /** True if nothing is due before the next change, or the next batch of checks. */
+  isSettled(isKeeper: boolean): boolean {
+    const { records, missing, unrecorded } = this.#set
+    const { isOwn, isDue } = this.#last()
+    if (missing.size + unrecorded.size > 0 || this.#hasLegacy || this.#deps.hooks.purge.dueMs !== undefined)
+      return false
+    const isFinal = ([key, pin]: [string, GroupPin]): boolean =>
+      this.#hasProof(key, pin) && pin.group.retired === 0 && !isTrash(pin)
+    return !isOwn && !(isKeeper && isDue) && records.entries().every(isFinal)
+  }
+
+  /** Returns when there is more to do. */
+  async step({ isKeeper, signal }: { isKeeper: boolean; signal: AbortSignal }): Promise<number> {
+    const nowMs = this.#deps.clock.monotonicMs()
+    if (nowMs >= this.#dueMs.inspect) {
+      this.#dueMs.inspect = nowMs + groupTimes.maintainMs
+      await this.#inspect(isKeeper, signal)
+    }
+    // Read together with the state, which must be at least as new as the purge.
+    const purgeMs = this.#deps.hooks.purge.dueMs
+    const { cid, state } = this.#folder.state
+    if (!cid || !this.#set.covered?.equals(cid) || !this.#set.isCurrent) return groupTimes.maintainMs
+    if (isKeeper && nowMs >= this.#dueMs.legacy) await this.#endLegacy(signal)
+    if (this.#followsPurge(purgeMs) || (nowMs >= this.#dueMs.compact && this.#isCompactionDue(isKeeper))) {
+      await this.#compact(cid, purgeMs, signal)
+      return groupTimes.retiredMs
+    }
+    if (this.locks.mayReview(purgeMs !== undefined)) await this.#reviewLocks(state, purgeMs !== undefined, signal)
+    if (purgeMs !== undefined) await this.#releaseCustody(purgeMs, signal)
+    return await this.#releaseRetired(isKeeper, signal)
+  }
+
+  /** A manifest keeps its retired blocks too, so the remaining locks are announced once those have gone. */
+  async #reviewLocks(state: OpaqueState, isPurging: boolean, signal: AbortSignal): Promise<void> {
+    const nowMs = this.#deps.clock.monotonicMs()
+    if ((!isPurging && nowMs < this.#dueMs.locks) || this.#set.records.values().some(({ group }) => group.retired > 0))
+      return
+    this.#dueMs.locks = nowMs + this.#pauseMs()
+    await this.locks.review(state, { signal })
+  }
+
+  /** The first attempt does not wait for the pause between compactions, which can be longer than the intent lasts. */
+  #followsPurge(purgeMs: number | undefined): boolean {
+    if (purgeMs === undefined || purgeMs === this.#compactedPurgeMs) return false
+    return purgeMs !== this.#attemptedPurgeMs || this.#deps.clock.monotonicMs() >= this.#dueMs.compact
+  }
+
+  /** Once the purged blocks are in no manifest any more, the holders may free the earlier manifests. */
+  async #releaseCustody(purgeMs: number, signal: AbortSignal): Promise<void> {
+    const groups = [...this.#set.records]
+    if (purgeMs !== this.#compactedPurgeMs || groups.some(([, { group }]) => group.retired > 0)) return
+    for (const id of this.#folder.ids) {
+      const current = new Map(groups.filter(([key]) => setOfKey(key) === id))
+      await this.#deps.history.releaseEarlier(id, current, { signal })
+    }
+    await this.#deps.hooks.purge.fulfil(purgeMs)
+  }
+
+  async #inspect(isKeeper: boolean, signal: AbortSignal): Promise<void> {
+    const { groups, local, hooks } = this.#deps
+    // The folder was removed and restored while this machine appended.
+    if ([...this.#set.records.values()].some(isTrash)) await hooks.restore({ signal })
+    if (isKeeper) await this.#joinSubjects(signal)
+    const isMinded = (key: string): boolean => isKeeper || local.get(key)?.isMine === true
+    const unproven = [...this.#set.records].filter(
+      ([key, pin]) => (!this.#hasProof(key, pin) && isMinded(key)) || this.#set.unrecorded.has(key),
+    )
+    for (const state of await groups.states(new Map(unproven), { signal })) {
+      const { key, pin, report, isBehind } = state
+      if (report && pin) this.#set.note(key, pin)
+      // Its record, or the last revision, was lost with the machines that had it. Holders bring back the record of a proven group.
+      else if (pin && (isBehind || !pin.proven?.length)) this.#set.note(key, await groups.publish(key, pin, { signal }))
+      else this.#set.unrecorded.delete(key)
+      if (isMinded(key) && isStuck(state)) await declareMissing(this.#set, key, { signal })
+    }
+  }
+
+  /** A machine may be lost after its change was grouped and before anybody saw its head. The change is taken from the group. */
+  async #joinSubjects(signal: AbortSignal): Promise<void> {
+    // Group records are not signed by a writer, so the states of a private folder come from heads alone.
+    if (this.#set.isSealed) return
+    const { log } = this.#deps
+    const { state } = this.#folder
+    for (const [key, { cid, group }] of [...this.#set.records]) {
+      if (!group.subject || this.#joined.get(key) === cid) continue
+      const basis = await this.#set.basisOf(CID.parse(cid), { signal }).catch(() => undefined)
+      const subject = CID.parse(group.subject)
+      try {
+        if (!basis) continue
+        if (!this.#deps.hooks.includes(state.state, basis)) {
+          if ((await this.#deps.groups.probe([subject], { signal })).absent.length > 0) continue
+          await state.join(subject, { signal })
+        }
+        this.#joined.set(key, cid)
+      } catch (error) {
+        signal.throwIfAborted()
+        log.debug(`the state ${subject} of ${key} cannot be had now: ${sentenceOf(error)}`)
+      }
+    }
+  }
+
+  /** True if the state for which a group was appended to will never arrive. */
+  #isAbandoned({ label }: GroupPin): boolean {
+    const awayMs = label ? this.#deps.presence.awayMs(label.by) : 0
+    return this.#isOverdue(label) && (awayMs === 0 || awayMs === Number.POSITIVE_INFINITY)
+  }
+
+  /** True if an append was so long ago, in proven time, that its writer's state is no longer waited for. */
+  #isOverdue(label: GroupPin['label']): boolean {
+    return !label || label.atMs < this.#deps.passed.expiredBeforeMs(times.folderAwayMs)
+  }
+
+  async #endLegacy(signal: AbortSignal): Promise<void> {
+    const { upgrades, hooks, clock } = this.#deps
+    const { state } = this.#folder
+    this.#dueMs.legacy = clock.monotonicMs() + groupTimes.adoptMs
+    if (upgrades.pending().length > 0) return
+    this.#hasLegacy = await hooks.legacy.hasPins({ signal })
+    if (!this.#hasLegacy) this.#dueMs.legacy += groupTimes.alignMs
+    else if (
+      (await this.#set.makesRedundant({ signal })) &&
+      this.#set.ungrouped().length === 0 &&
+      this.#set.covered?.equals(state.cid)
+    )
+      await hooks.legacy.release({ signal })
+  }
+
+  #isCompactionDue(isKeeper: boolean): boolean {
+    const { isDue, isOwn, indexBytes, atMs } = this.#last()
+    if (Math.abs(this.#deps.clock.nowMs() - atMs) < this.#pauseMs()) return false
+    if (isKeeper && this.#isSweepDue(atMs)) return true
+    return (
+      isOwn ||
+      (isKeeper &&
+        ((isDue && this.#deps.clock.monotonicMs() >= this.#retryAtMs) ||
+          this.#indexBytes() > 2 * indexBytes + groupLimits.indexGarbageBytes))
+    )
+  }
+
+  /**
+   * A machine that is behind may append content that the others have dropped already, or never had in a state. Nothing
+   * announces such garbage, so groups that were appended to are compacted once a day in any case.
+   */
+  #isSweepDue(compactedMs: number): boolean {
+    if (this.#compactedAppends === this.#appends()) return false
+    const labels = this.#set.records.values().map(({ label }) => label?.atMs ?? 0)
+    const sinceMs = compactedMs > 1 ? compactedMs : labels.reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY)
+    return this.#deps.clock.nowMs() - sinceMs >= times.folderForgetEveryMs
+  }
+
+  #appends(): number {
+    return this.#set.records.values().reduce((sum, { group }) => sum + group.revision, 0)
+  }
+
+  async #compact(root: CID, purgeMs: number | undefined, signal: AbortSignal): Promise<void> {
+    this.#attemptedPurgeMs = purgeMs
+    const { clock } = this.#deps
+    const { state } = this.#folder.state
+    this.#dueMs.compact = clock.monotonicMs() + this.#pauseMs()
+    const mayDeduplicate = await this.#set.makesRedundant({ signal })
+    let isSkipped = false
+    const isIncluded = (basis: Uint8Array, pin: GroupPin): boolean => {
+      const result = this.#deps.hooks.includes(state, basis) || this.#isAbandoned(pin)
+      isSkipped ||= !result
+      return result
+    }
+    const appends = this.#appends()
+    const blocks = await retireUnused(this.#set, root, { includes: isIncluded, mayDeduplicate, signal })
+    if (blocks === undefined) return
+    this.#compactedAppends = appends
+    this.locks.isReviewDue = true
+    if (!isSkipped) this.#compactedPurgeMs = purgeMs
+    // Groups with news that this machine has not merged are left for a later pass, soon at first and then daily.
+    const isDue = isSkipped
+    this.#skippedPasses = isSkipped ? this.#skippedPasses + 1 : 0
+    this.#retryAtMs =
+      clock.monotonicMs() + Math.min(times.folderForgetEveryMs, this.#pauseMs() * (2 ** this.#skippedPasses - 1))
+    await this.#save({
+      isDue,
+      isOwn: false,
+      indexBytes: this.#indexBytes(),
+      blocks,
+      atMs: Math.max(1, Math.round(clock.nowMs())),
+    })
+  }
+
+  async #releaseRetired(isKeeper: boolean, signal: AbortSignal): Promise<number> {
+    const nowMs = this.#deps.clock.monotonicMs()
+    for (const [key, seen] of this.#retired) if (this.#set.records.get(key)?.cid !== seen.cid) this.#retired.delete(key)
+    for (const [key, { cid, group }] of this.#set.records)
+      if (group.retired > 0 && !this.#retired.has(key)) this.#retired.set(key, { cid, sinceMs: nowMs })
+    if (this.#retired.size === 0) return groupTimes.maintainMs
+    const waitMs = groupTimes.retiredMs * (isKeeper ? 1 : 3)
+    const oldestMs = Math.min(...Array.from(this.#retired.values(), ({ sinceMs }) => sinceMs))
+    const due = [...this.#retired].filter(([, { sinceMs }]) => nowMs - sinceMs >= waitMs)
+    const againMs = Math.min(groupTimes.alignMs, Math.max(groupTimes.retiredMs, (nowMs - oldestMs) / 2))
+    if (due.length === 0 || !(await this.#hasHeardWriters(signal))) return Math.min(againMs, groupTimes.maintainMs)
+    const keys = due.flatMap(([key, { cid }]) => (this.#set.records.get(key)?.cid === cid ? [key] : []))
+    await releaseRetired(this.#set, keys, { signal })
+    return groupTimes.maintainMs
+  }
+
+  /**
+   * A writer that relied on a retired block saw its group before that was rewritten, and had appended to an index group by
+   * then. So the rewritten groups must be with their holders first, and the records read afterwards must hold no news.
+   */
+  async #hasHeardWriters(signal: AbortSignal): Promise<boolean> {
+    const { presence } = this.#deps
+    const { others, state } = this.#folder
+    // A machine that keeps no content of its own may be cut off together with some holders.
+    const isAwaited = (peer: PeerId): boolean => presence.awayMs(peer) > 0 && presence.awayMs(peer) < times.folderAwayMs
+    if (others.some(({ peer, keeps = 'all' }) => keeps !== 'all' && isAwaited(peer))) return false
+    if (!isSettled(await this.#set.states({ signal }))) return false
+    await this.#set.refresh({ signal })
+    for (const { cid, label, group } of this.#set.records.values()) {
+      if (group.kind !== 'index' || this.#isOverdue(label)) continue
+      const basis = await this.#set.basisOf(CID.parse(cid), { signal }).catch(() => undefined)
+      if (!basis || !this.#deps.hooks.includes(state.state, basis)) return false
+    }
+    return this.#set.isCurrent && this.#set.covered?.equals(state.cid) === true
+  }
+
+  #indexBytes(): number {
+    return this.#set.records
+      .values()
+      .reduce((sum, { group, sizeBytes }) => sum + (group.kind === 'index' ? sizeBytes : 0), 0)
+  }
+
+  #pauseMs(): number {
+    return Math.max(groupTimes.maintainMs, this.#last().blocks * groupTimes.compactMsPerBlock)
+  }
+
+  #last(): Compaction {
+    const { table, key } = this.#deps.hooks.compaction
+    const bytes = table.get(key)
+    return bytes ? rows.decode(bytes) : { isDue: false, isOwn: false, indexBytes: 0, blocks: 0, atMs: 0 }
+  }
+
+  async #save(next: Compaction): Promise<void> {
+    const { table, key } = this.#deps.hooks.compaction
+    await table.write([{ put: key, value: rows.encode(next) }])
+  }
+}

@@ -1,0 +1,131 @@
+// The holder's decisions: whether to accept a request, what to do after a fetch has failed, and what to report. Pure; holder.ts owns
+// the state and executes them. src/content/pins/reconcile/decide.ts decides when a complete copy is released.
+import type { CID } from 'multiformats/cid'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { times } from '../../../core/times.ts'
+import { formatSize } from '../../../core/units.ts'
+import type { HolderProgress } from '../messages.ts'
+import { isTrash, type Pin } from '../pin.ts'
+import type { Room, Verdict } from '../room.ts'
+import type { Replica } from './holdings.ts'
+
+/** What the holder remembers about fetching one replica. It is not stored. Times are monotonic. */
+export interface FetchState {
+  /** The revision that this is about. */
+  readonly cid: CID
+  /** From the last request: how many other copies exist, where to fetch from, and when it came. */
+  readonly others: number
+  readonly from: readonly PeerId[]
+  readonly askedAtMs: number | undefined
+  /** A member whose audit this machine has failed. It has the missing block. */
+  readonly auditor: PeerId | undefined
+  readonly doneBytes: number
+  /** Why the last attempt failed, and whether that was for lack of space. */
+  readonly why: string | undefined
+  readonly isFull: boolean
+  /** Attempts in a row that have waited for space, and that have failed. */
+  readonly waits: number
+  readonly failures: number
+  /** A batch that included it has failed. */
+  readonly isAlone?: boolean
+  readonly retryAtMs: number
+  /** When every byte was last read or received. */
+  readonly readAtMs: number
+}
+
+export const retryNow = { retryAtMs: 0, failures: 0 }
+export const noObstacle = { isFull: false, why: undefined }
+
+/** The state for the replica's current revision, given the last one. */
+export function currentState({ cid, sizeBytes }: Replica, last: FetchState | undefined): FetchState {
+  if (last?.cid === cid) return last
+  if (last) {
+    const why = last.isFull ? last.why : undefined
+    return { ...last, ...retryNow, cid, why, doneBytes: Math.min(last.doneBytes, sizeBytes) }
+  }
+  const unasked = { others: 0, from: [], askedAtMs: undefined, auditor: undefined }
+  return { cid, ...unasked, ...retryNow, ...noObstacle, doneBytes: 0, waits: 0, readAtMs: Number.NEGATIVE_INFINITY }
+}
+
+export type Space = Pick<Room, 'capacity' | 'usedBytes' | 'comingBytes'>
+
+export type Admission =
+  /** `releases`: the replica that was begun is released. */
+  | { action: 'refuse'; why: string; releases?: boolean }
+  /** `needsSpace`: it is new and counts against the capacity. */
+  | { action: 'accept'; isPreferred: boolean; needsSpace: boolean }
+
+/** `others`: confirmed copies elsewhere. `refusal`: why the same request was refused, if the space has not changed since. */
+export function admit(
+  { pin, others }: { pin: Pin; others: number },
+  replica: Replica | undefined,
+  { self, space, refusal }: { self: PeerId; space: Space; refusal: string | undefined },
+): Admission {
+  if (!replica && isTrash(pin)) return { action: 'refuse', why: 'it has been removed' }
+  // An excluded member is asked only to take over from the last holder, or because it was a holder before.
+  if (others === 0 && pin.group?.placement.excluded.includes(self) && !replica?.wasHeld)
+    return { action: 'refuse', why: 'the folder is lean or partial there', releases: true }
+  const isPreferred = pin.group?.placement.preferred.includes(self) === true
+  const needsSpace = !replica && !isPreferred
+  if (needsSpace && refusal !== undefined) return { action: 'refuse', why: refusal }
+  if (pin.sizeBytes > space.capacity && !isPreferred && !replica?.wasHeld)
+    return { action: 'refuse', why: noRoom(pin.sizeBytes, space) }
+  return { action: 'accept', isPreferred, needsSpace }
+}
+
+/** True if a failing replica gets a new pin request. Content that is added again may bring the blocks that were missing. */
+export function isAddedAgain(replica: Replica, state: FetchState, { wishes }: Pin): boolean {
+  const isNew = ({ id }: { id: string }): boolean => !replica.pin.wishes.some((known) => known.id === id)
+  return isFailing(replica, state) && !state.isFull && wishes.some(isNew)
+}
+
+/** Space may become free after a collection or another fetch. Attempts are counted instead of time, which passes in sleep too. */
+export function afterNoSpace(
+  { waits: before }: FetchState,
+  verdict: Verdict,
+  nowMs: number,
+): { hasFailed: boolean; state: Partial<FetchState> } {
+  const waits = verdict === 'later' ? before + 1 : 0
+  const hasFailed = verdict === 'full' || waits * times.roomRetryMs > times.roomWaitMs
+  return { hasFailed, state: { waits, ...(!hasFailed && { retryAtMs: nowMs + times.roomRetryMs }) } }
+}
+
+export interface Failure {
+  code: string | undefined
+  why: string
+  hasPartial: boolean
+}
+
+/** `giveUp`: release the replica, so that its coordinator chooses another member. */
+export function afterFailure(
+  { pin, wasHeld }: Replica,
+  state: FetchState,
+  { code, why, hasPartial }: Failure,
+  nowMs: number,
+): { action: 'giveUp' | 'retry'; state: Partial<FetchState> } {
+  // An earlier revision, or the surviving part of a damaged copy, may exist nowhere else.
+  if (code === 'NO_ROOM' && !(pin.group && wasHeld) && !hasPartial)
+    return { action: 'giveUp', state: { why, isFull: true, retryAtMs: nowMs + times.holdRetryMostMs } }
+  const isFull = code === 'STORE_FULL' || code === 'NO_ROOM'
+  const failures = isFull || code === 'PIN_INVALID' ? limits.holdFailuresCounted : state.failures
+  const delayMs = times.holdRetryFirstMs * 2 ** Math.min(failures, limits.holdFailuresCounted)
+  const retryAtMs = nowMs + Math.min(delayMs, times.holdRetryMostMs)
+  return { action: 'retry', state: { why, isFull, failures: failures + 1, retryAtMs } }
+}
+
+export function progressOf({ isHeld, sizeBytes, pin, cid }: Replica, state: FetchState): HolderProgress {
+  const [{ doneBytes, why, isFull }, root] = [state, pin.group && cid.toString()]
+  if (isHeld) return { state: 'held', doneBytes: sizeBytes, why: undefined, root }
+  return { state: why === undefined ? 'fetching' : isFull ? 'full' : 'failing', doneBytes, why, root }
+}
+
+/** True if the last attempt to fetch it has failed. */
+export function isFailing({ isHeld }: Replica, { why }: FetchState): boolean {
+  return !isHeld && why !== undefined
+}
+
+export function noRoom(needBytes: number, { usedBytes, comingBytes, capacity }: Space): string {
+  const leftBytes = Math.max(0, capacity - usedBytes - comingBytes)
+  return `it needs ${formatSize(needBytes)} more here, and of the ${formatSize(capacity)} that this member gives ${formatSize(leftBytes)} are free`
+}

@@ -1,0 +1,207 @@
+// One attempt to complete a replica. Blocks that other replicas have already need no space. For a group, only the blocks that were
+// added since the last verified revision are fetched or read; after a loss its manifest is also compared with the catalog.
+
+import type { CID } from 'multiformats/cid'
+import { linkedController } from '../../../base/abort.ts'
+import { keyOfBlock } from '../../../core/block.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerInfo } from '../../../core/peer.ts'
+import type { FetchSession, Lease } from '../../../core/ports.ts'
+import { formatSize } from '../../../core/units.ts'
+import type { Context } from '../context.ts'
+import { PinsError } from '../errors.ts'
+import { isOfPin } from '../group-keys.ts'
+import { bytesOf, compareManifests, readManifest } from '../groups/manifest.ts'
+import { anyBlock } from '../proof.ts'
+import type { Reservation } from '../room.ts'
+import type { Entry } from '../sealing.ts'
+import { noRoom } from './decide.ts'
+import type { Replica } from './holdings.ts'
+
+/** What an attempt gets from the holder, and how it reports to it. */
+export interface Attempt {
+  replica: Replica
+  signal: AbortSignal
+  /** The store has lost some block. */
+  isDoubted: boolean
+  sources(): PeerInfo[]
+  /** Undefined if the attempt is to wait for space. Throws NO_ROOM. */
+  reserve(needBytes: number, lease: Lease): Promise<Reservation | undefined>
+  /** It needs no space that counts against the capacity. */
+  onExempt(): void
+  onProgress(doneBytes: number): void
+  /** A block is missing here. */
+  onIncomplete(): Promise<void>
+  onDiskFull(needBytes: number): void
+  /** The replica has a new root. `wasRead`: every byte of it was read or received. */
+  onComplete(wasRead: boolean): void
+}
+
+export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
+  const [{ store, fetcher, holdings, room }, { replica, signal }] = [deps, attempt]
+  const { cid } = replica
+  using lease = store.lease(`hold ${cid}`, { isHeld: true })
+  // A damaged replica is repaired however full this machine is, since the other copies may be damaged too.
+  using reservation = replica.wasHeld
+    ? room.reserve(0, lease)
+    : await attempt.reserve(await newBytesOf(deps, attempt, lease), lease)
+  if (!reservation) return
+  const { controller, detach } = linkedController(signal)
+  using _detaching = { [Symbol.dispose]: detach }
+  const onProgress = ({ phase, done }: { phase: string; done: number }): void => {
+    // There is progress only if a block is not here.
+    void attempt.onIncomplete()
+    if (phase !== 'fetching') return
+    attempt.onProgress(Math.min(done, replica.sizeBytes))
+    const { bytes } = session.report()
+    if (bytes > replica.sizeBytes) controller.abort(largerThanStated(replica))
+    else if (!reservation.came(bytes) && !replica.wasHeld)
+      controller.abort(new PinsError('NO_ROOM', noRoom(replica.sizeBytes, room)))
+  }
+  await using session = fetcher.session(cid, lease, { hints: attempt.sources(), background: true, signal, onProgress })
+  const options = { signal: controller.signal }
+  try {
+    // Widespread rot shows in any block, and reading every replica in full would take too long.
+    if (replica.isHeld) await anyBlock(deps, { cid }, (block) => session.get(block, options))
+    await session.fetchDag(cid, options)
+    // Received blocks were verified on arrival. Those that were here may have rotted.
+    if (!replica.isHeld && session.report().bytes < replica.sizeBytes)
+      await session.fetchDag(cid, { ...options, rereads: true })
+    controller.signal.throwIfAborted()
+  } catch (error) {
+    if (!controller.signal.aborted && !replica.wasHeld) await holdings.keepPartial(replica, cid).catch(() => {})
+    throw error
+  }
+  const wasRead = !replica.isHeld
+  await holdings.complete(replica)
+  if (replica.isHeld) reservation.keep()
+  attempt.onComplete(wasRead)
+}
+
+/** The size of a pin, less the blocks that are held here for others if space is short. Only its nodes are fetched for that. */
+async function newBytesOf({ store, fetcher, measure, room }: Context, attempt: Attempt, lease: Lease): Promise<number> {
+  const { replica, signal } = attempt
+  if (room.verdict(replica.sizeBytes) === 'fits') return replica.sizeBytes
+  // The nodes must not count as held if the pin is refused.
+  using looking = store.lease(`look at ${replica.cid}`)
+  await using session = fetcher.session(replica.cid, looking, { hints: attempt.sources(), background: true, signal })
+  await using writer = store.writer(lease)
+  let nodeBytes = 0
+  const reader = {
+    get: async (cid: CID) => {
+      const block = await session.get(cid, { signal })
+      if (store.heldSizeOf(cid) === 0) nodeBytes += block.bytes.byteLength
+      return block
+    },
+    sizeOf: (cid: CID) => {
+      const sizeBytes = store.heldSizeOf(cid)
+      // A collection may be about to delete it.
+      if (sizeBytes > 0) writer.touch(cid)
+      return sizeBytes
+    },
+  }
+  const bytes = await measure(replica.cid, { reader, signal })
+  await writer.flush({ signal })
+  return replica.sizeBytes - (bytes - nodeBytes)
+}
+
+export async function fetchGroup(deps: Context, attempt: Attempt): Promise<void> {
+  const [{ store, fetcher, holdings, room }, { replica, signal }] = [deps, attempt]
+  const { cid: root, sizeBytes, pin } = replica
+  // A folder's copy must survive an edit of the user's file. A pin that was added by reference relies on that file.
+  const copiesReferences = !isOfPin(replica.key)
+  const isHere = (cid: CID): boolean => store.has(cid) && !(copiesReferences && store.isReference?.(cid))
+  using lease = store.lease(`hold ${replica.key}`, { isHeld: !replica.isPreferred })
+  const { controller, detach } = linkedController(signal)
+  using _detaching = { [Symbol.dispose]: detach }
+  let onBytes = (_bytes: number): void => {}
+  const onProgress = (): void => onBytes(session.report().bytes)
+  await using session = fetcher.session(root, lease, { hints: attempt.sources(), background: true, signal, onProgress })
+  const { added, lost, hasRemovals } = await workFor(deps, attempt, { session, root, isHere })
+  if (bytesOf(added) + bytesOf(lost) > sizeBytes) throw largerThanStated(replica)
+  if (lost.length > 0) await attempt.onIncomplete()
+  const { here = [], absent = [] } = Object.groupBy(added, ({ cid }) => (isHere(cid) ? 'here' : 'absent'))
+  // Purged blocks must go even if the new ones never fit, and their space may be what those need.
+  if (hasRemovals && added.length + lost.length > 0 && (await holdings.keepPartial(replica, root, { alone: true }))) {
+    room.letGo()
+    room.collect()
+  }
+  using reservation = await reserveForGroup(deps, attempt, { added, absentBytes: bytesOf(absent), lease })
+  if (!reservation) return
+  const [manifestBytes, presentBytes] = [session.report().bytes, sizeBytes - bytesOf(absent) - bytesOf(lost)]
+  onBytes = (bytes) => {
+    const came = bytes - manifestBytes
+    attempt.onProgress(Math.min(sizeBytes, presentBytes + came))
+    reservation.came(came)
+    if (came > sizeBytes + limits.blockBytesMax) controller.abort(largerThanStated(replica))
+  }
+  const cidsOf = (entries: readonly Entry[]): CID[] => entries.map(({ cid }) => cid)
+  const options = { copiesReferences, signal: controller.signal }
+  try {
+    await session.bringAll(cidsOf([...absent, ...lost]), options)
+    await session.bringAll(cidsOf(here), { ...options, rereads: true })
+  } catch (error) {
+    if (!controller.signal.aborted) await holdings.keepPartial(replica, root).catch(() => {})
+    throw error
+  }
+  if (replica.isHeld && root.equals(replica.cid) && !holdings.hasPartial(replica)) return reservation.keep()
+  const wasRead = !replica.verified
+  await holdings.complete(replica, pin)
+  reservation.keep()
+  if (replica.pin.group?.rewrites) {
+    room.letGo()
+    room.collect()
+  }
+  attempt.onComplete(wasRead)
+}
+
+interface Work {
+  /** Not verified here yet. */
+  added: readonly Entry[]
+  /** Verified earlier, and gone since. */
+  lost: readonly Entry[]
+  /** The verified revision lists blocks that this one does not, or lists them in another section. */
+  hasRemovals: boolean
+}
+
+async function workFor(
+  { store, holdings }: Context,
+  { replica, signal, ...attempt }: Attempt,
+  { session, root, isHere }: { session: FetchSession; root: CID; isHere: (cid: CID) => boolean },
+): Promise<Work> {
+  const isDoubted = attempt.isDoubted || holdings.hasPartial(replica)
+  if (isDoubted && replica.verified && !replica.verified.equals(root))
+    await readManifest(store, replica.verified, { signal }).catch(() => holdings.unverify(replica))
+  const { verified } = replica
+  const difference = await compareManifests(session, verified, root, { signal })
+  const added = difference.added.live
+  const hasRemovals = Object.values(difference.removed).some(({ length }) => length > 0)
+  if (!isDoubted || !verified) return { added, lost: [], hasRemovals }
+  const isAdded = new Set(added.map(({ cid }) => keyOfBlock(cid)))
+  const { live } = await readManifest(session, root, { signal })
+  return { added, lost: live.filter(({ cid }) => !isHere(cid) && !isAdded.has(keyOfBlock(cid))), hasRemovals }
+}
+
+async function reserveForGroup(
+  { store, room }: Context,
+  attempt: Attempt,
+  { added, absentBytes, lease }: { added: readonly Entry[]; absentBytes: number; lease: Lease },
+): Promise<Reservation | undefined> {
+  const diskBytes = absentBytes > 0 ? await room.diskFreeBytes() : 0
+  if (absentBytes > diskBytes) {
+    attempt.onDiskFull(absentBytes)
+    const why = `it needs ${formatSize(absentBytes)} more here, and the disk has ${formatSize(diskBytes)} free`
+    throw new PinsError('NO_ROOM', why)
+  }
+  const { isPreferred, wasHeld, verified } = attempt.replica
+  const needBytes = bytesOf(added.filter(({ cid }) => store.heldSizeOf(cid) === 0))
+  const isRepair = wasHeld && !verified
+  if (!isPreferred && !isRepair && needBytes > 0) return await attempt.reserve(needBytes, lease)
+  attempt.onExempt()
+  return room.reserve(0, lease)
+}
+
+function largerThanStated({ sizeBytes }: Replica): PinsError {
+  const why = `it is larger than the ${formatSize(sizeBytes)} that its pin says; unpin it, and pin it again`
+  return new PinsError('PIN_INVALID', why)
+}

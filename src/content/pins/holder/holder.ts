@@ -1,0 +1,460 @@
+// The holder fetches the replicas that coordinators request, a few at a time, and reports its progress. It owns the state of those
+// fetches and executes decide.ts. By itself it releases only what it cannot complete, and trash whose space it needs; every other
+// replica is released by the reconciler.
+
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { Lru } from '../../../base/lru.ts'
+import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId, PeerInfo } from '../../../core/peer.ts'
+import type { Lease } from '../../../core/ports.ts'
+import type { Reason } from '../../../core/roots.ts'
+import { times } from '../../../core/times.ts'
+import { counted, formatSize } from '../../../core/units.ts'
+import type { Context } from '../context.ts'
+import { DiskWatch } from '../disk-watch.ts'
+import { PinsError } from '../errors.ts'
+import { isOfPin, setOfKey } from '../group-keys.ts'
+import { groupLimits, groupTimes } from '../groups/limits.ts'
+import { LossCheck } from '../loss-check.ts'
+import type { HolderProgress, HoldRequest, Told } from '../messages.ts'
+import { decodePinOf } from '../pin.ts'
+import type { Reservation } from '../room.ts'
+import { oldestTrash } from '../trash.ts'
+import {
+  admit,
+  afterFailure,
+  afterNoSpace,
+  currentState,
+  type FetchState,
+  isAddedAgain,
+  isFailing,
+  noObstacle,
+  noRoom,
+  progressOf,
+  retryNow,
+} from './decide.ts'
+import { type Attempt, fetchGroup, fetchPin } from './fetch.ts'
+import { fetchBatch } from './fetch-batch.ts'
+import type { Replica } from './holdings.ts'
+import { type Gate, HoldObstacles } from './obstacles.ts'
+import { FetchQueue } from './queue.ts'
+
+interface HolderDeps extends Context {
+  /** Sends progress to the coordinators of these pins. It never rejects. */
+  tell: (progress: readonly Told[]) => Promise<void>
+}
+
+export class Holder extends WakeableWorker {
+  readonly name = 'holding copies'
+  readonly losses: LossCheck
+  readonly diskWatch: DiskWatch
+  readonly queue: FetchQueue
+  readonly #deps: HolderDeps
+  readonly #states = new WeakMap<Replica, FetchState>()
+  readonly #fetching = new Map<Replica, Pick<AbortController, 'abort'>>()
+  /** Each takes one of the queue's places. */
+  readonly #running = new Set<Promise<void>>()
+  /** Replicas that may lack a block, since the store has lost one. */
+  readonly #toRecheck = new Set<Replica>()
+  /** By key, why there was no space. It holds while `room.changes` is the same. */
+  readonly #refused = new Lru<string, { changes: number; why: string }>(limits.holdRefusalsMax)
+  /** By folder, the monotonic time of the first request for one of its groups. */
+  readonly #heardAtMs = new Lru<string, number>(limits.holdRefusalsMax)
+  readonly #obstacles = new HoldObstacles((keys) => void (this.#isClosed || this.#retry(keys)))
+  #queuedAtMs = Number.NEGATIVE_INFINITY
+  #withdrawals = Promise.resolve()
+  #cancelRecheck: (() => void) | undefined
+  #isRecheckStored = false
+  #isClosed = false
+
+  constructor(deps: HolderDeps, { concurrency }: { concurrency: number }) {
+    super()
+    this.#deps = deps
+    const seesPeer = (peer: PeerId): boolean => (deps.membership.member(peer)?.liveness ?? 'dead') !== 'dead'
+    this.queue = new FetchQueue({ seesPeer, stateOf: (replica) => this.stateOf(replica) }, concurrency)
+    this.losses = new LossCheck(deps, (broken) => this.#withdraw(broken))
+    this.diskWatch = new DiskWatch(deps.room, (keys) => this.#retry(keys))
+  }
+
+  status(): string {
+    const { holdings, room } = this.#deps
+    const waiting = [...holdings.open()]
+    const holds = `holds ${counted(holdings.size - waiting.length, 'pin')}, ${formatSize(room.usedBytes)}`
+    if (waiting.length === 0) return holds
+    const failing = waiting.find((replica) => this.isFailing(replica))
+    const reason = failing ? `; ${failing.cid}: ${this.stateOf(failing).why}` : ''
+    return `${holds}; fetches ${this.#fetching.size} of ${waiting.length} more${reason}`
+  }
+
+  stateOf(replica: Replica): FetchState {
+    const last = this.#states.get(replica)
+    const state = currentState(replica, last)
+    if (state !== last) this.#states.set(replica, state)
+    return state
+  }
+
+  isFailing(replica: Replica): boolean {
+    return isFailing(replica, this.stateOf(replica))
+  }
+
+  /** Answers a coordinator's request. It never rejects, so one pin cannot fail the others in its message. */
+  async hold(request: HoldRequest): Promise<HolderProgress> {
+    try {
+      return await this.#accept(request)
+    } catch (error) {
+      const isFull = codeOf(error) === 'STORE_FULL'
+      if (isFull) this.diskWatch.add(request.key, 0)
+      return { state: isFull ? 'full' : 'failing', doneBytes: 0, why: sentenceOf(error), root: undefined }
+    }
+  }
+
+  /** Applies until it is disposed of. Running fetches of the set start again. */
+  gate(set: string, gate: Gate): Disposable {
+    for (const replica of this.#deps.holdings.groups())
+      if (setOfKey(replica.key) === set) this.#restart(replica, 'its folder was opened again')
+    this.wake()
+    return this.#obstacles.gate(set, gate)
+  }
+
+  /** A disk has gone or returned. Fetches may be waiting for blocks that are here again, so they start over. */
+  restartFetches(): void {
+    for (const replica of this.#deps.holdings.all())
+      if (!replica.isHeld) this.#restart(replica, 'a disk has gone or returned')
+    this.#obstacles.retry()
+    this.wake()
+  }
+
+  /** Checks every replica for missing blocks, and fetches them. */
+  recheckAll(): void {
+    this.#storeRecheck(true)
+    for (const replica of this.#deps.holdings.all()) this.#recheck(replica)
+  }
+
+  /** The same after a delay, so that blocks that are lost one after the other cost one check. */
+  recheckAllSoon(): void {
+    this.#storeRecheck(true)
+    this.#cancelRecheck ??= this.#deps.clock.timer(times.recheckAfterMs, () => {
+      this.#cancelRecheck = undefined
+      this.recheckAll()
+    })
+  }
+
+  /** This machine has failed an audit of the key. */
+  lacks(key: string, auditor: PeerId): void {
+    const replica = this.#deps.holdings.get(key)
+    if (!replica) return
+    this.#update(replica, { auditor, retryAtMs: 0 })
+    void this.#setIncomplete([replica])
+  }
+
+  async release(replica: Replica, reason: Reason): Promise<void> {
+    this.#toRecheck.delete(replica)
+    if (this.isFailing(replica) && !this.stateOf(replica).isFull) this.#obstacles.noteHindered(replica.key)
+    this.#abort(replica, 'it is not needed here any more')
+    await this.#deps.holdings.release(replica, reason)
+    if (replica.wasHeld || replica.pin.group) this.#deps.room.letGo()
+  }
+
+  async step(): Promise<StepResult> {
+    const nowMs = this.#deps.clock.monotonicMs()
+    if (this.#running.size >= this.queue.places) return { next: 'later', delayMs: times.holdPollMs }
+    if (this.queue.isEmpty || nowMs - this.#queuedAtMs >= times.holdQueueMs) this.#fillQueue(nowMs)
+    while (this.#running.size < this.queue.places && !this.#isClosed) {
+      const next = this.queue.next(this.#fetching.keys())
+      if (next.length === 0) break
+      const due = next.filter((replica) => this.#isWaiting(replica) || this.#toRecheck.has(replica))
+      if (due.length > 1) this.#startBatch(due)
+      else if (due[0]) this.#start(due[0])
+    }
+    if (this.#toRecheck.size === 0 && this.#fetching.size === 0 && !this.#cancelRecheck) this.#storeRecheck(false)
+    const isBusy = this.#running.size >= this.queue.places
+    return { next: 'later', delayMs: isBusy ? times.holdPollMs : this.#untilNextMs(nowMs) }
+  }
+
+  /** Stops every fetch. The blocks that have arrived stay. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#cancelRecheck?.()
+    for (const replica of this.#fetching.keys()) this.#abort(replica, 'this peer stops')
+    await Promise.all([...this.#running, this.losses[Symbol.asyncDispose]()])
+  }
+
+  async #accept({ key, pin: bytes, others, from, again }: HoldRequest): Promise<HolderProgress> {
+    const { holdings, membership, clock, log, room } = this.#deps
+    const [pin, known, refused] = [decodePinOf(key, bytes), holdings.get(key), this.#refused.get(key)]
+    const refusal = refused?.changes === room.changes ? refused.why : undefined
+    const admission = admit({ pin, others }, known, { self: membership.self, space: room, refusal })
+    if (admission.action === 'refuse') {
+      if (known && admission.releases) await this.release(known, { kind: 'unfinished' })
+      return { state: 'full', doneBytes: 0, why: admission.why, root: undefined }
+    }
+    const mayNotFit = admission.needsSpace && room.verdict(holdings.openBytes + pin.sizeBytes) !== 'fits'
+    if (known && admission.isPreferred && !known.isPreferred) this.#update(known, { retryAtMs: 0 })
+    const rewrites = known?.pin.group?.rewrites ?? 0
+    const replica = await holdings.take(key, pin)
+    if (isAddedAgain(replica, this.stateOf(replica), pin)) this.#restart(replica, 'it was added again', noObstacle)
+    // The coordinator may choose another member until the fetch has found out how much is here already.
+    if (mayNotFit)
+      this.#update(replica, { isFull: true, why: refused?.why ?? 'checking which blocks are already stored' })
+    // A disk that takes no writes may hold the content all the same, but the copy does not count until its locks are stored.
+    let isUnlocked = false
+    await holdings.heard(replica, pin).catch((error: unknown) => {
+      isUnlocked = pin.group?.locks !== undefined
+      log.debug(`${key} was not noted: ${sentenceOf(error)}`)
+    })
+    const { readAtMs } = this.#update(replica, { others, from, askedAtMs: clock.monotonicMs() })
+    // After a failed audit, the request is repeated until the next audit. One full read answers them all.
+    if (again && clock.monotonicMs() - readAtMs > times.rereadLeastMs) {
+      await this.#setIncomplete([replica])
+      holdings.unverify(replica)
+    } else if (again && pin.group) this.#recheck(replica)
+    // The running fetch may be waiting for a block that the group no longer needs.
+    if (pin.group && pin.group.rewrites > rewrites) this.#abort(replica, 'the group was rewritten')
+    if (!replica.isHeld) this.wake()
+    return this.#progressOf(replica, { isUnlocked })
+  }
+
+  #update(replica: Replica, change: Partial<FetchState>): FetchState {
+    const state = { ...this.stateOf(replica), ...change }
+    this.#states.set(replica, state)
+    return state
+  }
+
+  #abort(replica: Replica, why: string): void {
+    this.#fetching.get(replica)?.abort(new Error(why))
+  }
+
+  #restart(replica: Replica, why: string, more: Partial<FetchState> = {}): void {
+    this.#update(replica, { ...retryNow, ...more })
+    this.#abort(replica, why)
+  }
+
+  /** No copy is claimed while a loss is being checked. The coordinator asks again. */
+  #progressOf(replica: Replica, { isUnlocked = false } = {}): HolderProgress {
+    const progress = progressOf(replica, this.stateOf(replica))
+    return replica.isHeld && (isUnlocked || this.losses.isRunning) ? { ...progress, state: 'fetching' } : progress
+  }
+
+  #report(replicas: readonly Replica[]): Promise<void> {
+    return this.#deps.tell(replicas.map((replica) => ({ key: replica.key, ...this.#progressOf(replica) })))
+  }
+
+  /** An obstacle is gone. A coordinator would not ask for minutes, so it is told that the copies are on their way. */
+  async #retry(keys: readonly string[]): Promise<void> {
+    const { holdings, room, tell } = this.#deps
+    room.changes++
+    const open = keys.filter((key) => !holdings.get(key)?.isHeld)
+    for (const replica of open.flatMap((key) => holdings.get(key) ?? []))
+      this.#update(replica, { ...retryNow, ...noObstacle })
+    this.wake()
+    await tell(open.map((key) => ({ key, state: 'fetching', doneBytes: 0, why: undefined, root: undefined })))
+  }
+
+  /** The catalog no longer lists a lost block, so only this row leads to its repair after a crash. */
+  #storeRecheck(isRechecking: boolean): void {
+    if (isRechecking === this.#isRecheckStored) return
+    this.#isRecheckStored = isRechecking
+    const { holdings, log, room } = this.#deps
+    room.isMending = isRechecking
+    holdings
+      .noteRecheck(isRechecking)
+      .catch((error: unknown) => log.debug(`the check of all replicas was not noted: ${sentenceOf(error)}`))
+  }
+
+  #recheck(replica: Replica): void {
+    if (replica.isHeld || replica.verified) this.#toRecheck.add(replica)
+    this.wake()
+  }
+
+  /**
+   * Withdraws the claims of replicas that lack a block. Resolves when the coordinators know of these and of all earlier withdrawals.
+   * The report does not wait for a disk that may be failing.
+   */
+  async #setIncomplete(replicas: readonly Replica[]): Promise<void> {
+    const { holdings, log } = this.#deps
+    const claimed = replicas.filter(({ isHeld }) => isHeld)
+    if (claimed.length === 0) return await this.#withdrawals
+    for (const replica of claimed) this.#update(replica, { doneBytes: 0 })
+    const storing = Promise.all(claimed.map((replica) => holdings.incomplete(replica))).catch((error: unknown) =>
+      log.debug(`broken copies were not noted: ${sentenceOf(error)}`),
+    )
+    this.#withdrawals = Promise.all([this.#withdrawals, this.#report(claimed)]).then(() => {})
+    await Promise.all([storing.then(() => this.wake()), this.#withdrawals])
+  }
+
+  #withdraw(broken: readonly Replica[]): Promise<void> {
+    for (const replica of broken) {
+      this.#recheck(replica)
+      // A fetch that began before the loss would count the lost block as present.
+      if (replica.pin.group) this.#abort(replica, 'a block was lost')
+    }
+    return this.#setIncomplete(broken)
+  }
+
+  #fillQueue(nowMs: number): void {
+    const isDue = (replica: Replica): boolean =>
+      this.stateOf(replica).retryAtMs <= nowMs && !this.#fetching.has(replica)
+    const missing = [...this.#deps.holdings.open()].filter((replica) => this.#isWaiting(replica) && isDue(replica))
+    this.queue.fill({ missing, toRecheck: [...this.#toRecheck].filter((replica) => replica.isHeld && isDue(replica)) })
+    this.#queuedAtMs = nowMs
+  }
+
+  #isWaiting(replica: Replica): boolean {
+    return !replica.isHeld && !this.#fetching.has(replica) && this.#deps.holdings.has(replica)
+  }
+
+  /** Until the next retry, but not before the queue may be filled again. */
+  #untilNextMs(nowMs: number): number {
+    let nextMs: number = times.holdPollMs
+    for (const replica of this.#deps.holdings.open())
+      if (this.#isWaiting(replica)) nextMs = Math.min(nextMs, Math.max(0, this.stateOf(replica).retryAtMs - nowMs))
+    return Math.max(nextMs, this.#queuedAtMs + times.holdQueueMs - nowMs)
+  }
+
+  #start(replica: Replica): void {
+    const stop = new AbortController()
+    this.#fetching.set(replica, stop)
+    const isDoubted = this.#toRecheck.delete(replica)
+    const running = this.#fetch(this.#attemptOf(replica, { isDoubted, signal: stop.signal }))
+      .catch((error: unknown) => {
+        if (isDoubted && replica.verified && this.#deps.holdings.has(replica)) this.#toRecheck.add(replica)
+        return stop.signal.aborted ? undefined : this.#onFailure(replica, error)
+      })
+      .finally(() => {
+        this.#fetching.delete(replica)
+        this.#running.delete(running)
+        this.wake()
+      })
+    this.#running.add(running)
+  }
+
+  /** It goes on until all its replicas have been called off. */
+  #startBatch(replicas: readonly Replica[]): void {
+    const { log, clock } = this.#deps
+    const [stop, aborted] = [new AbortController(), new Set<Replica>()]
+    for (const replica of replicas)
+      this.#fetching.set(replica, { abort: (why) => aborted.add(replica).size === replicas.length && stop.abort(why) })
+    const sources = new Map(replicas.flatMap((one) => this.#sourcesOf(one)).map((source) => [source.peer, source]))
+    const batch = {
+      replicas,
+      sources: [...sources.values()],
+      isAborted: (one: Replica) => aborted.has(one),
+      signal: stop.signal,
+    }
+    const running = fetchBatch(this.#deps, batch)
+      .catch((error: unknown) => log.debug(`${replicas.length} pins are fetched one by one: ${sentenceOf(error)}`))
+      .finally(() => {
+        for (const replica of replicas) {
+          this.#fetching.delete(replica)
+          this.#update(replica, replica.isHeld ? { readAtMs: clock.monotonicMs() } : { isAlone: true })
+        }
+        void this.#report(replicas.filter(({ isHeld }) => isHeld))
+        this.#running.delete(running)
+        this.wake()
+      })
+    this.#running.add(running)
+  }
+
+  async #fetch(attempt: Attempt): Promise<void> {
+    const { replica, signal } = attempt
+    if (!replica.pin.group) return await fetchPin(this.#deps, attempt)
+    const { retryAtMs } = this.#update(replica, { retryAtMs: this.#firstFetchAtMs(replica) })
+    if (retryAtMs > this.#deps.clock.monotonicMs()) return
+    await this.#obstacles.pass(replica, signal)
+    await fetchGroup(this.#deps, attempt)
+  }
+
+  #attemptOf(replica: Replica, { isDoubted, signal }: Pick<Attempt, 'isDoubted' | 'signal'>): Attempt {
+    return {
+      replica,
+      isDoubted,
+      signal,
+      sources: () => this.#sourcesOf(replica),
+      reserve: (needBytes, lease) => this.#reserve(replica, { needBytes, lease, signal }),
+      onExempt: () => void (this.stateOf(replica).isFull && this.#update(replica, noObstacle)),
+      onProgress: (doneBytes) => void this.#update(replica, { doneBytes }),
+      onIncomplete: () => this.#setIncomplete([replica]),
+      onDiskFull: (needBytes) => this.diskWatch.add(replica.key, needBytes),
+      onComplete: (wasRead) => {
+        if (wasRead) this.#update(replica, { readAtMs: this.#deps.clock.monotonicMs() })
+        if (replica.isHeld) this.#update(replica, { doneBytes: replica.sizeBytes, why: undefined, failures: 0 })
+        void this.#report([replica])
+      },
+    }
+  }
+
+  /** People often open a folder right after it was shared, perhaps lean or in part. Its data waits a moment for that. */
+  #firstFetchAtMs({ key, pin, isPreferred, wasHeld }: Replica): number {
+    const isLarge = pin.group?.kind === 'data' && pin.group.placement.setBytes >= groupLimits.collectBytes
+    if (!isLarge || isPreferred || wasHeld || isOfPin(key)) return 0
+    const heardAtMs = this.#heardAtMs.get(setOfKey(key)) ?? this.#deps.clock.monotonicMs()
+    this.#heardAtMs.set(setOfKey(key), heardAtMs)
+    return heardAtMs + groupTimes.openingMs
+  }
+
+  /** The nearest first. After a failure the other members follow in turns, since a block may be in other pins too. */
+  #sourcesOf(replica: Replica): PeerInfo[] {
+    const [{ membership }, { pin }, { auditor, from, failures }] = [this.#deps, replica, this.stateOf(replica)]
+    const peers = new Set([...(auditor ? [auditor] : []), ...from, ...pin.holders, ...pin.wishes.map(({ by }) => by)])
+    const known = [...peers].flatMap((peer) => membership.member(peer) ?? [])
+    known.sort((a, b) => (a.latencyMs ?? Number.POSITIVE_INFINITY) - (b.latencyMs ?? Number.POSITIVE_INFINITY))
+    const others = failures > 0 ? membership.members().filter(({ peer }) => !peers.has(peer)) : []
+    const at = (failures * limits.fetchPeersMax) % Math.max(1, others.length)
+    return [...known, ...others.slice(at), ...others.slice(0, at)]
+      .filter(({ peer, liveness, state }) => peer !== membership.self && liveness !== 'dead' && state !== 'left')
+      .map(({ peer, addresses }) => ({ peer, addresses }))
+  }
+
+  async #reserve(
+    replica: Replica,
+    { needBytes, lease, signal }: { needBytes: number; lease: Lease; signal: AbortSignal },
+  ): Promise<Reservation | undefined> {
+    const { room, clock } = this.#deps
+    let verdict = room.verdict(needBytes)
+    if (verdict === 'full' && (await this.#evictTrash(needBytes, signal))) verdict = 'later'
+    if (verdict !== 'fits') {
+      const { hasFailed, state } = afterNoSpace(this.stateOf(replica), verdict, clock.monotonicMs())
+      this.#update(replica, state)
+      if (hasFailed) throw new PinsError('NO_ROOM', noRoom(needBytes, room))
+      return undefined
+    }
+    if (this.#update(replica, { waits: 0 }).isFull) {
+      this.#update(replica, noObstacle)
+      void this.#report([replica])
+    }
+    return room.reserve(needBytes, lease)
+  }
+
+  /** True if some trash was released. Never with custody: a member could remove a pin and then fill its holders. */
+  async #evictTrash(needBytes: number, signal: AbortSignal): Promise<boolean> {
+    const { room, custody } = this.#deps
+    const trash =
+      needBytes > room.capacity || custody.isActive ? [] : await oldestTrash(this.#deps, needBytes, { signal })
+    for (const replica of trash) await this.release(replica, { kind: 'ended' })
+    if (trash.length > 0) room.collect()
+    return trash.length > 0
+  }
+
+  async #onFailure(replica: Replica, error: unknown): Promise<void> {
+    const { clock, log, holdings, room } = this.#deps
+    const [code, why] = [codeOf(error), sentenceOf(error)]
+    const failure = { code, why, hasPartial: holdings.hasPartial(replica) }
+    const { action, state } = afterFailure(replica, this.stateOf(replica), failure, clock.monotonicMs())
+    this.#update(replica, state)
+    log.debug(`${replica.cid} is not held yet: ${why}`)
+    if (code === 'STORE_FULL') this.diskWatch.add(replica.key, 0)
+    // Otherwise a pin that is larger than stated would arrive bit by bit.
+    if (action === 'giveUp' || code === 'PIN_INVALID') room.collect()
+    if (action === 'retry' && replica.isHeld) {
+      this.#update(replica, { doneBytes: 0 })
+      await holdings.incomplete(replica).catch(() => {})
+    }
+    void this.#report([replica])
+    if (action === 'retry') return
+    await this.release(replica, { kind: 'unfinished' }).catch((refusal: unknown) =>
+      log.debug(`${replica.cid} was not released: ${sentenceOf(refusal)}`),
+    )
+    this.#refused.set(replica.key, { changes: room.changes, why })
+  }
+}

@@ -1,0 +1,477 @@
+// The durable state of the copies on this machine: *replicas*, which it holds for the cluster, and *own copies* of what was pinned
+// here. Only this class changes them. A row and its root change in one transaction, and the writes of one key run in order.
+//
+// A whole pin has one root, its CID, which its replica and its own copy share. A group's key names the root of its last complete
+// revision. `KEY/partial` names what has arrived of a copy that could not be completed.
+
+import { decode, encode } from '@ipld/dag-cbor'
+import { CID } from 'multiformats/cid'
+import { equals } from 'uint8arrays/equals'
+import { TurnsByKey } from '../../../base/turns.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Deferrable, TableOperation } from '../../../core/ports.ts'
+import {
+  type NamedRoots,
+  type Reason,
+  type RootEdit,
+  type RootsChange,
+  releasesOf,
+  superseded,
+} from '../../../core/roots.ts'
+import type { Custody } from '../custody/custody.ts'
+import { rowsBelow } from '../custody/formats.ts'
+import { groupPrefix, isGroupKey } from '../group-keys.ts'
+import type { Locks } from '../locks/locks.ts'
+import type { HeldRevision } from '../messages.ts'
+import { cidOfKey, decodePin, encodePin, mergePins, type Pin, pinKey, pinnedCidOf, pinPrefix } from '../pin.ts'
+import type { PinsDeps } from '../ports.ts'
+import type { GuardedCopy } from '../protection.ts'
+import { isSmall } from '../small-pins.ts'
+
+/** A pin or group that this machine holds or is fetching. */
+export interface Replica {
+  readonly key: string
+  /** The record as it was last seen. */
+  readonly pin: Pin
+  /** For a group, the newest known manifest. */
+  readonly cid: CID
+  /** For a group, the last manifest whose blocks were all verified here. */
+  readonly verified: CID | undefined
+  /** This machine keeps the content anyway, so it does not count against its capacity. */
+  readonly isPreferred: boolean
+  /** Every block below `cid` is durable here. */
+  readonly isHeld: boolean
+  /** It was complete once, so what is left of it may exist nowhere else. */
+  readonly wasHeld: boolean
+  /** Once it is held, only a new manifest changes this, whatever a record says. */
+  readonly sizeBytes: number
+}
+
+/** A pin request that is being written. If the process ends meanwhile, the next one reads the record to learn whether it arrived. */
+export interface PendingRequest {
+  readonly key: string
+  readonly id: string
+  /** The own copy before the request. */
+  readonly before: Pin | undefined
+  readonly hadRoot: boolean
+}
+
+type HoldingsDeps = Pick<PinsDeps, 'table' | 'roots'> & {
+  named: NamedRoots
+  self: PeerId
+  custody?: Custody
+  locks?: Locks
+}
+
+const [replicaPrefix, ownPrefix, pendingPrefix] = ['held/', 'kept/', 'pending/']
+const recheckRow = 'doubted'
+const partialSuffix = '/partial'
+
+export class Holdings {
+  readonly #deps: HoldingsDeps
+  readonly #replicas = new Map<string, Replica>()
+  readonly #groups = new Set<Replica>()
+  readonly #incomplete = new Set<Replica>()
+  readonly #own = new Map<string, Pin>()
+  /** By ID, the requests that the last process was writing when it ended. */
+  readonly #interrupted = new Map<string, PendingRequest>()
+  /** Copies that are gone from memory and whose release is not durable yet. */
+  readonly #leaving = new Set<GuardedCopy>()
+  readonly #turns = new TurnsByKey<string>()
+  readonly #bytes = { held: 0, open: 0, broken: 0 }
+
+  private constructor(deps: HoldingsDeps) {
+    this.#deps = deps
+    const rows = (prefix: string): [string, Uint8Array][] =>
+      Array.from(deps.table.range(rowsBelow(prefix)), ([row, bytes]) => [row.slice(prefix.length), bytes])
+    for (const [key, bytes] of rows(ownPrefix)) this.#own.set(key, decodePin(bytes))
+    for (const [key, bytes] of rows(replicaPrefix)) this.#add(this.#decode(key, bytes))
+    for (const [id, bytes] of rows(pendingPrefix)) {
+      const [key, before, hadRoot] = decode(bytes) as [string, Uint8Array | null, boolean]
+      this.#interrupted.set(id, { key, id, before: before ? decodePin(before) : undefined, hadRoot })
+    }
+  }
+
+  /** Releases before 0.4.0 wrote a row before its root, and deleted it after its root. A crash of theirs is repaired here. */
+  static async open(deps: HoldingsDeps): Promise<Holdings> {
+    const { table, roots, named } = deps
+    const holdings = new Holdings(deps)
+    const rootless = holdings.ownKeys().filter((key) => !roots.has(cidOfKey(key)))
+    for (const key of rootless) holdings.#own.delete(key)
+    await table.write(rootless.map((key) => ({ delete: ownPrefix + key })))
+    const names = [...named.names(groupPrefix), ...named.names(pinPrefix)]
+    const rowless = names.filter((name) => !holdings.get(name.replace(partialSuffix, '')))
+    await named.release(rowless, { kind: 'leftover' })
+    for (const pending of [...holdings.#interrupted.values()])
+      if (!holdings.ownPin(pending.key)) await holdings.requestWritten(pending)
+    return holdings
+  }
+
+  /** Bytes of the complete replicas, as if no block were in two of them. */
+  get heldBytes(): number {
+    return this.#bytes.held
+  }
+
+  /** The same for the replicas that are not complete. */
+  get openBytes(): number {
+    return this.#bytes.open
+  }
+
+  /** The part of `openBytes` that was complete before. */
+  get brokenBytes(): number {
+    return this.#bytes.broken
+  }
+
+  get size(): number {
+    return this.#replicas.size
+  }
+
+  all(): Iterable<Replica> {
+    return this.#replicas.values()
+  }
+
+  groups(): Iterable<Replica> {
+    return this.#groups
+  }
+
+  /** Those that are not held. */
+  open(): Iterable<Replica> {
+    return this.#incomplete
+  }
+
+  get(key: string): Replica | undefined {
+    return this.#replicas.get(key)
+  }
+
+  /** False once it has been released, also if its key has a new replica. */
+  has(replica: Replica): boolean {
+    return this.#replicas.get(replica.key) === replica
+  }
+
+  /** The record as it was when the content was pinned here. */
+  ownPin(key: string): Pin | undefined {
+    return this.#own.get(key)
+  }
+
+  ownKeys(): string[] {
+    return [...this.#own.keys()]
+  }
+
+  rootsOf({ key, cid, pin, wasHeld }: Replica): CID[] {
+    if (!pin.group && wasHeld) return [cid]
+    return [key, key + partialSuffix].flatMap((name) => this.#deps.named.kept(name) ?? [])
+  }
+
+  /** Of a group. Its record may name a later revision, which was lost with its writer. */
+  lastComplete(key: string): HeldRevision | undefined {
+    const row = isGroupKey(key) && this.#replicas.has(key) && this.#deps.table.get(replicaPrefix + key)
+    const manifest = row && this.#deps.named.kept(key)
+    if (!manifest) return undefined
+    const { subject } = this.#decode(key, row).pin.group ?? {}
+    return { manifest, subject: subject === undefined ? undefined : CID.parse(subject) }
+  }
+
+  /** If so, blocks of the last complete revision may have been collected. */
+  hasPartial({ key }: Pick<Replica, 'key'>): boolean {
+    return this.#deps.named.kept(key + partialSuffix) !== undefined
+  }
+
+  /** True for a root that stays. */
+  hasRoot(key: string, cid: CID): boolean {
+    return this.#deps.roots.has(cid) && !this.#leavingCopy(key)
+  }
+
+  /** Roots without a row, as an import without a running peer leaves them. */
+  unregistered(): CID[] {
+    const isKnown = (key: string): boolean => this.#own.has(key) || this.#replicas.has(key) || !!this.#leavingCopy(key)
+    return [...this.#deps.roots.list()].filter((cid) => !isKnown(pinKey(cid)))
+  }
+
+  copyUnder(name: string | CID): GuardedCopy | undefined {
+    const key = typeof name === 'string' ? name : pinKey(name)
+    const replica = this.#replicas.get(key)
+    return this.#leavingCopy(key) ?? (replica && guarded(replica))
+  }
+
+  /** True if all replicas were being checked for lost blocks when the last process ended. */
+  get isRechecking(): boolean {
+    return this.#deps.table.get(recheckRow) !== undefined
+  }
+
+  async noteRecheck(isRechecking: boolean): Promise<void> {
+    await this.#deps.table.write([isRechecking ? { put: recheckRow, value: encode(true) } : { delete: recheckRow }])
+  }
+
+  /** Returns the replica of a key, which is added if there is none. Durable when it resolves, unless it is small: a coordinator asks again after a restart. */
+  async take(key: string, pin: Pin): Promise<Replica> {
+    const known = this.#replicas.get(key)
+    if (known) {
+      if (!known.isHeld && !pin.group) this.#change(known, { sizeBytes: Math.max(known.sizeBytes, pin.sizeBytes) })
+      return known
+    }
+    const replica = this.#replicaOf(key, pin)
+    this.#add(replica)
+    try {
+      await this.#write(replica, undefined, { isDeferred: isSmall(pin) })
+    } catch (error) {
+      if (this.has(replica)) this.#remove(replica)
+      throw error
+    }
+    return replica
+  }
+
+  /** Takes in a newer value of the record, which is published again if the record is ever lost. */
+  async heard(replica: Replica, seen: Pin): Promise<void> {
+    const { key, pin: before } = replica
+    const pin = seen.group ? { ...mergePins(before, seen), holders: seen.holders } : seen
+    // The holders of a small pin are not worth a write: a request names the sources.
+    const ignored = { proven: undefined, ...(isSmall(pin) && { holders: [] }) }
+    const isNew = pin !== before && !equals(encodePin({ ...pin, ...ignored }), encodePin({ ...before, ...ignored }))
+    this.#change(replica, { pin, isPreferred: this.#isPreferred(pin) })
+    if (pin.group && pin.cid !== before.cid)
+      this.#change(replica, { cid: CID.parse(pin.cid), sizeBytes: pin.sizeBytes, isHeld: false })
+    if (pin.group?.locks) await this.#turns.run(key, () => this.#applyLocks(replica, pin))
+    if (this.#deps.custody?.tracks(key)) await this.#deps.custody.observe(key, pin)
+    // Until the new revision is complete, the row describes the last one.
+    if (isNew) await this.#write(replica, () => replica.isHeld || !replica.verified)
+  }
+
+  /**
+   * Keeps what has arrived of a copy that cannot be completed now, since some of it may exist nowhere else. `alone`: only the
+   * manifest of the last complete revision is kept. False if this root is kept already.
+   */
+  keepPartial(replica: Replica, root: CID, { alone = false } = {}): Promise<boolean> {
+    const [{ named }, { key }] = [this.#deps, replica]
+    return this.#turns.run(key, async () => {
+      if (!this.has(replica)) return false
+      const [isNew, complete] = [!named.kept(key + partialSuffix)?.equals(root), alone && named.kept(key)]
+      const edits: RootEdit[] = isNew ? [{ name: key + partialSuffix, root }] : []
+      if (complete) edits.push({ name: key, root: complete, metadataOnly: true })
+      if (edits.length > 0) await named.change({ edits, reason: { kind: 'superseded', by: root } })
+      return isNew
+    })
+  }
+
+  /** Every block below the root of `pin` is durable here, and leased. A group may have a newer manifest by now. */
+  complete(replica: Replica, pin = replica.pin): Promise<void> {
+    const [{ table, named, custody }, { key }] = [this.#deps, replica]
+    const root = pin.group ? CID.parse(pin.cid) : replica.cid
+    return this.#turns.run(key, async () => {
+      if (!this.has(replica)) return
+      const stored = root.equals(replica.cid) ? replica : { ...replica, pin, sizeBytes: pin.sizeBytes }
+      const row = rowOf({ ...stored, isHeld: true, wasHeld: true })
+      // Locks and custody must have seen the root before the row claims the copy.
+      const isObserved = stored.pin.group?.locks !== undefined || custody?.tracks(key) === true
+      const rows = table.prepare(isObserved ? [] : [row])
+      const edits = releasesOf([key + partialSuffix])
+      if (!pin.group) await this.#keepPin(root, { edits, rows, reason: superseded })
+      else
+        await named.change({ edits: [{ name: key, root }, ...edits], rows, reason: { kind: 'superseded', by: root } })
+      if (isObserved) {
+        await this.#applyLocks(replica, root.equals(replica.cid) ? replica.pin : pin)
+        await custody?.observe(key, pin, { isComplete: true })
+        await table.write([row])
+      }
+      if (this.has(replica))
+        this.#change(replica, { isHeld: root.equals(replica.cid), wasHeld: true, verified: pin.group && root })
+    })
+  }
+
+  /** A block is missing, so the replica is not held until it has been completed again. */
+  async incomplete(replica: Replica): Promise<void> {
+    if (!replica.isHeld || !this.has(replica)) return
+    this.#change(replica, { isHeld: false })
+    await this.#write(replica)
+  }
+
+  /** Every block of a group is to be read again. */
+  unverify(replica: Replica): void {
+    this.#change(replica, { verified: undefined })
+  }
+
+  /** The root of a whole pin stays if there is an own copy too. */
+  async release(replica: Replica, reason: Reason): Promise<void> {
+    if (!this.has(replica)) return
+    this.#remove(replica)
+    await this.#release(guarded(replica), reason, () => this.#add(replica))
+  }
+
+  /** Stores an own copy with its root and its request. The blocks must be leased. If it throws, the request is withdrawn. */
+  async addOwn(cid: CID, pin: Pin, pending: PendingRequest, writer?: RootsChange['writer']): Promise<void> {
+    const [{ table, custody }, { key, id, before, hadRoot }] = [this.#deps, pending]
+    const value = encode([key, before ? encodePin(before) : null, hadRoot])
+    const rows = table.prepare([ownRowOf(key, pin), { put: pendingPrefix + id, value }])
+    this.#own.set(key, pin)
+    try {
+      await this.#turns.run(key, () => this.#keepPin(cid, { edits: [], rows, reason: superseded, writer }))
+      if (custody?.tracks(key)) await custody.observe(key, pin)
+    } catch (error) {
+      if (table.get(pendingPrefix + id)) await this.withdraw(pending).catch(() => {})
+      else if (this.#own.get(key) === pin && before) this.#own.set(key, before)
+      else if (this.#own.get(key) === pin) this.#own.delete(key)
+      throw error
+    }
+  }
+
+  /** Copies from the record of an own copy how it is placed. */
+  async notePlacement(key: string, { set, isBalanced }: Pin): Promise<void> {
+    const [own, { custody }] = [this.#own.get(key), this.#deps]
+    if (!own || (own.set?.id === set?.id && own.isBalanced === isBalanced)) return
+    const pin = { ...own, set, isBalanced }
+    this.#own.set(key, pin)
+    // Only the set must outlive the process.
+    if (own.set?.id === set?.id) return
+    await this.#writeOwn(key, [])
+    if (custody?.tracks(key)) await custody.observe(key, pin)
+  }
+
+  interrupted(key: string): readonly PendingRequest[] {
+    return [...this.#interrupted.values()].filter((pending) => pending.key === key)
+  }
+
+  /** Ends the interrupted requests that are known to have been written. It needs no commit, so a full disk does not stop it. */
+  async settleInterrupted(isWritten: (pending: PendingRequest) => boolean): Promise<void> {
+    const written = [...this.#interrupted.values()].filter(isWritten)
+    await Promise.allSettled(written.map((pending) => this.requestWritten(pending, { isDeferred: true })))
+  }
+
+  async requestWritten({ id }: PendingRequest, options?: Deferrable): Promise<void> {
+    this.#interrupted.delete(id)
+    await this.#deps.table.write([{ delete: pendingPrefix + id }], options)
+  }
+
+  /** Takes back a request that could not be written to the records. What was here before it stays. */
+  async withdraw({ key, id, before, hadRoot }: PendingRequest): Promise<void> {
+    this.#interrupted.delete(id)
+    const own = this.#own.get(key)
+    if (!own) return
+    const requests = new Map([...(before?.wishes ?? []), ...own.wishes].map((request) => [request.id, request]))
+    requests.delete(id)
+    // A full disk may refuse the writes below. The reconciler releases an own copy without requests later.
+    this.#own.set(key, { ...own, wishes: [...requests.values()] })
+    if (requests.size === 0 && !hadRoot) await this.removeOwn(key, { kind: 'withdrawn', isVoluntary: true })
+    else if (requests.size === 0) this.#own.delete(key)
+    await this.#writeOwn(key, [{ delete: pendingPrefix + id }])
+  }
+
+  /** The root stays if there is a replica too. */
+  async removeOwn(key: string, reason: Reason): Promise<void> {
+    const pin = this.#own.get(key)
+    if (!pin) return
+    this.#own.delete(key)
+    await this.#release({ kind: 'own', key, pin, isHeld: false }, reason, () => this.#own.set(key, pin))
+  }
+
+  /** If the disk refuses, `restore` puts the copy back into memory: a root without a copy would be taken for an import. */
+  #release(copy: GuardedCopy, reason: Reason, restore: () => void): Promise<void> {
+    const [{ table, roots, named }, { key }] = [this.#deps, copy]
+    const [prefix, copies] = copy.kind === 'own' ? [ownPrefix, this.#own] : [replicaPrefix, this.#replicas]
+    this.#leaving.add(copy)
+    return this.#turns.run(key, async () => {
+      try {
+        if (copies.has(key)) return
+        const rows = table.prepare([{ delete: prefix + key }])
+        const names = this.#replicas.has(key) ? [] : [key + partialSuffix, ...(isGroupKey(key) ? [key] : [])]
+        const change = { edits: releasesOf(names), rows, reason, subject: pinnedCidOf(copy.pin) }
+        const isShared = this.#replicas.has(key) || this.#own.has(key)
+        await (isGroupKey(key) || isShared ? named.change(change) : roots.remove(cidOfKey(key), change))
+      } catch (error) {
+        if (!copies.has(key)) restore()
+        throw error
+      } finally {
+        this.#leaving.delete(copy)
+      }
+    })
+  }
+
+  /** A root that is there already is not announced again. */
+  #keepPin(cid: CID, change: RootsChange): Promise<void> {
+    const { roots, named } = this.#deps
+    return roots.has(cid) ? named.change(change) : roots.add(cid, change)
+  }
+
+  #leavingCopy(key: string): GuardedCopy | undefined {
+    return this.#leaving.values().find((copy) => copy.key === key)
+  }
+
+  /** Applies a record's locks to the last complete manifest. */
+  async #applyLocks({ key, isPreferred }: Replica, pin: Pin): Promise<void> {
+    const root = pin.group?.locks && this.#deps.named.kept(key)
+    if (root) await this.#deps.locks?.keep({ key, pin, root, isHeld: !isPreferred })
+  }
+
+  #write(replica: Replica, isDue = (): boolean => true, options?: Deferrable): Promise<void> {
+    return this.#turns.run(replica.key, async () => {
+      if (this.has(replica) && isDue()) await this.#deps.table.write([rowOf(replica)], options)
+    })
+  }
+
+  /** The row of a copy that is being released goes with its root, and not here. */
+  #writeOwn(key: string, more: TableOperation[]): Promise<void> {
+    return this.#turns.run(key, () => {
+      const isLeaving = this.#leaving.values().some((copy) => copy.key === key && copy.kind === 'own')
+      return this.#deps.table.write(isLeaving ? more : [ownRowOf(key, this.#own.get(key)), ...more])
+    })
+  }
+
+  #decode(key: string, bytes: Uint8Array): Replica {
+    const { roots, named } = this.#deps
+    const [encoded, isClaimed, wasHeld] = decode(bytes) as [Uint8Array, boolean, boolean | undefined]
+    const replica = this.#replicaOf(key, decodePin(encoded))
+    const { pin, cid } = replica
+    const isHeld = isClaimed && (pin.group ? named.kept(key)?.equals(cid) === true : roots.has(cid))
+    // The first release did not store `wasHeld`.
+    const hadRoot = wasHeld ?? (roots.has(cid) && !this.#own.has(key))
+    return { ...replica, isHeld, wasHeld: isHeld || hadRoot, verified: pin.group && isHeld ? cid : undefined }
+  }
+
+  #replicaOf(key: string, pin: Pin): Replica {
+    const [cid, { sizeBytes }, isPreferred] = [CID.parse(pin.cid), pin, this.#isPreferred(pin)]
+    return { key, pin, cid, sizeBytes, isPreferred, isHeld: false, wasHeld: false, verified: undefined }
+  }
+
+  #isPreferred({ group }: Pin): boolean {
+    return group?.placement.preferred.includes(this.#deps.self) === true
+  }
+
+  #add(replica: Replica): void {
+    this.#replicas.set(replica.key, replica)
+    if (replica.pin.group) this.#groups.add(replica)
+    this.#count(replica, 1)
+  }
+
+  #remove(replica: Replica): void {
+    this.#change(replica, { isHeld: false })
+    this.#count(replica, -1)
+    this.#replicas.delete(replica.key)
+    this.#groups.delete(replica)
+  }
+
+  #change(replica: Replica, change: Partial<Replica>): void {
+    const isCounted = this.has(replica)
+    if (isCounted) this.#count(replica, -1)
+    Object.assign(replica, change)
+    if (isCounted) this.#count(replica, 1)
+  }
+
+  #count(replica: Replica, sign: 1 | -1): void {
+    const { isHeld, wasHeld, verified, isPreferred, sizeBytes } = replica
+    if (!isHeld) this.#incomplete[sign > 0 ? 'add' : 'delete'](replica)
+    if (isPreferred) return
+    const isWhole = isHeld || verified !== undefined
+    this.#bytes[isWhole ? 'held' : 'open'] += sign * sizeBytes
+    if (wasHeld && !isWhole) this.#bytes.broken += sign * sizeBytes
+  }
+}
+
+function guarded({ key, pin, isPreferred }: Replica): GuardedCopy {
+  return { kind: 'replica', key, pin, isHeld: !isPreferred }
+}
+
+function rowOf({ key, pin, sizeBytes, isHeld, wasHeld }: Replica): TableOperation {
+  return { put: replicaPrefix + key, value: encode([encodePin({ ...pin, sizeBytes }), isHeld, wasHeld]) }
+}
+
+function ownRowOf(key: string, pin: Pin | undefined): TableOperation {
+  return pin ? { put: ownPrefix + key, value: encodePin(pin) } : { delete: ownPrefix + key }
+}

@@ -1,0 +1,53 @@
+// The gates that keep a holder from fetching a folder's groups, and the copies that it could not make. Their coordinators may be
+// passing over this peer, so they are tried again as soon as an obstacle may be gone.
+import { limits } from '../../../core/limits.ts'
+import { setOfKey } from '../group-keys.ts'
+import type { Replica } from './holdings.ts'
+
+/** Resolves when the groups of a set may be fetched. What it throws is reported as the reason why they are not. */
+export type Gate = (signal: AbortSignal, sizeBytes: number) => Promise<void>
+
+export class HoldObstacles {
+  readonly #gates = new Map<string, Gate>()
+  /** Keys that a gate refused, or that were released while they failed. */
+  readonly #hindered = new Set<string>()
+  readonly #onRetry: (keys: string[]) => void
+
+  constructor(onRetry: (keys: string[]) => void) {
+    this.#onRetry = onRetry
+  }
+
+  /** Applies until it is disposed of or replaced. */
+  gate(set: string, gate: Gate): Disposable {
+    this.#gates.set(set, gate)
+    this.retry(set)
+    const remove = (): void => {
+      if (this.#gates.get(set) !== gate) return
+      this.#gates.delete(set)
+      this.retry(set)
+    }
+    return { [Symbol.dispose]: remove }
+  }
+
+  /** Waits for the gate of a group, and throws what that throws. */
+  async pass({ key, pin }: Replica, signal: AbortSignal): Promise<void> {
+    try {
+      await this.#gates.get(setOfKey(key))?.(signal, pin.sizeBytes)
+    } catch (error) {
+      if (!signal.aborted) this.noteHindered(key)
+      throw error
+    }
+  }
+
+  noteHindered(key: string): void {
+    this.#hindered.add(key)
+    if (this.#hindered.size > limits.holdRefusalsMax) this.#hindered.delete(this.#hindered.values().next().value!)
+  }
+
+  /** The hindered copies of one set, or all of them. */
+  retry(set?: string): void {
+    const keys = [...this.#hindered].filter((key) => set === undefined || setOfKey(key) === set)
+    for (const key of keys) this.#hindered.delete(key)
+    if (keys.length > 0) this.#onRetry(keys)
+  }
+}

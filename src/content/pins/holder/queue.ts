@@ -1,0 +1,83 @@
+// The order in which a holder fetches: the fewest other copies first, then the smallest, and last the replicas to be checked again.
+// Finding out that no member has some content takes half a minute, as when a laptop pinned much and was closed. So replicas that have
+// failed, or whose sources are all away, wait in a second queue. It gets at most half of the places while the first has work.
+// Small pins go in batches. New ones have a third queue that takes turns with the others, so a flood of them holds up no repair.
+
+import { isPrivateBlock } from '../../../core/block.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { isSmall, smallPins } from '../small-pins.ts'
+import type { FetchState } from './decide.ts'
+import type { Replica } from './holdings.ts'
+
+interface QueueDeps {
+  stateOf: (replica: Replica) => FetchState
+  seesPeer: (peer: PeerId) => boolean
+}
+
+export class FetchQueue {
+  /** Replicas that are fetched at a time. */
+  places: number
+  readonly #deps: QueueDeps
+  /** The next of each is at its end. */
+  #likely: Replica[] = []
+  #unlikely: Replica[] = []
+  #fresh: Replica[] = []
+  #isTurnOfFresh = false
+
+  constructor(deps: QueueDeps, places: number) {
+    this.#deps = deps
+    this.places = places
+  }
+
+  get isEmpty(): boolean {
+    return this.#likely.length + this.#unlikely.length + this.#fresh.length === 0
+  }
+
+  /** Replaces the contents. */
+  fill({ missing, toRecheck }: { missing: readonly Replica[]; toRecheck: readonly Replica[] }): void {
+    const { stateOf } = this.#deps
+    const { likely = [], unlikely = [], fresh = [] } = Object.groupBy(missing, (one) => this.#queueOf(one))
+    const byKey = (a: Replica, b: Replica): number => (a.key < b.key ? 1 : -1)
+    likely.sort((a, b) => stateOf(b).others - stateOf(a).others || b.sizeBytes - a.sizeBytes || byKey(a, b))
+    this.#fresh = fresh.reverse()
+    this.#likely = [...toRecheck, ...likely]
+    this.#unlikely = unlikely.sort((a, b) => stateOf(b).retryAtMs - stateOf(a).retryAtMs || byKey(a, b))
+  }
+
+  /** Removes the replicas to fetch next, in one place beside those that are being fetched. */
+  next(fetching: Iterable<Replica>): Replica[] {
+    this.#isTurnOfFresh = !this.#isTurnOfFresh
+    const queue =
+      this.#fresh.length > 0 && (this.#isTurnOfFresh || this.#likely.length === 0) ? this.#fresh : this.#likely
+    const unlikely = [...fetching].filter((replica) => !this.#isLikely(replica)).length
+    const mayTry = queue.length === 0 || unlikely < Math.floor(this.places / 2)
+    return mayTry && this.#unlikely.length > 0 ? this.#unlikely.splice(-1) : this.#batchFrom(queue)
+  }
+
+  #queueOf(replica: Replica): 'likely' | 'unlikely' | 'fresh' {
+    if (!this.#isLikely(replica)) return 'unlikely'
+    return isSmall(replica.pin) && !replica.wasHeld && !replica.pin.proven?.length ? 'fresh' : 'likely'
+  }
+
+  #batchFrom(queue: Replica[]): Replica[] {
+    const batch: Replica[] = []
+    let bytes = 0
+    for (let next = queue.at(-1); next && this.#isBatched(next); next = queue.at(-1)) {
+      bytes += next.sizeBytes
+      if (batch.length === smallPins.batchPinsMax || bytes > smallPins.batchBytesMax) break
+      batch.push(queue.pop()!)
+    }
+    return batch.length > 0 ? batch : queue.splice(-1)
+  }
+
+  #isBatched(replica: Replica): boolean {
+    const { isAlone, why } = this.#deps.stateOf(replica)
+    // One fetch asks the same peers for all its roots, and private blocks have other peers than plain ones.
+    return isSmall(replica.pin) && !isPrivateBlock(replica.cid) && !replica.wasHeld && !isAlone && why === undefined
+  }
+
+  #isLikely(replica: Replica): boolean {
+    const { failures, from } = this.#deps.stateOf(replica)
+    return failures === 0 && (from.length === 0 || from.some(this.#deps.seesPeer))
+  }
+}

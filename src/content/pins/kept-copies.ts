@@ -1,0 +1,136 @@
+// Repairs what this machine keeps without being asked to by a driver: its own pins, locked manifests, and roots in custody. After the
+// store has lost a block, each is compared with the catalog and what is missing is fetched.
+
+import { CID } from 'multiformats/cid'
+import { backOffMs } from '../../base/backoff.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import { times } from '../../core/times.ts'
+import { counted } from '../../core/units.ts'
+import type { Context } from './context.ts'
+import { isGroupKey, setOfKey } from './group-keys.ts'
+import { readManifest } from './groups/manifest.ts'
+import { cidOfKey } from './pin.ts'
+
+interface KeptCopy {
+  reason: 'pin' | 'lock' | 'custody'
+  /** Of its record. */
+  key: string
+  root: string
+}
+
+/** Present while copies are to be checked, so that a restart goes on with it. */
+const doubtRow = 'own-doubted'
+const idOf = ({ reason, key, root }: KeptCopy): string => `${reason} ${key} ${root}`
+
+export class KeptCopies extends WakeableWorker {
+  readonly name = 'repairing what was pinned here'
+  readonly #deps: Context
+  /** `hasFailed`: a repair has been tried, and no member had the rest. */
+  #doubted = new Map<string, KeptCopy & { hasFailed?: true }>()
+  /** Monotonic time of the next pass; undefined if none is needed. */
+  #dueMs: number | undefined
+  #isLossNew: boolean
+  #passes = 0
+
+  constructor(deps: Context) {
+    super()
+    this.#deps = deps
+    this.#isLossNew = deps.table.get(doubtRow) !== undefined
+  }
+
+  status(): string {
+    return this.#doubted.size === 0
+      ? 'nothing is known to be missing'
+      : `${counted(this.#doubted.size, 'kept copy', 'kept copies')} may lack blocks here`
+  }
+
+  /** By set, the locks that a loss may have broken here. `checking`: no repair has been tried yet. */
+  doubtedLocks(): Map<string, 'checking' | 'incomplete'> {
+    const { groups } = this.#deps.locks
+    if (this.#isLossNew) return new Map(groups.keys().map((key) => [setOfKey(key), 'checking']))
+    const locks = this.#doubted.values().filter(({ reason, key }) => reason === 'lock' && groups.has(key))
+    return new Map(
+      Array.from(
+        Map.groupBy(locks, ({ key }) => setOfKey(key)),
+        ([set, some]) => [set, some.some(({ hasFailed }) => hasFailed) ? 'incomplete' : 'checking'],
+      ),
+    )
+  }
+
+  noteLoss(): void {
+    this.#isLossNew = true
+    this.wake()
+  }
+
+  /** A member has come back, and may have what is missing. */
+  retry(): void {
+    if (this.#dueMs === undefined) return
+    this.#dueMs = Math.min(this.#dueMs, this.#deps.clock.monotonicMs() + times.recheckAfterMs)
+    this.wake()
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { table, clock } = this.#deps
+    const kept = this.#isLossNew ? this.#kept() : new Map<string, KeptCopy>()
+    this.#isLossNew = false
+    if (kept.size > 0) {
+      this.#doubted = kept
+      this.#passes = 0
+      // Where one block went others may follow.
+      this.#dueMs = Math.min(this.#dueMs ?? Number.POSITIVE_INFINITY, clock.monotonicMs() + times.recheckAfterMs)
+      // A disk that takes no writes must not prevent the repair onto another.
+      if (!table.get(doubtRow)) await table.write([{ put: doubtRow, value: Uint8Array.of(1) }]).catch(() => {})
+    }
+    if (this.#dueMs !== undefined && clock.monotonicMs() >= this.#dueMs) await this.#repairAll(signal)
+    return {
+      next: 'later',
+      delayMs: this.#dueMs === undefined ? times.pinsConfirmedMs : this.#dueMs - clock.monotonicMs(),
+    }
+  }
+
+  #kept(): Map<string, KeptCopy> {
+    const { holdings, locks, custody } = this.#deps
+    const pins = holdings.ownKeys().filter((key) => !holdings.get(key)?.wasHeld)
+    const all: KeptCopy[] = [
+      ...pins.map((key) => ({ reason: 'pin', key, root: cidOfKey(key).toString() }) as const),
+      ...[...locks.groups].flatMap(([key, { kept }]) =>
+        kept.map(({ root }) => ({ reason: 'lock', key, root }) as const),
+      ),
+      ...custody.entries().map(({ key, root }) => ({ reason: 'custody', key, root }) as const),
+    ]
+    return new Map(all.map((copy) => [idOf(copy), copy]))
+  }
+
+  async #repairAll(signal: AbortSignal): Promise<void> {
+    const { table, clock } = this.#deps
+    const kept = this.#kept()
+    // A lock's manifest may have been replaced by a larger one, or merged, and that lacks the same blocks.
+    const keys = new Set(this.#doubted.values().map(({ reason, key }) => `${reason} ${key}`))
+    const open = kept.entries().filter(([, { reason, key }]) => keys.has(`${reason} ${key}`))
+    this.#doubted = new Map(open.map(([id, copy]) => [id, this.#doubted.get(id) ?? copy]))
+    for (const [id, copy] of this.#doubted)
+      if (await this.#repair(copy, signal)) this.#doubted.delete(id)
+      else copy.hasFailed = true
+    const waitMs = backOffMs(++this.#passes, { firstMs: times.holdPollMs, mostMs: times.pinsConfirmedMs })
+    this.#dueMs = this.#doubted.size > 0 ? clock.monotonicMs() + waitMs : undefined
+    if (this.#doubted.size === 0 && !this.#isLossNew) await table.write([{ delete: doubtRow }])
+  }
+
+  /** True if it is complete now. */
+  async #repair(copy: KeptCopy, signal: AbortSignal): Promise<boolean> {
+    const { store, fetcher, log } = this.#deps
+    const root = CID.parse(copy.root)
+    try {
+      using lease = store.lease(`repair ${root}`)
+      await using session = fetcher.session(root, lease, { background: true, signal })
+      const live = isGroupKey(copy.key) ? (await readManifest(session, root, { signal })).live : undefined
+      await session.bringAll(live?.flatMap(({ cid }) => (store.has(cid) ? [] : cid)) ?? [root], { signal })
+      return true
+    } catch (error) {
+      signal.throwIfAborted()
+      log.debug(`${root}, which is kept here for a ${copy.reason}, is not repaired yet: ${sentenceOf(error)}`)
+      return false
+    }
+  }
+}

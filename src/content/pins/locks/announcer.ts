@@ -1,0 +1,165 @@
+// Tells the holders of a folder about the locks in its state, through the records of its groups. A new lock covers the whole state,
+// so every group gets a notice, unless it has not changed since a recent one. An admin also releases locks that have been lifted.
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import { eachOf } from '../../../base/parallel.ts'
+import { may } from '../../../core/rights.ts'
+import { wholeMs } from '../custody/formats.ts'
+import type { History } from '../custody/history.ts'
+import type { FolderHooks, OpaqueState, StateLock } from '../folder-set.ts'
+import { groupLimits } from '../groups/limits.ts'
+import type { LiveSet, LiveSetDeps } from '../groups/live-set.ts'
+import { withNotices } from '../groups/record.ts'
+import type { GroupPin } from '../pin.ts'
+import { announcedRow, announcedStates, type Seen } from './formats.ts'
+import { lockTimes } from './limits.ts'
+import {
+  inForce,
+  isReleasableMode,
+  longerOf,
+  type Notice,
+  noticeOf,
+  outlasts,
+  slackOf,
+  suffices,
+  type Term,
+} from './notices.ts'
+
+export type FolderDeps = LiveSetDeps & { hooks: FolderHooks; history: History }
+
+type Announced = ReturnType<typeof announcedStates.decode>
+type Terms = Map<Term['mode'], Term>
+
+const add = (terms: Terms, term: Term): Terms => terms.set(term.mode, longerOf(terms.get(term.mode) ?? term, term))
+
+export class LockAnnouncer {
+  /** Locks may have been lifted, or their content may have left the groups, since the last review. */
+  isReviewDue = true
+  readonly #deps: FolderDeps
+  readonly #set: LiveSet
+  readonly #row: string
+  /** By mode and key, the last notice that this process gave. */
+  readonly #given = new Map<string, Seen>()
+
+  constructor(deps: FolderDeps, set: LiveSet, id: string) {
+    this.#deps = deps
+    this.#set = set
+    this.#row = announcedRow(id)
+  }
+
+  /** All blocks of the state must be in groups. `isAuthor`: no other machine is expected to announce it. */
+  async announce(
+    root: CID,
+    state: OpaqueState,
+    { isAuthor, signal }: Abortable & { isAuthor: boolean },
+  ): Promise<void> {
+    const { clock, log } = this.#deps
+    const last = this.#last
+    if (last?.root === root.toString()) return
+    const terms: Terms = new Map()
+    const hasLost = await this.#gather(state, last, terms, { signal }).catch((error: unknown) => {
+      signal?.throwIfAborted()
+      log.debug(`not all locks of ${root} can be read: ${sentenceOf(error)}`)
+    })
+    await eachOf(terms.size > 0 ? [...this.#set.records] : [], groupLimits.writesAtOnce, async ([key, pin]) => {
+      const due = [...terms.values()].filter((term) => !this.#isAnnounced(key, pin, term, isAuthor))
+      if (due.length > 0 && pin.group.blocks > 0) await this.#give(key, pin, due, { signal })
+    })
+    if (hasLost === undefined) return
+    this.isReviewDue ||= hasLost
+    await this.#save({ root: `${root}`, atMs: wholeMs(clock.nowMs()), hasLost: hasLost || last?.hasLost === true })
+  }
+
+  /** Where some members are no admins, one of them may have forged the state, so only an admin's purge releases anything. */
+  mayReview(isPurging: boolean): boolean {
+    const { rights, self } = this.#deps
+    if (!this.isReviewDue || !this.#last?.hasLost) return false
+    return may(rights, self, 'releaseCustody') && (isPurging || !rights.isRestricted)
+  }
+
+  /** Replaces the governance locks and holds of all groups by those that the covered state still has. It reads all locks. */
+  async review(state: OpaqueState, options: Abortable): Promise<void> {
+    const { hooks, history } = this.#deps
+    const groups = [...this.#set.records]
+    // A notice may belong to a state that has not arrived here.
+    await this.#set.refresh(options)
+    for (const { cid } of [...this.#set.records.values()]) {
+      const basis = await this.#set.basisOf(CID.parse(cid), options).catch(() => undefined)
+      if (!basis || !hooks.includes(state, basis)) return
+    }
+    const terms: Terms = new Map()
+    for await (const lock of hooks.locks.since(undefined, state, options)) if (isReleasableMode(lock)) add(terms, lock)
+    const isReplaced = terms.size > 0
+    await eachOf(groups, groupLimits.writesAtOnce, async ([key, pin]) => {
+      const over = inForce(pin.group.locks)
+        .filter(isReleasableMode)
+        .map((one) => ({ ...one, isOver: true }))
+      if (isReplaced || over.length > 0) await this.#give(key, withNotices(pin, over), [...terms.values()], options)
+    })
+    await history.releaseLocks(new Map(groups), { ...options, isReplaced })
+    if (!isReplaced) await this.#save({ ...this.#last!, hasLost: false })
+    this.isReviewDue = false
+  }
+
+  /** Adds the new locks of a state to `terms`. Returns true if a releasable lock may have gone. */
+  async #gather(state: OpaqueState, last: Announced | undefined, terms: Terms, options: Abortable): Promise<boolean> {
+    const { hooks, clock } = this.#deps
+    const known = [...this.#set.records.values()].flatMap(({ group }) => group.locks ?? [])
+    const mayLose = inForce(known).some(isReleasableMode)
+    try {
+      const before = last && (await hooks.locks.stateAt(CID.parse(last.root), options))
+      if (before) {
+        for await (const lock of hooks.locks.since(before, state, options)) add(terms, lock)
+        if (mayLose)
+          for await (const lock of hooks.locks.since(state, before, options)) if (isReleasableMode(lock)) return true
+        return false
+      }
+    } catch {
+      // The earlier state has been collected.
+      options.signal?.throwIfAborted()
+    }
+    // Announcing an old lock again would restart its period.
+    const longest = known.reduce(add, new Map() as Terms)
+    const recentMs = Math.min(last?.atMs ?? Number.POSITIVE_INFINITY, clock.nowMs()) - lockTimes.recentMs
+    const isOld = ({ mode, untilMs, forMs }: StateLock): boolean => {
+      const given = longest.get(mode)
+      return mode !== 'hold' && !!given && untilMs - forMs < recentMs && untilMs <= given.untilMs + slackOf(given.forMs)
+    }
+    for await (const lock of hooks.locks.since(undefined, state, options)) if (!isOld(lock)) add(terms, lock)
+    return mayLose
+  }
+
+  /** An author trusts only its own measure of a notice's age. Another's releasable notice may have been released. */
+  #isAnnounced(key: string, { group }: GroupPin, term: Term, isAuthor: boolean): boolean {
+    const current = inForce(group.locks).filter(({ revision }) => revision >= group.revision)
+    const own = this.#given.get(`${term.mode} ${key}`)
+    if (own && own.notice.revision >= group.revision && current.some((one) => outlasts(one, own.notice)))
+      if (suffices(own.notice, this.#deps.passed.elapsedAtMostMs - own.sinceMs, term)) return true
+    const ageOf = (one: Notice): number => Math.abs(term.untilMs - term.forMs - (one.untilMs - one.forMs))
+    return !isAuthor && !isReleasableMode(term) && current.some((one) => suffices(one, ageOf(one), term))
+  }
+
+  async #give(key: string, pin: GroupPin, terms: readonly Term[], options: Abortable): Promise<void> {
+    const { groups, local, passed } = this.#deps
+    const sinceMs = passed.elapsedMs
+    let given: Notice[] = []
+    // The record may have notices that this machine has not heard of, and a new one must follow them all.
+    const change = (merged: GroupPin): GroupPin => {
+      given = terms.map((term) => noticeOf(term, merged.group))
+      return withNotices(merged, given)
+    }
+    this.#set.note(key, await groups.publish(key, pin, { ...options, change }))
+    await local.addNotices(key, given)
+    for (const notice of given) this.#given.set(`${notice.mode} ${key}`, { notice, sinceMs })
+  }
+
+  get #last(): Announced | undefined {
+    const bytes = this.#deps.table.get(this.#row)
+    return bytes && announcedStates.decode(bytes)
+  }
+
+  async #save(next: Announced): Promise<void> {
+    await this.#deps.table.write([{ put: this.#row, value: announcedStates.encode(next) }])
+  }
+}

@@ -1,0 +1,271 @@
+// The manifests that this machine keeps because of locks. Each is a garbage collection root of its own from the moment its notice
+// arrives, so nothing that later happens to records, copies or membership frees it. Only expiry.ts does.
+
+import { CID } from 'multiformats/cid'
+import type { Clock } from '../../../base/clock.ts'
+import { chunksOf } from '../../../base/parallel.ts'
+import { TurnsByKey } from '../../../base/turns.ts'
+import { isSealed, keyOfBlock } from '../../../core/block.ts'
+import { limits } from '../../../core/limits.ts'
+import type { BlockStore, TableOperation, TransactionalTable } from '../../../core/ports.ts'
+import { type NamedRoots, type Reason, releasesOf, superseded } from '../../../core/roots.ts'
+import type { Copy } from '../custody/custody.ts'
+import { rowsBelow, wholeMs } from '../custody/formats.ts'
+import { parseCid } from '../custody/rules.ts'
+import { groupPrefix, prefixOfSet, setOfKey } from '../group-keys.ts'
+import { groupLimits } from '../groups/limits.ts'
+import { buildManifest, bytesOf, compareManifests, noContents, readManifest } from '../groups/manifest.ts'
+import type { Entry } from '../sealing.ts'
+import { type Kept, type LockedGroup, lockedGroups, lockedStates } from './formats.ts'
+import { lockLimits } from './limits.ts'
+import { idOfNotice, inForce, outlasts } from './notices.ts'
+import { closestPair, isCapped, joinKept, type Now, remainingMs } from './rules.ts'
+
+interface LocksDeps {
+  /** It must outlive this machine's membership. */
+  table: TransactionalTable
+  named: NamedRoots
+  store: BlockStore
+  clock: Clock
+  passed: () => { elapsedMs: number; elapsedAtMostMs: number; expiredBeforeMs(periodMs: number): number }
+}
+
+export interface LockedSet {
+  set: string
+  name: string | undefined
+  /** The largest kept manifest of each group. */
+  sizeBytes: number
+  /** Until the last lock with a date ends; undefined if there are only holds. */
+  remainingMs: number | undefined
+  hasHold: boolean
+  /** `lock.max` ends some lock early. */
+  isCapped: boolean
+}
+
+export interface LockedState {
+  /** Of its group. */
+  key: string
+  subject: CID
+  name: string | undefined
+  seenMs: number
+}
+
+export const lockRootPrefix = 'lock/'
+const statePrefix = 'state/'
+const nameOf = (key: string, root: string): string => `${lockRootPrefix}${key} ${root}`
+const rootsOf = (group: LockedGroup | undefined): Set<string> => new Set(group?.kept.map(({ root }) => root))
+
+export class Locks {
+  readonly groups: ReadonlyMap<string, LockedGroup>
+  readonly #groups = new Map<string, LockedGroup>()
+  readonly #deps: LocksDeps
+  readonly #turns = new TurnsByKey<string>()
+  #maxMs: number
+  /** Called when a lock may end sooner than all that were known. */
+  onChange: () => void = () => {}
+
+  private constructor(deps: LocksDeps, maxMs: number) {
+    this.#deps = deps
+    this.#maxMs = maxMs
+    this.groups = this.#groups
+    for (const [key, value] of deps.table.range(rowsBelow(groupPrefix)))
+      this.#groups.set(key, lockedGroups.decode(value))
+  }
+
+  /** Releases before 0.4.0 added a root before its row, and released it after its row. A crash of theirs is repaired here. */
+  static async open(deps: LocksDeps, maxMs: number): Promise<Locks> {
+    const locks = new Locks(deps, maxMs)
+    const names = new Set(
+      locks.#groups.entries().flatMap(([key, { kept }]) => kept.map(({ root }) => nameOf(key, root))),
+    )
+    const rowless = deps.named.names(lockRootPrefix).filter((name) => !names.has(name))
+    await deps.named.release(rowless, { kind: 'leftover' })
+    return locks
+  }
+
+  get maxMs(): number {
+    return this.#maxMs
+  }
+
+  set maxMs(maxMs: number) {
+    const isLower = maxMs < this.#maxMs
+    this.#maxMs = maxMs
+    if (isLower) this.onChange()
+  }
+
+  get now(): Now {
+    const passed = this.#deps.passed()
+    return { elapsedMs: passed.elapsedMs, wallMs: passed.expiredBeforeMs(0), maxMs: this.#maxMs }
+  }
+
+  heldRoots(): CID[] {
+    return [...this.#groups.values()].flatMap(({ kept }) =>
+      kept.flatMap((one) => (one.isHeld ? CID.parse(one.root) : [])),
+    )
+  }
+
+  /** It reads nothing from disk. */
+  sets(): LockedSet[] {
+    const having = [...this.#groups].filter(([, { kept }]) => kept.length > 0)
+    return Array.from(
+      Map.groupBy(having, ([key]) => setOfKey(key)),
+      ([set, rows]) => {
+        const [{ now }, groups] = [this, rows.map(([, group]) => group)]
+        const all = groups.flatMap(({ kept }) => kept)
+        const dated = all.filter(({ notice }) => notice.mode !== 'hold').map((one) => remainingMs(one, now))
+        return {
+          set,
+          name: groups.find(({ name }) => name !== undefined)?.name,
+          sizeBytes: groups.reduce((sum, { kept }) => sum + Math.max(...kept.map(({ sizeBytes }) => sizeBytes)), 0),
+          remainingMs: dated.length > 0 ? dated.reduce((a, b) => Math.max(a, b), 0) : undefined,
+          hasHold: dated.length < all.length,
+          isCapped: all.some((one) => isCapped(one, now.maxMs)),
+        }
+      },
+    )
+  }
+
+  /** Oldest first. */
+  states(set: string): LockedState[] {
+    return this.#statesBelow(prefixOfSet(set)).sort((a, b) => a.seenMs - b.seenMs)
+  }
+
+  manifests(set: string): CID[] {
+    const roots = [...this.#groups].flatMap(([key, group]) => (setOfKey(key) === set ? [...rootsOf(group)] : []))
+    return roots.map((root) => CID.parse(root))
+  }
+
+  /** The blocks of a set's kept manifests, one manifest at a time. A damaged one is left out. */
+  async *entries(set: string): AsyncGenerator<readonly Entry[]> {
+    for (const root of this.manifests(set)) yield (await this.#live(`${root}`)) ?? []
+  }
+
+  /**
+   * Applies the new notices of a record to a manifest whose blocks another root keeps meanwhile. If that is an earlier manifest
+   * than the record's, they stay new, and apply to the later one too.
+   */
+  keep({ key, pin, root, isHeld }: Copy): Promise<void> {
+    return this.#turns.run(key, async () => {
+      const before = this.#groups.get(key) ?? { name: pin.label?.name, seen: [], kept: [] }
+      const known = new Map(before.seen.map((one) => [idOfNotice(one.notice), one]))
+      const [all, isCurrent] = [inForce(pin.group?.locks), pin.cid === root.toString()]
+      const fresh = all.filter((one) => !known.has(idOfNotice(one)))
+      if (fresh.length === 0 || this.#maxMs === 0) return
+      const sinceMs = wholeMs(this.#deps.passed().elapsedAtMostMs)
+      let { kept } = before
+      for (const notice of fresh) {
+        if (!isCurrent && kept.some((one) => one.root === `${root}` && outlasts(one.notice, notice))) continue
+        kept = await this.#with(kept, {
+          notice,
+          sinceMs,
+          root: `${root}`,
+          sizeBytes: pin.sizeBytes,
+          isHeld,
+          extraMs: 0,
+        })
+      }
+      if (kept === before.kept) return
+      using lease = this.#deps.store.lease('a locked manifest')
+      for (let count = 0; count < fresh.length && kept.length > lockLimits.keptMax; count++)
+        kept = await this.#merged(kept, lease)
+      const seen = isCurrent ? all.map((notice) => known.get(idOfNotice(notice)) ?? { notice, sinceMs }) : before.seen
+      await this.#store(key, { ...before, seen, kept }, superseded, isCurrent ? this.#stateWrites(key, pin) : [])
+      if (kept.length > before.kept.length) this.onChange()
+    })
+  }
+
+  /** Replaces the row of a group; undefined deletes it. Returns true if that freed a manifest. */
+  revise(key: string, reason: Reason, change: (group: LockedGroup) => LockedGroup | undefined): Promise<boolean> {
+    return this.#turns.run(key, async () => {
+      const before = this.#groups.get(key)
+      const after = before && change(before)
+      if (after === before) return false
+      const isFreed = rootsOf(after).size < rootsOf(before).size
+      if (isFreed) await this.#forgetStates(key, rootsOf(after))
+      await this.#store(key, after, reason, [])
+      return isFreed
+    })
+  }
+
+  /** A manifest that has only grown replaces its predecessor. */
+  async #with(kept: readonly Kept[], next: Kept): Promise<Kept[]> {
+    const shorter = kept.filter(({ notice }) => outlasts(next.notice, notice))
+    const last = shorter.at(-1)?.root
+    const comparing = last ? compareManifests(this.#deps.store, CID.parse(last), CID.parse(next.root)) : undefined
+    const hasGrown = (await comparing?.catch(() => undefined))?.removed.live.length === 0
+    const replaced = shorter.filter(({ root }) => root === next.root || (hasGrown && root === last))
+    return [...kept.filter((one) => !replaced.includes(one)), next]
+  }
+
+  /** Unites two manifests, unless one cannot be read or their blocks do not fit into one. */
+  async #merged(kept: readonly Kept[], lease: ReturnType<BlockStore['lease']>): Promise<readonly Kept[]> {
+    let candidates = kept
+    for (let pair = closestPair(kept); pair; pair = closestPair(candidates)) {
+      const [a, b] = pair
+      const lists = [await this.#live(a.root), await this.#live(b.root)]
+      // A forged label must not displace the true one.
+      const idOf = ({ cid, label = new Uint8Array() }: Entry): string =>
+        keyOfBlock(cid) + Buffer.from(label).toString('latin1')
+      const live = [...new Map(lists.flatMap((list = []) => list.map((one) => [idOf(one), one] as const))).values()]
+      const isEncrypted = isSealed(CID.parse(a.root))
+      candidates = candidates.filter((one) => one !== a)
+      if (lists.includes(undefined) || live.length > groupLimits.blocksMax) continue
+      if (isEncrypted !== isSealed(CID.parse(b.root))) continue
+      const { root, blocks } = buildManifest({ ...noContents, live }, undefined, isEncrypted)
+      await using writer = this.#deps.store.writer(lease)
+      for (const block of blocks) await writer.put(block)
+      await writer.flush()
+      const united = { ...joinKept(a, b), root: `${root}`, sizeBytes: bytesOf(live) }
+      return kept.flatMap((one) => (one === a ? [] : one === b ? united : one))
+    }
+    return kept
+  }
+
+  async #live(root: string): Promise<readonly Entry[] | undefined> {
+    return (await readManifest(this.#deps.store, CID.parse(root)).catch(() => undefined))?.live
+  }
+
+  /** No later state replaces an earlier one, because a holder cannot tell whether it is forged. */
+  #stateWrites(key: string, { group, label }: Copy['pin']): TableOperation[] {
+    const { table, clock, store } = this.#deps
+    const subject = parseCid(group?.subject)
+    const put = `${statePrefix}${key} ${subject}`
+    if (!subject || !store.has(subject) || table.get(put)) return []
+    return [{ put, value: lockedStates.encode({ name: label?.name, seenMs: wholeMs(clock.nowMs()) }) }]
+  }
+
+  #statesBelow(start: string): LockedState[] {
+    return Array.from(this.#deps.table.range(rowsBelow(statePrefix + start)), ([row, value]) => {
+      const at = row.lastIndexOf(' ')
+      return {
+        key: row.slice(statePrefix.length, at),
+        subject: CID.parse(row.slice(at + 1)),
+        ...lockedStates.decode(value),
+      }
+    })
+  }
+
+  /** Deletes the states that none of these manifests lists. */
+  async #forgetStates(key: string, roots: ReadonlySet<string>): Promise<void> {
+    let gone = this.#statesBelow(`${key} `).filter((one) => one.key === key)
+    for (const root of roots) {
+      const live = gone.length > 0 && (await this.#live(root))
+      if (!live) return
+      const listed = new Set(live.map(({ cid }) => keyOfBlock(cid)))
+      gone = gone.filter(({ subject }) => !listed.has(keyOfBlock(subject)))
+    }
+    for (const some of chunksOf(gone, limits.tableBatchMax))
+      await this.#deps.table.write(some.map(({ subject }) => ({ delete: `${statePrefix}${key} ${subject}` })))
+  }
+
+  async #store(key: string, group: LockedGroup | undefined, reason: Reason, more: TableOperation[]): Promise<void> {
+    const { table, named } = this.#deps
+    const [before, after] = [rootsOf(this.#groups.get(key)), rootsOf(group)]
+    const added = Array.from(after.difference(before), (root) => ({ name: nameOf(key, root), root: CID.parse(root) }))
+    const released = releasesOf(Array.from(before.difference(after), (root) => nameOf(key, root)))
+    const rows = table.prepare([group ? { put: key, value: lockedGroups.encode(group) } : { delete: key }, ...more])
+    await named.change({ edits: [...added, ...released], reason, rows })
+    if (group) this.#groups.set(key, group)
+    else this.#groups.delete(key)
+  }
+}

@@ -1,0 +1,97 @@
+// A notice in a group's record asks the holders to keep the group's present manifest for a period. Pure.
+// Any member can alter a record, so a notice binds a holder only through what that holder has stored (locks.ts).
+import { count, flag, list, row, type TypeOf, word } from '../../../core/shapes.ts'
+import { lockLimits, lockTimes } from './limits.ts'
+
+/** An admin can release the last two. */
+export const lockModes = ['compliance', 'governance', 'hold'] as const
+
+/** A lock ends when `forMs` has passed and the date `untilMs` has too, so no single wrong clock shortens it. */
+export type Term = Pick<Notice, 'mode' | 'forMs' | 'untilMs'>
+
+export const notice = row('lock', {
+  mode: word('mode', lockModes),
+  forMs: count('period'),
+  untilMs: count('time'),
+  /** Above that of all notices that its author knew for the group. */
+  serial: count('serial'),
+  revision: count('revision'),
+  /** New holders disregard it. */
+  isOver: flag,
+})
+export type Notice = TypeOf<typeof notice>
+export const notices = list('list of locks', notice, lockModes.length * lockLimits.noticesMax)
+
+export const isReleasableMode = ({ mode }: Pick<Term, 'mode'>): boolean => mode !== 'compliance'
+export const slackOf = (forMs: number): number =>
+  Math.min(lockTimes.slackMostMs, Math.floor(forMs * lockLimits.slackShare))
+export const idOfNotice = ({ mode, serial, revision, forMs, untilMs }: Notice): string =>
+  `${mode} ${serial} ${revision} ${forMs} ${untilMs}`
+export const inForce = (all: readonly Notice[] = []): Notice[] => all.filter(({ isOver }) => !isOver)
+export const lastSerial = (all: readonly Notice[] = []): number => Math.max(0, ...all.map(({ serial }) => serial))
+
+/** True if `a` is no earlier than `b`, and asks for no less. */
+export function outlasts(a: Notice, b: Notice): boolean {
+  const isLater = a.serial >= b.serial && a.revision >= b.revision
+  return a.mode === b.mode && isLater && a.forMs >= b.forMs && a.untilMs >= b.untilMs
+}
+
+export function longerOf<T extends Term>(a: T, b: Term): T {
+  return { ...a, forMs: Math.max(a.forMs, b.forMs), untilMs: Math.max(a.untilMs, b.untilMs) }
+}
+
+/** The least notice that outlasts both. */
+export function joinNotices(a: Notice, b: Notice): Notice {
+  return { ...longerOf(a, b), serial: Math.max(a.serial, b.serial), revision: Math.max(a.revision, b.revision) }
+}
+
+/** Periods are rounded up a little, so that those of successive writes are equal and replace each other. */
+export function noticeOf(term: Term, group: { revision: number; locks?: readonly Notice[] | undefined }): Notice {
+  const unitMs = 2 ** Math.floor(Math.log2(Math.max(1, slackOf(term.forMs) / 16)))
+  const forMs = Math.min(lockTimes.foreverMs, Math.ceil(term.forMs / unitMs) * unitMs)
+  const serial = Math.min(Number.MAX_SAFE_INTEGER, lastSerial(group.locks) + 1)
+  return { mode: term.mode, forMs, untilMs: term.untilMs, serial, revision: group.revision, isOver: false }
+}
+
+/** True if holders that got a notice `ageMs` ago keep its manifest long enough for a lock that begins now. */
+export function suffices(given: Term, ageMs: number, term: Term): boolean {
+  const slackMs = slackOf(given.forMs)
+  // A holder's `lock.max` may have cut a longer period, so only the lock's own slack may have been used up.
+  const isLongEnough = ageMs <= slackOf(term.forMs) && ageMs + term.forMs <= given.forMs + slackMs
+  return given.mode === term.mode && isLongEnough && term.untilMs <= given.untilMs + slackMs
+}
+
+/** What remains of a group's own notices, for a new group. Passing inherited ones on would never end. */
+export function inherited(all: readonly Notice[] | undefined, nowMs: number): Notice[] {
+  return inForce(all).flatMap((one) => {
+    const forMs = one.untilMs > nowMs ? Math.min(one.forMs, Math.ceil(one.untilMs - nowMs)) : one.forMs
+    return one.serial > 0 ? { ...one, forMs, serial: 0, revision: 0 } : []
+  })
+}
+
+export function hasNewNotice(now: readonly Notice[] | undefined, before: readonly Notice[] = []): boolean {
+  return inForce(now).some((one) => !before.some((old) => idOfNotice(old) === idOfNotice(one)))
+}
+
+/** Commutative and idempotent. Each notice in force stays, or one that outlasts it, unless the other side has ended it. */
+export function mergeNotices(a: readonly Notice[] = [], b: readonly Notice[] = []): Notice[] {
+  const all = Array.from(Map.groupBy([...a, ...b], idOfNotice).values(), (same) => ({
+    ...same[0]!,
+    isOver: same.some(({ isOver }) => isOver),
+  }))
+  return lockModes.flatMap((mode) => bounded(all.filter((one) => one.mode === mode)))
+}
+
+function bounded(all: readonly Notice[]): Notice[] {
+  const left = all
+    .filter((one) => !all.some((other) => other !== one && outlasts(other, one)))
+    .sort((a, b) => a.serial - b.serial || a.revision - b.revision || b.forMs - a.forMs || b.untilMs - a.untilMs)
+  if (left.length <= lockLimits.noticesMax) return left
+  const over = left.findIndex(({ isOver }) => isOver)
+  if (over >= 0) return bounded(left.toSpliced(over, 1))
+  const costs = left
+    .slice(1)
+    .map(({ forMs, untilMs }, at) => Math.abs(forMs - left[at]!.forMs) + Math.abs(untilMs - left[at]!.untilMs))
+  const at = costs.indexOf(Math.min(...costs))
+  return bounded(left.toSpliced(at, 2, joinNotices(left[at]!, left[at + 1]!)))
+}

@@ -1,0 +1,74 @@
+// Withdraws the copies that a lost block has broken. The store does not know which pins list a block, so every copy is compared
+// with the catalog; nothing is fetched and no file data is read. Until that has ended, this peer claims no copy.
+
+import { Breaks } from '../../base/breaks.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { hasAllBlocks } from '../../core/walk.ts'
+import type { Context } from './context.ts'
+import { readManifest } from './groups/manifest.ts'
+import type { Replica } from './holder/holdings.ts'
+
+export class LossCheck implements AsyncDisposable {
+  readonly #deps: Context
+  readonly #withdraw: (broken: Replica[]) => Promise<void>
+  readonly #stop = new AbortController()
+  #hasNewLoss = false
+  #running: Promise<void> | undefined
+
+  constructor(deps: Context, withdraw: (broken: Replica[]) => Promise<void>) {
+    this.#deps = deps
+    this.#withdraw = withdraw
+  }
+
+  /** True from a loss until the broken copies have been withdrawn. */
+  get isRunning(): boolean {
+    return this.#running !== undefined
+  }
+
+  noteLoss(): void {
+    this.#hasNewLoss = true
+    this.#running ??= this.#run()
+  }
+
+  /** Resolves when every loss so far has been dealt with. */
+  async finished(): Promise<void> {
+    await this.#running
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#stop.abort(new Error('this peer stops'))
+    await this.#running
+  }
+
+  async #run(): Promise<void> {
+    const { holdings, clock, log } = this.#deps
+    const { signal } = this.#stop
+    const breaks = new Breaks(clock)
+    // Blocks that are lost together are checked together.
+    await Promise.resolve()
+    try {
+      while (this.#hasNewLoss) {
+        this.#hasNewLoss = false
+        const broken: Replica[] = []
+        for (const held of holdings.all()) {
+          await breaks.due({ signal })
+          if (!(await this.#isIntact(held, signal))) broken.push(held)
+        }
+        signal.throwIfAborted()
+        await this.#withdraw(broken)
+      }
+    } catch (error) {
+      log.debug(`the copies were not checked after a loss: ${sentenceOf(error)}`)
+    }
+    this.#running = undefined
+  }
+
+  /** A group that is fetching a new revision relies on the blocks of its last one. */
+  async #isIntact({ pin, cid, isHeld, verified }: Replica, signal: AbortSignal): Promise<boolean> {
+    const { store } = this.#deps
+    if (!pin.group) return !isHeld || (await hasAllBlocks({ ...this.#deps, readable: store }, cid, { signal }))
+    if (!verified) return true
+    const contents = await readManifest(store, verified, { signal }).catch(() => undefined)
+    return contents?.live.every(({ cid }) => store.has(cid)) === true
+  }
+}

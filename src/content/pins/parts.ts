@@ -1,0 +1,164 @@
+// Opens the parts that keep pins and groups on one peer, and connects them to each other, the records and the members.
+// pins.ts offers them to the rest of the program.
+
+import type { CID } from 'multiformats/cid'
+import type { Scope } from '../../base/scope.ts'
+import { Turns } from '../../base/turns.ts'
+import type { Worker } from '../../base/worker.ts'
+import type { Calls } from '../../core/ports.ts'
+import { prefixed } from '../../core/prefixed.ts'
+import { equalRights } from '../../core/rights.ts'
+import { AuditWorker } from './audit.ts'
+import { ClusterTime } from './cluster-time.ts'
+import type { Context } from './context.ts'
+import { Coordinator } from './coordinator/coordinator.ts'
+import { tellCoordinators } from './coordinator/reports.ts'
+import { Custody } from './custody/custody.ts'
+import { History } from './custody/history.ts'
+import { CustodySweeper } from './custody/sweeper.ts'
+import { groupPrefix } from './group-keys.ts'
+import { Groups } from './groups/groups.ts'
+import { LocalGroups } from './groups/local-groups.ts'
+import { PinSets } from './groups/pin-sets.ts'
+import { Holder } from './holder/holder.ts'
+import { Holdings } from './holder/holdings.ts'
+import { KeptCopies } from './kept-copies.ts'
+import { lockTimes } from './locks/limits.ts'
+import { Locks } from './locks/locks.ts'
+import { Peers } from './peers.ts'
+import { hasRequest, pinPrefix } from './pin.ts'
+import { Pool } from './pool.ts'
+import type { PinsDeps, PinsSettings } from './ports.ts'
+import { Presence } from './presence.ts'
+import { protectCopies } from './protection.ts'
+import { Reconciler } from './reconcile/reconciler.ts'
+import { Room } from './room.ts'
+import { act, answerCalls, type ServeDeps } from './serve.ts'
+import { ProvenTime } from './time/proven-time.ts'
+import { Upgrades } from './upgrades.ts'
+
+const protocol = '/potluck/replicas/1.0.0'
+const noLog: Context['copyLog'] = { around: (_events, change) => change() }
+
+/** Each part uses only those before it. */
+export interface Parts extends Context {
+  coordinator: Coordinator
+  holder: Holder
+  groups: Groups
+  local: LocalGroups
+  pinSets: PinSets
+  reconciler: Reconciler
+  history: History
+  kept: KeptCopies
+  pool: Pool
+  workers: Worker[]
+}
+
+/** `register` writes a record for a root that is kept here already. */
+export async function openParts(
+  deps: PinsDeps,
+  options: PinsSettings,
+  { scope, register }: { scope: Scope; register: (root: CID, signal: AbortSignal) => Promise<void> },
+): Promise<Parts> {
+  const { membership, store, readable = store, clock, table, roots, diskFreeBytes, rights = equalRights } = deps
+  const trashMs = options.trashMs ?? 0
+  const [{ self }, named] = [membership, store.pins]
+  const onLetGo = (): void => deps.onLetGo()
+  const time = new ClusterTime(clock)
+  const presence = new Presence(deps, options)
+  const custody = await Custody.open({ rights, table, named, store, clock })
+  const { lockTable = prefixed(table, 'locks/') } = deps
+  const lockMaxMs = options.lockMaxMs ?? lockTimes.foreverMs
+  const locks: Locks = await Locks.open({ table: lockTable, named, store, clock, passed: () => passed }, lockMaxMs)
+  const holdings = await Holdings.open({ table, roots, named, self, custody, locks })
+  const room = new Room(
+    { store, holdings, custody, locks, diskFreeBytes, storedBytes: deps.storedBytes, onLetGo },
+    options,
+  )
+  scope.defer(store.countHeld(() => room.count()))
+  let calls: Calls | undefined
+  const peers: Peers = new Peers({
+    self,
+    calls: () => calls!,
+    time,
+    local: (request, from) => act(serving, request, from),
+  })
+  const upgrades = new Upgrades({ ...deps, presence, peers })
+  const passed = new ProvenTime({ ...deps, time, presence, peers })
+  // A disk that is full or failing must not keep the peer from stopping.
+  scope.defer(() => passed.store().catch(() => {}))
+  scope.defer(() => custody.journal.storePresence().catch(() => {}))
+  const shared = { self, readable, onLetGo, time, passed, presence, holdings, room, peers, upgrades, rights, custody }
+  const common = { ...deps, ...shared, copyLog: deps.copyLog ?? noLog, locks, named, trashMs, fullAudits: new Turns() }
+  const coordinator: Coordinator = new Coordinator(common, options)
+  const holder = new Holder({ ...common, tell: (told) => tellCoordinators(common, coordinator, told) }, options)
+  const groups = new Groups({ ...common, coordinator, release: (keys) => reconciler.release(keys) }, options)
+  const local = await LocalGroups.open({ ...common, groups })
+  scope.defer(named.guard(protectCopies([holdings, local], custody, locks)))
+  const pinSets = new PinSets({ ...common, coordinator, groups, local })
+  const reconciler: Reconciler = new Reconciler({ ...common, coordinator, holder, register, pinSets })
+  const serving: ServeDeps = { ...common, coordinator, holder, reconciler, pinSets }
+  calls = scope.use(await deps.openCalls({ protocol, answer: answerCalls(serving) }))
+  const history = new History({ ...common, groups })
+  const kept = new KeptCopies(common)
+  const pool = new Pool({ ...common, coordinator, groups, local, holder, kept, pinSets, history })
+  const audits = new AuditWorker({ ...common, coordinator })
+  const sweeper = scope.use(new CustodySweeper({ ...common, groups }))
+  const replicating = [coordinator, holder, holder.diskWatch, reconciler, audits]
+  const workers = [...replicating, upgrades, passed, local, pinSets, kept, sweeper]
+  const parts = {
+    ...common,
+    coordinator,
+    holder,
+    kept,
+    reconciler,
+    groups,
+    local,
+    pinSets,
+    pool,
+    history,
+    workers,
+  }
+  connect(parts, scope)
+  await holdings.settleInterrupted(({ key, id }) => hasRequest(coordinator.get(key)?.pin, id))
+  return parts
+}
+
+function connect(parts: Parts, scope: Scope): void {
+  const { membership, records, store, holdings, coordinator, holder, kept, reconciler, upgrades, local, pinSets } =
+    parts
+  scope.defer(() => holder.close())
+  if (holdings.isRechecking) holder.recheckAll()
+  const onLoss = (): void => {
+    holder.losses.noteLoss()
+    holder.recheckAllSoon()
+    kept.noteLoss()
+  }
+  // A command may have found damage while no peer was running.
+  if (store.hasLosses) onLoss()
+  scope.defer(store.onLost(onLoss))
+  scope.defer(store.onLost((cid) => cid ?? holder.restartFetches()))
+  for (const prefix of [pinPrefix, groupPrefix])
+    scope.defer(
+      records.follow(prefix, (record) => {
+        coordinator.follow(record)
+        pinSets.changed(record.key)
+      }),
+    )
+  let { members } = membership.view()
+  scope.defer(
+    membership.onChange(() => {
+      kept.retry()
+      const now = membership.view().members
+      if (now !== members && members.some(({ peer }) => !now.some((other) => other.peer === peer)))
+        reconciler.onMembersLost()
+      members = now
+      coordinator.wake()
+      upgrades.onMembersChanged()
+      parts.passed.onMembersChanged()
+      local.onMembersChanged()
+      pinSets.sweepSoon()
+      if (membership.member(membership.self)?.state === 'leaving') reconciler.wake()
+    }),
+  )
+}

@@ -1,0 +1,266 @@
+// The entry to the groups for code outside src/pins, which may import nothing from groups/.
+// folder-set.ts describes what a folder gets from here.
+
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { chunksOf } from '../../base/parallel.ts'
+import { type Block, keyOfBlock } from '../../core/block.ts'
+import { BlockIndex } from '../../core/block-index.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Table } from '../../core/ports.ts'
+import type { Reason } from '../../core/roots.ts'
+import { keyIdIn } from '../../core/sealed.ts'
+import type { Coordinator } from './coordinator/coordinator.ts'
+import type { History } from './custody/history.ts'
+import type { FolderHooks, FolderSet, ReplicatedFolder, StoredSet } from './folder-set.ts'
+import { isOfPin, prefixOfSet, setOfKey } from './group-keys.ts'
+import { FolderGroups } from './groups/folder-groups.ts'
+import type { Groups } from './groups/groups.ts'
+import { groupLimits } from './groups/limits.ts'
+import type { LiveSetDeps } from './groups/live-set.ts'
+import { coveredRow, LiveSet } from './groups/live-set.ts'
+import { localRange, localRows } from './groups/local-groups.ts'
+import { readManifest } from './groups/manifest.ts'
+import type { PinSets } from './groups/pin-sets.ts'
+import { roleChange, withPlacement } from './groups/placement.ts'
+import { SealedIndex, type SealedIndexDeps } from './groups/sealed-index.ts'
+import type { SetBuilder, SetOptions } from './groups/set-builder.ts'
+import type { Holder } from './holder/holder.ts'
+import type { KeptCopies } from './kept-copies.ts'
+import { announcedRow } from './locks/formats.ts'
+import type { Locks } from './locks/locks.ts'
+import { inForce } from './locks/notices.ts'
+import { type GroupPin, isTrash, isWanted, type Pin } from './pin.ts'
+import type { Sealing } from './sealing.ts'
+import { removed, restored } from './trash.ts'
+import type { Upgrades } from './upgrades.ts'
+
+type PoolDeps = LiveSetDeps & {
+  coordinator: Coordinator
+  history: History
+  holder: Holder
+  kept: KeptCopies
+  pinSets: PinSets
+}
+
+export class Pool {
+  /** Which members have a block or a copy, and which are here. */
+  readonly groups: Pick<Groups, 'probe' | 'states' | 'areJustified' | 'proves' | 'reachable' | 'isAway'>
+  readonly upgrades: Upgrades
+  /** What this machine keeps because of locks. */
+  readonly locks: Pick<Locks, 'now' | 'maxMs' | 'sets' | 'states' | 'entries'>
+  readonly #deps: PoolDeps
+
+  constructor(deps: PoolDeps) {
+    this.#deps = deps
+    this.groups = deps.groups
+    this.upgrades = deps.upgrades
+    this.locks = deps.locks
+  }
+
+  /** The pool as the readers of one private folder use it. */
+  sealed(sealing: Sealing): Pool {
+    const { store } = sealing
+    return new Pool({
+      ...this.#deps,
+      sealing,
+      store,
+      readable: store.readable,
+      groups: this.#deps.groups.sealed(sealing),
+    })
+  }
+
+  doubtedLocks(): ReturnType<KeptCopies['doubtedLocks']> {
+    return this.#deps.kept.doubtedLocks()
+  }
+
+  open(set: string): StoredSet {
+    return new LiveSet(this.#deps, set)
+  }
+
+  replicate(folder: ReplicatedFolder, hooks: FolderHooks): FolderSet {
+    return new FolderGroups(folder, { ...this.#deps, hooks })
+  }
+
+  sealedIndex(set: string, folder: Pick<SealedIndexDeps, 'store' | 'table' | 'plainOf'>): SealedIndex {
+    return new SealedIndex(
+      { ...folder, groups: this.#deps.groups, random: this.#deps.random, log: this.#deps.log },
+      set,
+    )
+  }
+
+  builder(options: SetOptions): SetBuilder {
+    return this.#deps.pinSets.builder(options)
+  }
+
+  /** This machine fetches a group of the set only after `gate` has resolved. */
+  gate(set: string, gate: (signal: AbortSignal, isLarge: boolean) => Promise<void>): Disposable {
+    return this.#deps.holder.gate(set, (signal, sizeBytes) => gate(signal, sizeBytes >= groupLimits.collectBytes))
+  }
+
+  /** Moves the groups of a folder to the trash, or ends them. */
+  async remove(set: string, { skipsTrash, ...options }: Abortable & { skipsTrash?: boolean }): Promise<void> {
+    const { time, trashMs } = this.#deps
+    const change = (pin: GroupPin): Pin => removed(pin, time.nowMs(), skipsTrash ? 0 : trashMs)
+    await this.#change(set, (pin) => (skipsTrash || isWanted(pin) ? change(pin) : pin), options)
+  }
+
+  async hasGroups(set: string, options: Abortable): Promise<boolean> {
+    return (await this.#deps.groups.list(set, options)).values().some(({ wishes }) => wishes.length > 0)
+  }
+
+  /** The plain folders of which this machine coordinates a wanted index group, each with the machine that last appended to that. */
+  coordinatedFolders(): { id: string; name: string; by: PeerId }[] {
+    return [...this.#deps.coordinator.coordinated()].flatMap(({ key, pin: { group, label, wishes } }) =>
+      group?.kind === 'index' && label?.name && !isOfPin(key) && isWanted({ wishes })
+        ? { id: setOfKey(key), name: label.name, by: label.by }
+        : [],
+    )
+  }
+
+  /** True if the records that can be reached announce a lock. */
+  async hasNotices(set: string, options: Abortable): Promise<boolean> {
+    const all = await this.#deps.groups.list(set, options).catch(() => void options.signal?.throwIfAborted())
+    return all?.values().some(({ group }) => inForce(group.locks).length > 0) === true
+  }
+
+  async restore(set: string, options: Abortable): Promise<void> {
+    await this.#change(set, (pin) => (isTrash(pin) ? restored(pin, this.#deps.time.nowMs()) : pin), options)
+  }
+
+  /** This machine has closed the folder, and is a member like any other for it. */
+  async resign(set: string, options: Abortable): Promise<void> {
+    await this.#change(
+      set,
+      (pin) => withPlacement(pin, roleChange(pin.group.placement, this.#deps.self, 'ordinary')),
+      options,
+    )
+  }
+
+  /** Drops the manifests of a folder, and what was kept with them. */
+  async forget(set: string, reason: Reason): Promise<void> {
+    const { local, table } = this.#deps
+    await table.write([{ delete: coveredRow(set) }, { delete: announcedRow(set) }])
+    for (const key of local.keys(prefixOfSet(set))) await local.drop(key, reason)
+  }
+
+  /** The label of the last block of an encrypted manifest that is here. */
+  async lastLabel(manifest: CID, options: Abortable): Promise<Uint8Array | undefined> {
+    const contents = await readManifest(this.#deps.readable, manifest, options).catch(() => undefined)
+    return contents?.live.at(-1)?.label
+  }
+
+  /**
+   * The groups of an encrypted set, whether each is completely here, and the keys that those here need. It fetches no block.
+   * `confirm` gets the blocks of each group before the catalog is believed.
+   */
+  async survey(
+    id: string,
+    { confirm, ...options }: Abortable & { confirm?: ((blocks: CID[]) => Promise<void>) | undefined },
+  ): Promise<{
+    groups: { manifest: string; isHeld: boolean }[]
+    keyIds: string[]
+    hasTrash: boolean
+    hasGaps: boolean
+  }> {
+    const { groups, readable } = this.#deps
+    const [found, keyIds] = [[] as { manifest: string; isHeld: boolean }[], new Set<string>()]
+    const all = [...(await groups.list(id, options)).values()]
+    let hasGaps = false
+    for (const pin of all.filter(isWanted)) {
+      const contents = await readManifest(readable, CID.parse(pin.cid), options).catch(() => undefined)
+      options.signal?.throwIfAborted()
+      await confirm?.(contents?.live.map(({ cid }) => cid) ?? [])
+      for (const { label } of contents?.live ?? []) keyIds.add((label && keyIdIn(label)) ?? '')
+      hasGaps ||= contents?.missing.some(({ cid }) => !readable.has(cid)) ?? false
+      found.push({ manifest: pin.cid, isHeld: contents?.live.every(({ cid }) => readable.has(cid)) ?? false })
+    }
+    return { groups: found, keyIds: [...keyIds].filter(Boolean), hasTrash: all.some(isTrash), hasGaps }
+  }
+
+  /**
+   * Passes on every block of a set that some member can give, and returns how many live ones none can. `isLast`: in its group.
+   * `lockedMs`: it is a locked state, which arrived then. `staged`: further manifests.
+   */
+  async readAll(
+    id: string,
+    take: (bytes: Uint8Array, isLast: boolean, lockedMs?: number) => Promise<void>,
+    { staged = [], ...options }: Abortable & { staged?: readonly CID[] | undefined },
+  ): Promise<number> {
+    const { groups, named, readable, fetcher, random } = this.#deps
+    // A record may name a newer manifest than any survivor has, so those that are held here count too.
+    const recorded = Array.from((await groups.list(id, options)).values(), ({ cid }) => cid)
+    const held = named.names(prefixOfSet(id)).map((name) => String(named.kept(name)))
+    const sent = new BlockIndex(random)
+    let absentCount = 0
+    for (const root of Array.from(new Set([...recorded, ...held, ...staged.map(String)]), (text) => CID.parse(text))) {
+      await using session = fetcher.session(root, undefined, { ...options, hints: groups.reachable() })
+      // Reading comes first, because it reveals a corrupt block. The session would wait for one that no member has.
+      const get = (cid: CID) =>
+        readable.get(cid).catch(async (error: unknown) => {
+          if ((await groups.probe([cid], options)).absent.length > 0) throw error
+          return await session.get(cid, options)
+        })
+      const contents = await readManifest({ get }, root, options).catch(() => void options.signal?.throwIfAborted())
+      const last = staged.some((one) => one.equals(root)) ? undefined : contents?.live.at(-1)?.cid
+      const all = [...(contents?.live ?? []), ...(contents?.retired ?? [])].map(({ cid }) => cid)
+      const blocks = all.filter((cid) => !sent.has(cid) || cid === last)
+      const absent = new Set((await groups.probe(blocks, options)).absent)
+      for (const some of chunksOf(
+        blocks.filter((cid) => !absent.has(cid)),
+        groupLimits.blocksReadAtOnce,
+      )) {
+        const fetched = await Promise.all(some.map((cid) => get(cid).catch(() => void absent.add(cid))))
+        options.signal?.throwIfAborted()
+        for (const [at, block] of fetched.entries()) {
+          if (!block) continue
+          sent.set(block.cid)
+          await take(block.bytes, some[at] === last)
+        }
+      }
+      // Holders need not keep retired blocks.
+      absentCount += contents ? contents.live.filter(({ cid }) => absent.has(cid)).length : 1
+    }
+    await this.readLocked(id, take, options, sent)
+    return absentCount
+  }
+
+  /** The same for the blocks that are locked here. It needs no records and no other member. */
+  async readLocked(
+    id: string,
+    take: Parameters<Pool['readAll']>[1],
+    options: Abortable,
+    sent: BlockIndex = new BlockIndex(this.#deps.random),
+  ): Promise<void> {
+    const pass = async (cid: CID, lockedMs?: number): Promise<void> => {
+      const block = await this.#deps.readable.get(cid, options).catch(() => void options.signal?.throwIfAborted())
+      sent.set(cid)
+      if (block) await take(block.bytes, false, lockedMs)
+    }
+    for await (const entries of this.locks.entries(id))
+      for (const { cid } of entries) if (!sent.has(cid)) await pass(cid)
+    for (const { subject, seenMs } of this.locks.states(id)) await pass(subject, seenMs)
+  }
+
+  async #change(set: string, change: (pin: GroupPin) => Pin, options: Abortable): Promise<void> {
+    const all = await this.#deps.groups.list(set, options)
+    const keys = [...all].flatMap(([key, pin]) => (pin.wishes.length === 0 || change(pin) === pin ? [] : [key]))
+    await this.#deps.groups.updateAll(keys, change, options)
+  }
+}
+
+/** True if these blocks, by `keyOfBlock`, are a manifest and all that it lists. */
+export async function hasAllListed(manifest: CID, blocks: ReadonlyMap<string, Block>): Promise<boolean> {
+  const reader = { get: async (cid: CID) => blocks.get(keyOfBlock(cid)) ?? Promise.reject(new Error('not given')) }
+  const contents = await readManifest(reader, manifest).catch(() => undefined)
+  return contents?.live.every(({ cid }) => blocks.has(keyOfBlock(cid))) === true
+}
+
+/** For a home that is a copy: its original may have appended to the same groups, so this one starts new ones. */
+export async function disownGroups(table: Table): Promise<void> {
+  const disowned = Array.from(table.range(localRange), ([put, value]) => ({
+    put,
+    value: localRows.encode({ ...localRows.decode(value), isMine: false }),
+  }))
+  await table.write(disowned)
+}

@@ -1,0 +1,216 @@
+// Proof that members have a content: each must hash a new nonce with some of its blocks, taken by chance. Audits ask for it
+// again and again, and so does whoever is about to let go of its own copy: the word of others may be an hour old, and their disks
+// may have lost everything since. Who has lost much is found out; a single block that has rotted may not be.
+
+import { CID } from 'multiformats/cid'
+import { equals } from 'uint8arrays/equals'
+import { type Abortable, withDeadline } from '../../base/abort.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import type { Random } from '../../base/random.ts'
+import { type Block, codecs, sha256 } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { LinksOf } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import type { Context } from './context.ts'
+import { readManifest, sampleManifest } from './groups/manifest.ts'
+import type { Pin } from './pin.ts'
+
+export type ProofDeps = Pick<
+  Context,
+  'membership' | 'store' | 'fetcher' | 'linksOf' | 'peers' | 'clock' | 'random' | 'log'
+>
+
+/** A block to ask for; without its bytes if nobody gives it, and then no answer can be checked. */
+export interface Sample {
+  cid: CID
+  bytes?: Uint8Array
+}
+
+/** `unchecked`: it answered, and nobody could say whether that was right. */
+export type Verdict = 'proven' | 'failed' | 'unchecked' | 'silent'
+
+/** Chooses the block to ask for, where a random walk from the root would not do. */
+export type PickBlock = (read: (cid: CID) => Promise<Block>) => Promise<Block>
+
+/** For a group: one of the blocks that its holders must have. Without `random`, the newest. */
+export function pickOf({ cid, group }: Pick<Pin, 'cid' | 'group'>, random: Random | undefined): PickBlock | undefined {
+  return group && ((read) => sampleManifest(read, CID.parse(cid), random))
+}
+
+const nonceBytes = 32
+
+/** SHA-256 of nonce and bytes. */
+export function proofOf(nonce: Uint8Array, bytes: Uint8Array): Uint8Array {
+  return sha256(Buffer.concat([nonce, bytes]))
+}
+
+/**
+ * True if the other holders prove their copies now, so that the one here may go. Nothing could repair the copy of an only holder
+ * afterwards, so it must prove every block that is here.
+ */
+export async function holdersProve(
+  deps: Context,
+  pin: Pin,
+  holders: readonly PeerId[],
+  { signal }: Abortable,
+): Promise<boolean> {
+  const [root, others] = [CID.parse(pin.cid), holders.filter((peer) => peer !== deps.self)]
+  if (!(await allProve(deps, root, others, { pick: pickOf(pin, deps.random), signal }))) return false
+  if (holders.length > 1) return true
+  return await deps.fullAudits.run(async () => {
+    const listed = pin.group && (await liveBlocks(deps, root, others, signal))
+    return await allProve(deps, root, others, { whole: true, listed, signal })
+  })
+}
+
+/** This machine may have only an earlier revision of the manifest. */
+function liveBlocks(
+  { clock, fetcher, membership }: ProofDeps,
+  root: CID,
+  holders: PeerId[],
+  signal?: AbortSignal,
+): Promise<CID[]> {
+  const hints = holders.flatMap((peer) => membership.member(peer) ?? [])
+  const read = async (signal: AbortSignal): Promise<CID[]> => {
+    await using session = fetcher.session(root, undefined, { hints, signal })
+    return (await readManifest(session, root, { signal })).live.map(({ cid }) => cid)
+  }
+  return withDeadline(clock, times.auditBlockMs, `getting the manifest ${root}`, read, { signal })
+}
+
+/**
+ * True if there is somebody to ask and everybody who is asked proves it now: for as many blocks as one audit takes, or with
+ * `whole` for every block that can be read here. Where none can, nobody is believed for that: one is fetched from others.
+ */
+export async function allProve(
+  deps: ProofDeps,
+  root: CID,
+  members: readonly PeerId[],
+  {
+    whole = false,
+    pick,
+    listed,
+    signal,
+  }: Abortable & { whole?: boolean; listed?: CID[] | undefined; pick?: PickBlock | undefined },
+): Promise<boolean> {
+  if (members.length === 0) return false
+  const eachProves = async (samples: readonly Sample[]) => {
+    const verdicts = await Promise.all(members.map((peer) => askForProof(deps, peer, samples, signal)))
+    const failed = members.filter((_, index) => verdicts[index] === 'failed')
+    if (failed.length > 0) deps.log.warn(`${root} stays here: ${failed.join(', ')} could not prove to have it`)
+    return verdicts.every((verdict) => verdict === 'proven')
+  }
+  if (pick) return await eachProves([await anySample(deps, root, members, signal, pick)])
+  for await (const blocks of blocksHere(deps, listed ?? root, signal)) {
+    if (blocks.length === 0 && !whole) return await eachProves([await anySample(deps, root, members, signal)])
+    if (!(await eachProves(blocks))) return false
+    if (!whole) break
+  }
+  return true
+}
+
+/** Has a member prove that it has these blocks. */
+export async function askForProof(
+  { peers, random, log }: Pick<ProofDeps, 'peers' | 'random' | 'log'>,
+  peer: PeerId,
+  samples: readonly Sample[],
+  signal: AbortSignal | undefined,
+): Promise<Verdict> {
+  const nonce = random.bytes(nonceBytes)
+  try {
+    const request = { kind: 'audit', blocks: samples.map(({ cid }) => cid), nonce } as const
+    const { hashes } = await peers.ask(peer, request, 'hashes', { signal })
+    const lacks = samples.find(({ bytes }, index) => {
+      const hash = hashes[index]
+      return hash === undefined || (bytes && !equals(hash, proofOf(nonce, bytes)))
+    })
+    if (lacks) return 'failed'
+    return samples.every(({ bytes }) => bytes) ? 'proven' : 'unchecked'
+  } catch (error) {
+    signal?.throwIfAborted()
+    log.debug(`${peer} was not asked for proof: ${sentenceOf(error)}`)
+    // Garbage proves nothing.
+    return codeOf(error) === 'PIN_INVALID' ? 'failed' : 'silent'
+  }
+}
+
+/** A block of a content by chance, read here or fetched from these members; nothing is kept. */
+export async function anySample(
+  { fetcher, membership, linksOf, random, clock, log }: Omit<ProofDeps, 'store' | 'peers'>,
+  root: CID,
+  members: Iterable<PeerId>,
+  signal: AbortSignal | undefined,
+  pick?: PickBlock,
+): Promise<Sample> {
+  const hints = [...members].flatMap((peer) => membership.member(peer) ?? [])
+  const sought = { cid: root }
+  const walk = async (each: AbortSignal): Promise<Block> => {
+    await using session = fetcher.session(root, undefined, { hints, signal: each })
+    const read = (cid: CID) => {
+      sought.cid = cid
+      return session.get(cid, { signal: each })
+    }
+    return await (pick ? pick(read) : anyBlock({ linksOf, random }, sought, read))
+  }
+  try {
+    return await withDeadline(clock, times.auditBlockMs, `getting a block of ${root}`, walk, { signal })
+  } catch (error) {
+    signal?.throwIfAborted()
+    log.debug(`nobody gave block ${sought.cid} of ${root} to ask for proof with: ${sentenceOf(error)}`)
+    return sought
+  }
+}
+
+/** A block by chance, from where `sought` begins on down; `sought` is always the one that is being read. */
+export async function anyBlock(
+  { linksOf, random }: Pick<ProofDeps, 'linksOf' | 'random'>,
+  sought: { cid: CID },
+  read: (cid: CID) => Promise<Block>,
+): Promise<Block> {
+  for (let depth = 0; ; depth++) {
+    const block = await read(sought.cid)
+    const links = depth < limits.dagDepthMax ? linksIn(block, linksOf) : []
+    if (links.length === 0) return block
+    sought.cid = links[Math.floor(random.unit() * links.length)]!
+  }
+}
+
+/** What cannot be looked into has none. */
+function linksIn(block: Block, linksOf: LinksOf): CID[] {
+  try {
+    return linksOf(block)
+  } catch {
+    return []
+  }
+}
+
+/** The blocks of a list, or a root and then those below it, as many at a time as one audit takes. What cannot be read here is passed over. */
+async function* blocksHere(
+  { store, linksOf, random }: Pick<ProofDeps, 'store' | 'linksOf' | 'random'>,
+  from: CID | CID[],
+  signal: AbortSignal | undefined,
+): AsyncGenerator<Block[], undefined> {
+  let blocks: Block[] = []
+  const found = new Set<string>()
+  const open = [from].flat()
+  while (open.length > 0) {
+    const at = Math.floor(random.unit() * open.length)
+    const cid = open[at]!
+    open[at] = open.at(-1)!
+    open.pop()
+    const block = await store.get(cid, { signal }).catch(() => undefined)
+    signal?.throwIfAborted()
+    if (!block) continue
+    blocks.push(block)
+    for (const link of cid.code === codecs.raw || Array.isArray(from) ? [] : linksOf(block)) {
+      if (found.has(link.toString())) continue
+      found.add(link.toString())
+      open.push(link)
+    }
+    if (blocks.length < limits.pinsAudited) continue
+    yield blocks
+    blocks = []
+  }
+  yield blocks
+}

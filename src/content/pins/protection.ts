@@ -1,0 +1,30 @@
+// The guard that pins put on the store's roots. It finds the copy that a root belongs to, and executes what `protectionOf` decides,
+// so that no caller of a release has to remember locks or custody.
+import type { CID } from 'multiformats/cid'
+import { type Guard, protectionOf, type Reason } from '../../core/roots.ts'
+import type { Copy, Custody } from './custody/custody.ts'
+import { isOfPin } from './group-keys.ts'
+import type { Locks } from './locks/locks.ts'
+
+export type GuardedCopy = Omit<Copy, 'root'> & { kind: Parameters<typeof protectionOf>[0] }
+
+interface CopyOwner {
+  /** Undefined if the root is not one of its copies. */
+  copyUnder(name: string | CID): GuardedCopy | undefined
+}
+
+export function protectCopies(owners: readonly CopyOwner[], custody: Custody, locks: Locks): Guard {
+  async function protect({ kind, ...copy }: GuardedCopy & Copy, reason: Reason): Promise<void> {
+    const { locks: hasLocks, custody: how } = protectionOf(kind, copy.root, reason)
+    if (hasLocks && copy.pin.group?.locks) await locks.keep(copy)
+    // The groups of a large pin are in the custody of their holders only.
+    if (kind === 'written' && isOfPin(copy.key)) return
+    if (how?.rule === 'unlessContained') await custody.beforeReplace(copy, how.next)
+    if (how?.rule === 'unlessMoved') await custody.beforeDrop(copy, how.provers)
+    if (how?.rule === 'always') await custody.keep(copy)
+  }
+  return (name, root, reason) => {
+    const [copy] = owners.flatMap((owner) => owner.copyUnder(name) ?? [])
+    return copy && protect({ ...copy, root }, reason)
+  }
+}

@@ -1,0 +1,136 @@
+// Decides what happens to this machine's copies of one pin or group, given its record. Pure; reconciler.ts executes the decisions.
+//
+// A machine can have two copies under one key: a *replica*, which it holds for the cluster, and its *own copy* of what was pinned
+// here. They share their blocks. The last of them is released only if the record shows that all pin requests have ended, or if
+// all holders pass an audit at that moment (release-proof.ts). The exceptions are a replica in the trash that was never complete, and
+// a copy without a record that an admin releases. src/core/roots.ts lists every reason for a release, also those of other callers.
+import type { PeerId } from '../../../core/peer.ts'
+import { compareRevisions } from '../groups/record.ts'
+import type { Replica } from '../holder/holdings.ts'
+import { copiesOf, hasUnreadable, isGroup, isTrash, mergePins, type Pin, pinOf, turnsOf } from '../pin.ts'
+import type { ReadRecord } from '../ports.ts'
+
+export interface LocalCopies {
+  self: PeerId
+  replica: Pick<Replica, 'pin' | 'wasHeld' | 'verified'> | undefined
+  /** There was no space for the replica's latest revision. */
+  isFull?: boolean
+  /** The record as it was when the content was pinned here. */
+  own: Pin | undefined
+}
+
+export type Decision =
+  /** `retries`: the record may allow a release soon, and nobody will announce that. */
+  | { action: 'keep'; retries: boolean }
+  /** The record has lost what this machine knows. */
+  | { action: 'publish'; pin: Pin }
+  /** Keep the blocks, and leave the decision to an admin. */
+  | { action: 'orphan' }
+  | Release
+
+export interface Release {
+  action: 'release'
+  own: boolean
+  replica: boolean
+  /** The record whose holders must prove their copies first. */
+  provenFor: Pin | undefined
+  retries: boolean
+}
+
+/** What an admin has decided about an orphan. */
+export type Ruling = 'restore' | 'release'
+
+const keep: Decision = { action: 'keep', retries: false }
+
+/** True if the coordinator's view of the record accounts for every copy here, which saves a read of the record. */
+export function isAccountedFor({ self, replica, own }: LocalCopies, reported: Pin): boolean {
+  if (own && !hasOwnRequest(own, reported, self)) return false
+  if (!replica) return true
+  const isHolder = reported.wishes.length > 0 && reported.holders.includes(self)
+  return isHolder && !isUnfinishedTrash(replica, reported) && !isNewerRevision(replica.pin, reported)
+}
+
+/** False for a read that reached too few owners, unless it shows that all requests have ended. */
+export function isConclusive(record: ReadRecord): boolean {
+  return !record.stale || pinOf(record)?.wishes.length === 0
+}
+
+/**
+ * For a key with a record or a tombstone. `isReplicated`: the coordinator reports enough confirmed holders. `isRequestedAgain`:
+ * a coordinator has asked for the replica since this check was queued, and counts on it.
+ */
+export function decide(
+  copies: LocalCopies,
+  record: ReadRecord,
+  { isReplicated, isRequestedAgain }: { isReplicated: boolean; isRequestedAgain: boolean },
+): Decision {
+  const { self, own } = copies
+  const pin = pinOf(record)
+  if (hasUnreadable(record)) return keep
+  const lost = pin && lostUpdate(copies, pin)
+  if (lost) return { action: 'publish', pin: { ...mergePins(pin, lost), holders: pin.holders } }
+
+  const replica = isRequestedAgain ? undefined : copies.replica
+  const release = {
+    own: own !== undefined && !hasOwnRequest(own, pin, self),
+    replica: replica !== undefined && isSurplus(replica, pin, { ...copies, isReplicated }),
+  }
+  const retries = replica !== undefined && !release.replica && pin?.holders.includes(self) === false
+  if (!release.own && !release.replica) return { action: 'keep', retries }
+  const isLastCopy = (release.own || !own) && (release.replica || !copies.replica)
+  const needsProof = isLastCopy && !(copies.replica && isUnfinishedTrash(copies.replica, pin))
+  return { action: 'release', ...release, provenFor: needsProof ? pin : undefined, retries }
+}
+
+/**
+ * For a key of which the owners have neither a record nor a tombstone. Usually the record was lost with its owners. After a long
+ * absence (`wasAway`) the pin may also have been removed, and its tombstone deleted.
+ */
+export function decideWithoutRecord(
+  { replica, own }: LocalCopies,
+  record: ReadRecord,
+  { wasAway, ruling }: { wasAway: boolean; ruling?: Ruling | undefined },
+): Decision {
+  const pin = replica?.pin ?? own
+  if (!pin || record.acks < record.wanted) return keep
+  // An own copy without a request is left by a failed `pin add` on a full disk.
+  if (ruling === 'release' || (pin.wishes.length === 0 && (!replica || (wasAway && !own))))
+    return { action: 'release', own: !!own, replica: !!replica, provenFor: undefined, retries: false }
+  if (wasAway && ruling !== 'restore') return { action: 'orphan' }
+  return { action: 'publish', pin: { ...pin, holders: [], proven: undefined } }
+}
+
+/** The local value, if it has a request or a revision that the record lacks and has not ended. */
+function lostUpdate({ self, replica, own }: LocalCopies, pin: Pin): Pin | undefined {
+  if (own && !hasOwnRequest(own, pin, self) && hasOwnRequest(own, mergePins(pin, own), self)) return own
+  return replica && isNewerRevision(replica.pin, pin) ? replica.pin : undefined
+}
+
+type LocalReplica = NonNullable<LocalCopies['replica']>
+
+/** `pin` is undefined for a tombstone. */
+function isSurplus(
+  replica: LocalReplica,
+  pin: Pin | undefined,
+  { self, isFull, isReplicated }: LocalCopies & { isReplicated: boolean },
+): boolean {
+  if (!pin || pin.wishes.length === 0 || isUnfinishedTrash(replica, pin)) return true
+  // An earlier revision still counts as a copy of most of a group that has too few holders and has outgrown this machine.
+  const isOutgrown = isFull && replica.verified !== undefined && pin.holders.length < copiesOf(pin)
+  return isReplicated && !isOutgrown && !pin.holders.includes(self)
+}
+
+function isNewerRevision(ours: Pin, theirs: Pin): boolean {
+  return isGroup(ours) && isGroup(theirs) && compareRevisions(ours, theirs) > 0
+}
+
+/** True if the pin was removed before this replica was ever complete. */
+function isUnfinishedTrash({ wasHeld }: LocalReplica, pin: Pin | undefined): boolean {
+  return !wasHeld && pin !== undefined && isTrash(pin)
+}
+
+/** True if the record has a request that this machine made, in the trash or not. */
+function hasOwnRequest(own: Pin, pin: Pin | undefined, self: PeerId): boolean {
+  const stems = new Set(own.wishes.flatMap(({ id, by }) => (by === self ? [turnsOf(id).stem] : [])))
+  return pin?.wishes.some(({ id }) => stems.has(turnsOf(id).stem)) ?? false
+}

@@ -1,0 +1,104 @@
+// Orphans: copies that have no record when this machine returns from an absence that outlasted the tombstones. The pin may have
+// been removed on purpose, or its record lost with the last other copies, so the blocks stay and nothing is published.
+//
+// The wall clock only chooses between publishing a lost record and asking an admin. A wrong clock never deletes a copy.
+
+import { decode, encode } from '@ipld/dag-cbor'
+import type { TableOperation } from '../../../core/ports.ts'
+import { times } from '../../../core/times.ts'
+import type { Context } from '../context.ts'
+import { rowsBelow } from '../custody/formats.ts'
+import { isGroupKey, isOfPin, setOfKey } from '../group-keys.ts'
+import type { Orphan } from '../messages.ts'
+import type { Pin } from '../pin.ts'
+
+const seenRow = 'seen'
+const unconfirmedPrefix = 'unconfirmed/'
+
+export class Orphans {
+  readonly #deps: Context
+  /** Keys that were here at a return, and whose record has not been read since; and those of them that have a row. */
+  readonly #unconfirmed: Set<string>
+  #stored: ReadonlySet<string>
+  /** The unconfirmed keys whose record this process has found missing. */
+  readonly #orphans = new Set<string>()
+  /** Wall time when this machine was last among other members. */
+  #seenMs: number | undefined
+
+  constructor(deps: Context) {
+    const seen = deps.table.get(seenRow)
+    const rows = deps.table.range(rowsBelow(unconfirmedPrefix))
+    this.#deps = deps
+    this.#seenMs = seen && Number(decode(seen))
+    this.#stored = new Set(Array.from(rows, ([row]) => row.slice(unconfirmedPrefix.length)))
+    this.#unconfirmed = new Set(this.#stored)
+  }
+
+  get unconfirmed(): ReadonlySet<string> {
+    return this.#unconfirmed
+  }
+
+  /** After a long absence, marks every copy as unconfirmed. Call it before records are read. */
+  detectAbsence(): void {
+    const { clock, holdings } = this.#deps
+    if (clock.nowMs() - (this.#seenMs ?? Number.POSITIVE_INFINITY) <= times.absenceMs) return
+    for (const key of holdings.ownKeys()) this.#unconfirmed.add(key)
+    for (const { key } of holdings.all()) this.#unconfirmed.add(key)
+  }
+
+  add(key: string): void {
+    this.#orphans.add(key)
+  }
+
+  /** The key has a record, or no copy any more. */
+  settle(key: string): void {
+    this.#unconfirmed.delete(key)
+    this.#orphans.delete(key)
+  }
+
+  /** One entry for each pin or folder. */
+  list(): (Orphan & { keys: string[] })[] {
+    const { holdings } = this.#deps
+    const copies = [...this.#orphans].flatMap((key) => {
+      const pin = holdings.get(key)?.pin ?? holdings.ownPin(key)
+      return pin ? [{ key, pin }] : []
+    })
+    return Array.from(Map.groupBy(copies, idOf), ([id, parts]) => {
+      // The own copy of a large pin has the same blocks as its groups.
+      const whole = parts.find(({ key }) => !isGroupKey(key))
+      return {
+        id,
+        cid: whole?.pin.cid ?? parts.find(({ key, pin }) => isOfPin(key) && pin.group?.subject)?.pin.group?.subject,
+        label: parts.find(({ pin }) => pin.label?.name)?.pin.label?.name,
+        sizeBytes: whole?.pin.sizeBytes ?? parts.reduce((sum, { pin }) => sum + pin.sizeBytes, 0),
+        keys: parts.map(({ key }) => key),
+      }
+    })
+  }
+
+  /** Stores the unconfirmed keys, together with the time that ends the absence. */
+  async store(): Promise<void> {
+    const { clock, holdings, presence, table } = this.#deps
+    for (const key of this.#unconfirmed) if (!holdings.get(key) && !holdings.ownPin(key)) this.settle(key)
+    // The machine may have slept since the last detection.
+    this.detectAbsence()
+    const keys = new Set(this.#unconfirmed)
+    const writes: TableOperation[] = [
+      ...Array.from(keys.difference(this.#stored), (key) => ({ put: unconfirmedPrefix + key, value: encode(true) })),
+      ...Array.from(this.#stored.difference(keys), (key) => ({ delete: unconfirmedPrefix + key })),
+    ]
+    const nowMs = Math.max(0, Math.round(clock.nowMs()))
+    const { joined, seen } = presence.counted
+    const isSeen = this.#seenMs === undefined || joined <= 1 || seen > 1
+    const isDue = isSeen && Math.abs(nowMs - (this.#seenMs ?? Number.NEGATIVE_INFINITY)) >= times.presenceEveryMs
+    if (isDue) writes.push({ put: seenRow, value: encode(nowMs) })
+    if (writes.length > 0) await table.write(writes)
+    if (isDue) this.#seenMs = nowMs
+    this.#stored = keys
+  }
+}
+
+/** The ID of a set of groups, or the CID of a pin that has none. It is the same on every machine. */
+function idOf({ key, pin }: { key: string; pin: Pin }): string {
+  return isGroupKey(key) ? setOfKey(key) : (pin.set?.id ?? pin.cid)
+}

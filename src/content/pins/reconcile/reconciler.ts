@@ -1,0 +1,280 @@
+// Compares the copies on this machine with their records, and executes what decide.ts returns. A copy is checked when a coordinator
+// releases it, when no coordinator has asked for it lately, and after a member was lost. A release message alone deletes nothing.
+// It also writes records for roots that have none, as after an import without a running peer.
+
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import { chunksOf } from '../../../base/parallel.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
+import { limits } from '../../../core/limits.ts'
+import type { Reason } from '../../../core/roots.ts'
+import { times } from '../../../core/times.ts'
+import { counted } from '../../../core/units.ts'
+import { askCoordinators } from '../coordinator/reports.ts'
+import type { Replica } from '../holder/holdings.ts'
+import type { CoordinatorReport } from '../messages.ts'
+import { decodePinOf, encodePin, hasRequest, type Pin, pinOf } from '../pin.ts'
+import type { ReadRecord } from '../ports.ts'
+import { restored } from '../trash.ts'
+import {
+  decide,
+  decideWithoutRecord,
+  isAccountedFor,
+  isConclusive,
+  type LocalCopies,
+  type Release,
+  type Ruling,
+} from './decide.ts'
+import { Handover, type HandoverDeps } from './handover.ts'
+import { Orphans } from './orphans.ts'
+import { reasonToRelease } from './release-proof.ts'
+
+export interface ReconcilerDeps extends HandoverDeps {
+  /** Writes a record for a root that this peer keeps. */
+  register: (root: CID, signal: AbortSignal) => Promise<void>
+}
+
+interface Check {
+  key: string
+  /** When a coordinator had last asked for the replica. A later request cancels its release. */
+  askedAtMs: number | undefined
+  ruling?: Ruling
+}
+
+type Copies = LocalCopies & { replica: Replica | undefined }
+
+const ended: Reason = { kind: 'ended' }
+
+export class Reconciler extends WakeableWorker {
+  readonly name = 'comparing what is here with the pins'
+  readonly handover: Handover
+  readonly orphans: Orphans
+  readonly #deps: ReconcilerDeps
+  /** By key, the checks for the next step, and those that are repeated after `times.proofRetryMs`. */
+  #due = new Map<string, Check>()
+  readonly #retries = new Map<string, Check>()
+  /** Monotonic times: of the last retries, the last periodic check, and a loss of members that is not handled yet. */
+  #retriedAtMs = Number.NEGATIVE_INFINITY
+  #checkedAtMs = Number.NEGATIVE_INFINITY
+  #lossAtMs: number | undefined
+  #unregistered = 0
+
+  constructor(deps: ReconcilerDeps) {
+    super()
+    this.#deps = deps
+    this.handover = new Handover(deps)
+    this.orphans = new Orphans(deps)
+  }
+
+  status(): string {
+    return this.#unregistered > 0
+      ? `${counted(this.#unregistered, 'local pin is', 'local pins are')} not known to others yet`
+      : 'all pins are known'
+  }
+
+  /** Records may have been lost with their owners, so every copy is checked soon. */
+  onMembersLost(): void {
+    this.#lossAtMs = this.#deps.clock.monotonicMs()
+    this.wake()
+  }
+
+  /** True after a long absence and a loss of members, until it is known which copies still have records. */
+  get isSeekingOrphans(): boolean {
+    return this.#lossAtMs !== undefined && this.orphans.unconfirmed.size > 0
+  }
+
+  /** Queues a check of copies that may no longer be needed. */
+  release(keys: readonly string[]): void {
+    const { holdings } = this.#deps
+    for (const key of keys) if (holdings.get(key) || holdings.ownPin(key)) this.#due.set(key, this.#checkOf(key))
+    if (this.#due.size > 0) this.wake()
+  }
+
+  /** Applies an admin's decision to an orphan. The records are read again, and one that exists by now takes precedence. */
+  async rule(id: string, ruling: Ruling, { signal }: Abortable): Promise<void> {
+    const keys = this.orphans.list().find((orphan) => orphan.id === id)?.keys ?? []
+    const checks = keys.map((key) => ({ ...this.#checkOf(key), ruling }))
+    await this.#checkAll(checks, { signal })
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { clock, membership } = this.#deps
+    const nowMs = clock.monotonicMs()
+    this.orphans.detectAbsence()
+    await this.#checkAll(this.#takeDue(nowMs), { signal })
+    const isLeaving = membership.member(membership.self)?.state === 'leaving'
+    // A holder that was removed while it was offline is never notified, and leaving would wait for the periodic check.
+    const { everyMs, unaskedMs } = isLeaving
+      ? { everyMs: times.proofRetryMs, unaskedMs: times.proofRetryMs }
+      : { everyMs: times.pinsReconcileEveryMs, unaskedMs: times.pinsConfirmedMs }
+    if (nowMs - this.#checkedAtMs >= everyMs) {
+      this.#checkedAtMs = nowMs
+      await this.#registerAll(signal)
+      await this.#checkAll(this.#unaskedSince(nowMs - unaskedMs), { signal })
+    }
+    if (this.#lossAtMs !== undefined && nowMs - this.#lossAtMs >= times.recheckAfterMs) {
+      const checks = this.#unaskedSince(this.#lossAtMs)
+      this.#lossAtMs = undefined
+      await this.#checkAll(checks, { signal })
+    }
+    await this.orphans.store()
+    if (this.#due.size > 0) return { next: 'now' }
+    if (isLeaving) await this.handover.prove({ signal })
+    else this.handover.reset()
+    if (isLeaving || this.#lossAtMs !== undefined) return { next: 'later', delayMs: times.pinsUnsettledMs }
+    if (this.#retries.size > 0) return { next: 'later', delayMs: times.proofRetryMs }
+    return whileActive(times.pinsReconcileEveryMs, { unless: this.#unregistered > 0 })
+  }
+
+  #checkOf(key: string): Check {
+    return { key, askedAtMs: this.#askedAtMs(this.#deps.holdings.get(key)) }
+  }
+
+  #askedAtMs(replica: Replica | undefined): number | undefined {
+    return replica && this.#deps.holder.stateOf(replica).askedAtMs
+  }
+
+  #takeDue(nowMs: number): Check[] {
+    if (nowMs - this.#retriedAtMs >= times.proofRetryMs) {
+      this.#retriedAtMs = nowMs
+      for (const [key, check] of this.#retries) this.#due.set(key, check)
+      this.#retries.clear()
+    }
+    const due = [...this.#due.values()]
+    this.#due = new Map()
+    return due
+  }
+
+  /** Checks of all own and all unconfirmed copies, and of the replicas that no coordinator has asked for since a time. */
+  #unaskedSince(sinceMs: number): Check[] {
+    const { holdings } = this.#deps
+    const always = [...holdings.ownKeys(), ...this.orphans.unconfirmed]
+    // Their replicas are protected if they were asked for lately: this machine may not be recorded as a holder yet.
+    const checks = new Map<string, Check>(always.map((key) => [key, { key, askedAtMs: undefined }]))
+    for (const check of Array.from(holdings.all(), ({ key }) => this.#checkOf(key)))
+      if (check.askedAtMs === undefined || check.askedAtMs < sinceMs) checks.set(check.key, check)
+    return [...checks.values()]
+  }
+
+  async #registerAll(signal: AbortSignal): Promise<void> {
+    const { holdings, register, log } = this.#deps
+    this.#unregistered = 0
+    for (const cid of holdings.unregistered()) {
+      signal.throwIfAborted()
+      try {
+        await register(cid, signal)
+      } catch (error) {
+        signal.throwIfAborted()
+        this.#unregistered++
+        log.debug(`the local pin ${cid} was not recorded: ${sentenceOf(error)}`)
+      }
+    }
+  }
+
+  async #checkAll(checks: readonly Check[], { signal }: Abortable): Promise<void> {
+    for (const part of chunksOf(checks, limits.pinsPerMessage)) {
+      const keys = part.map(({ key }) => key)
+      const reports = await askCoordinators(this.#deps, keys, { signal })
+      const run = (check: Check): Promise<void> =>
+        this.#check(check, reports.get(check.key), { signal }).catch((error: unknown) => {
+          this.#retry(check)
+          this.#deps.log.debug(`${check.key} was not compared with its record: ${sentenceOf(error)}`)
+        })
+      // Several at a time, since each may wait for a member that does not answer.
+      for (const batch of chunksOf(part, limits.pinWritesInFlight)) {
+        await Promise.all(batch.map(run))
+        signal?.throwIfAborted()
+      }
+    }
+  }
+
+  /** An admin's ruling is not repeated later. */
+  #retry({ key, askedAtMs }: Check): void {
+    this.#retries.set(key, { key, askedAtMs })
+  }
+
+  #copiesOf(key: string): Copies {
+    const { holdings, membership } = this.#deps
+    return { self: membership.self, replica: holdings.get(key), own: holdings.ownPin(key) }
+  }
+
+  async #check(check: Check, report: CoordinatorReport | undefined, { signal }: Abortable): Promise<void> {
+    const { holdings, holder, records } = this.#deps
+    const { key } = check
+    // Read before the record: a copy that is newer than the record must not be judged by it.
+    const copies = this.#copiesOf(key)
+    const reported = report && decodePinOf(key, report.pin)
+    if (reported && copies.replica) await holdings.heard(copies.replica, reported)
+    const isAccounted = reported !== undefined && isAccountedFor(copies, reported)
+    if (isAccounted && !this.orphans.unconfirmed.has(key)) return
+    const record = await records.get(key, { ownersOnly: true, signal })
+    if (!isConclusive(record)) return isAccounted ? undefined : this.#retry(check)
+    if (copies.own && (await this.#withdrawUnwritten(key, pinOf(record)))) return
+    if (record.siblings.length === 0) return await this.#checkWithoutRecord(check, copies, record, { signal })
+
+    this.orphans.settle(key)
+    const isRequestedAgain = this.#askedAtMs(copies.replica) !== check.askedAtMs
+    const isFull = copies.replica !== undefined && holder.stateOf(copies.replica).isFull
+    const decision = decide({ ...copies, isFull }, record, { isReplicated: report?.enough === true, isRequestedAgain })
+    if ('retries' in decision && decision.retries) this.#retry(check)
+    if (decision.action === 'publish')
+      await records.put(key, encodePin(decision.pin), { context: record.context, signal })
+    if (decision.action !== 'release') return
+    // Without a record to prove, this copy's requests have ended, or the root stays with the other local copy.
+    const reason = decision.provenFor
+      ? await reasonToRelease(this.#deps, decision.provenFor, report, { signal })
+      : ended
+    // The decision may have relied on the other local copy, which can go at any time.
+    const isOtherGone = (copies.own && !holdings.ownPin(key)) || (copies.replica && !holdings.has(copies.replica))
+    if (reason && (decision.provenFor || !isOtherGone)) await this.#release(check, copies, decision, reason)
+    else this.#retry(check)
+  }
+
+  async #checkWithoutRecord(check: Check, copies: Copies, record: ReadRecord, { signal }: Abortable): Promise<void> {
+    const { records, clock, log } = this.#deps
+    const { key, ruling } = check
+    const wasAway = this.orphans.unconfirmed.has(key)
+    // A copy that was released during the read must not be published again.
+    const decision = decideWithoutRecord(this.#copiesOf(key), record, { wasAway, ruling })
+    if (decision.action === 'orphan') this.orphans.add(key)
+    if (decision.action === 'release')
+      await this.#release(check, copies, decision, ruling ? { kind: 'released' } : ended)
+    if (decision.action !== 'publish') return
+    log.warn(`the record of ${decision.pin.cid} was lost; it is written again`)
+    const pin = ruling ? withoutExpiry(restored(decision.pin, clock.nowMs())) : decision.pin
+    await records.put(key, encodePin(pin), { context: 'none', signal })
+    this.orphans.settle(key)
+  }
+
+  /** Each copy is released only if it has not been requested again since it was checked. */
+  async #release({ key, askedAtMs }: Check, { replica, own }: Copies, release: Release, reason: Reason): Promise<void> {
+    const { holdings, holder, onLetGo } = this.#deps
+    if (release.own && holdings.ownPin(key) === own) {
+      await holdings.removeOwn(key, reason)
+      onLetGo()
+    }
+    if (release.replica && replica && this.#askedAtMs(replica) === askedAtMs) {
+      await holder.release(replica, reason)
+      onLetGo()
+    }
+  }
+
+  /** Settles the pin requests that were being written when the last process ended. True if one had failed and was withdrawn. */
+  async #withdrawUnwritten(key: string, pin: Pin | undefined): Promise<boolean> {
+    const { holdings } = this.#deps
+    let hasWithdrawn = false
+    for (const pending of holdings.interrupted(key)) {
+      const isWritten = hasRequest(pin, pending.id)
+      if (isWritten) await holdings.requestWritten(pending)
+      else await holdings.withdraw(pending)
+      hasWithdrawn ||= !isWritten
+    }
+    return hasWithdrawn
+  }
+}
+
+/** A request that expired during the absence would send a restored pin straight to the trash. */
+function withoutExpiry(pin: Pin): Pin {
+  return { ...pin, wishes: pin.wishes.map((request) => ({ ...request, expiresMs: undefined })) }
+}

@@ -1,0 +1,46 @@
+// The evidence for releasing the last local copy of a pin or group that is still requested: its holders pass an audit now.
+// A coordinator's report is not enough, since it may be an hour old.
+
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import type { Reason } from '../../../core/roots.ts'
+import type { Context } from '../context.ts'
+import type { Coordinator } from '../coordinator/coordinator.ts'
+import { askCoordinators } from '../coordinator/reports.ts'
+import type { PinSets } from '../groups/pin-sets.ts'
+import type { CoordinatorReport } from '../messages.ts'
+import { decodePin, hasUnreadable, isTrash, offloadersOf, type Pin, pinOf } from '../pin.ts'
+import { holdersProve } from '../proof.ts'
+
+type ReleaseProofDeps = Context & { coordinator: Coordinator; pinSets: PinSets }
+
+/** Undefined unless all requests have ended, or the holders are enough and all pass an audit. */
+export async function reasonToRelease(
+  deps: ReleaseProofDeps,
+  pin: Pin,
+  report: CoordinatorReport | undefined,
+  { signal }: Abortable,
+): Promise<Reason | undefined> {
+  if (pin.wishes.length === 0) return { kind: 'ended' }
+  if (pin.set) {
+    const provers = await deps.pinSets.provers(pin.set, { signal })
+    return provers && { kind: 'grouped', provers }
+  }
+  if (!report?.enough || (pin.group && decodePin(report.pin).cid !== pin.cid)) return undefined
+  const [root, provers] = [CID.parse(pin.cid), pin.holders.filter((peer) => peer !== deps.membership.self)]
+  const isProven = await holdersProve(deps, pin, provers, { signal })
+  return isProven ? { kind: 'proven', root, provers, isExcluded: offloadersOf(pin).has(deps.self) } : undefined
+}
+
+/** For a user who offloads a pin, or a machine that leaves. Reads the record; a pin in the trash needs no proof. */
+export async function reasonToDrop(
+  deps: ReleaseProofDeps,
+  key: string,
+  options: Abortable,
+): Promise<Reason | undefined> {
+  const report = (await askCoordinators(deps, [key], options)).get(key)
+  const record = await deps.records.get(key, { ...options, ownersOnly: true })
+  const pin = pinOf(record)
+  if (!pin || record.stale || hasUnreadable(record)) return undefined
+  return isTrash(pin) ? { kind: 'ended' } : await reasonToRelease(deps, pin, report, options)
+}

@@ -1,0 +1,79 @@
+// Unpinning, and taking that back. Both are told to the record's owners, of whom enough must answer: what only stand-ins know says
+// nothing, and what was ended unseen would come back.
+
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { requireRight } from '../../core/rights.ts'
+import { PinsError } from './errors.ts'
+import type { Parts } from './parts.ts'
+import { encodePin, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf } from './pin.ts'
+import type { PinRecord } from './ports.ts'
+import { removed, removedTag, restored } from './trash.ts'
+import type { UnpinOptions } from './types.ts'
+
+/** See `Pins.unpin`. */
+export async function unpin(
+  deps: Parts,
+  cid: CID,
+  { signal, isFinal = false, isAutomatic = false, tag }: UnpinOptions,
+): Promise<boolean> {
+  const { records, time, reconciler, holdings, history } = deps
+  if (isFinal && !isAutomatic) requireRight(deps.rights, deps.membership.self, 'skipTrash')
+  const releases = history.mayRelease && !isAutomatic
+  const key = pinKey(cid)
+  const { record, pin } = await recordOf(deps, cid, { signal })
+  const kept = holdings.ownPin(key)
+  const trashMs = isFinal ? 0 : deps.trashMs
+  // Of a wish that this peer keeps the others may not know yet, and must not hear later.
+  const known = pin && kept ? mergePins(pin, kept) : (pin ?? kept)
+  if (!known || (known.wishes.length === 0 && !kept))
+    return releases && isFinal && (await history.releaseEndedPin(cid, known, { signal }))
+  if (trashMs > 0 && isTrash(known)) return false
+  const after =
+    tag === undefined ? removed(known, time.nowMs(), trashMs) : removedTag(known, tag, time.nowMs(), trashMs)
+  if (after === known) return false
+  // First, so that the command can be repeated if this fails.
+  if (releases) await history.releasePin(cid, known, trashMs, { signal })
+  if (known.wishes.length > 0) {
+    await records.put(key, encodePin(after), { context: record.context, signal })
+    await alignGroups(deps, after, signal)
+  }
+  // Who pinned it anew meanwhile here keeps it: that wish has not been ended.
+  if (trashMs === 0 && after.wishes.length === 0 && holdings.ownPin(key) === kept)
+    await holdings.removeOwn(key, { kind: 'ended' })
+  reconciler.release([key])
+  return true
+}
+
+/** See `Pins.restore`. */
+export async function restore(deps: Parts, cid: CID, { signal }: Abortable): Promise<boolean> {
+  const { record, pin } = await recordOf(deps, cid, { signal })
+  if (!pin || isWanted(pin) || !isTrash(pin)) return false
+  if (deps.history.mayRelease) await deps.history.retainPin(cid, pin, { signal })
+  const after = restored(pin, deps.time.nowMs())
+  await deps.records.put(record.key, encodePin(after), { context: record.context, signal })
+  await alignGroups(deps, after, signal)
+  return true
+}
+
+/** If this fails, the pin's driver does it. */
+async function alignGroups({ pinSets }: Parts, pin: Pin, signal: AbortSignal | undefined): Promise<void> {
+  if (pin.set) await pinSets.align(pin, pin.set, { signal }).catch(() => signal?.throwIfAborted())
+}
+
+/** Throws PINS_UNREACHED. */
+async function recordOf(
+  { records }: Parts,
+  cid: CID,
+  { signal }: Abortable,
+): Promise<{ record: PinRecord; pin: Pin | undefined }> {
+  // What stand-ins lack says nothing, and what few owners have is ended as far as it is seen.
+  const record = await records.get(pinKey(cid), { ownersOnly: true, signal })
+  const pin = pinOf(record)
+  if (pin || !record.stale) return { record, pin }
+  throw new PinsError(
+    'PINS_UNREACHED',
+    `too few of those who know whether ${cid} is pinned answer; try again when they are back`,
+    { retryable: true },
+  )
+}

@@ -1,0 +1,80 @@
+// Whether a group or pin survives the loss of given machines, and what is in the way. Pure.
+// Only a proof from another machine that answers makes something `proven`; missing evidence makes it `unknown`.
+import type { Obstacle } from '../../../api/risk.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { ReportedHolder } from '../messages.ts'
+
+/** In rising order of danger. `proven` also stands for what the machine has no part in. */
+export const levels = { proven: 0, unknown: 1, loss: 2 } as const
+export type Level = (typeof levels)[keyof typeof levels]
+
+export interface Exposure {
+  level: Level
+  obstacles: Obstacle[]
+}
+
+export interface Scenario {
+  /** The machines that die together. */
+  targets: ReadonlySet<PeerId>
+  /** Members that did not answer during this check, although they may not have been declared dead yet. */
+  silent: ReadonlySet<PeerId>
+  /** The cluster has no other member, so no report is needed. */
+  isAlone?: boolean
+}
+
+/** What is known about the copies of a group or whole pin. */
+export interface CopyEvidence {
+  /** Undefined without a driver's report on the current revision. */
+  holders: readonly Pick<ReportedHolder, 'peer' | 'state'>[] | undefined
+  /** The driver has not seen the current revision yet. */
+  isBehind: boolean
+  /** Machines that may have kept their own copy when they added it. Nobody audits that. */
+  keepers: readonly PeerId[]
+  /** Other machines that may have some of its blocks. */
+  involved: readonly PeerId[]
+}
+
+export const proven: Exposure = { level: levels.proven, obstacles: [] }
+
+const reasons: Record<ReportedHolder['state'], Obstacle['reason']> = {
+  // Only for a holder that is silent.
+  held: 'offline',
+  away: 'offline',
+  fetching: 'copying',
+  asked: 'copying',
+  failing: 'unproven',
+  full: 'full',
+}
+
+export function exposureOfCopies(evidence: CopyEvidence, { targets, silent, isAlone }: Scenario): Exposure {
+  const { holders, isBehind, keepers, involved } = evidence
+  if (!holders && isAlone) return { level: levels.loss, obstacles: [] }
+  if (!holders) return { level: levels.unknown, obstacles: [{ reason: isBehind ? 'copying' : 'untracked' }] }
+  const others = holders.filter(({ peer }) => !targets.has(peer))
+  if (others.some(({ peer, state }) => state === 'held' && !silent.has(peer))) return proven
+  const assigned = holders.flatMap(({ peer, state }) => (state === 'full' ? [] : [peer]))
+  if (![...assigned, ...keepers, ...involved].some((peer) => targets.has(peer))) return proven
+  const unaudited = keepers.filter((peer) => !targets.has(peer) && !assigned.includes(peer))
+  const obstacles = [
+    ...others.map(({ peer, state }): Obstacle => {
+      return { reason: silent.has(peer) && state !== 'full' ? 'offline' : reasons[state], peerId: peer }
+    }),
+    ...unaudited.map((peerId): Obstacle => ({ reason: 'unproven', peerId })),
+  ]
+  return { level: obstacles.some(({ reason }) => reason !== 'full') ? levels.unknown : levels.loss, obstacles }
+}
+
+/** For content that needs all of its parts. */
+export function worstOf(parts: readonly Exposure[]): Exposure {
+  const level = parts.reduce<Level>((worst, { level }) => Math.max(worst, level) as Level, levels.proven)
+  return { level, obstacles: distinct(parts.flatMap(({ obstacles }) => obstacles)) }
+}
+
+/** `lastSeenMs`: when the last machine that could have a copy went offline. What was written later cannot be there. */
+export function levelOfWrite(level: Level, { atMs, lastSeenMs }: { atMs: number; lastSeenMs: number }): Level {
+  return level === levels.unknown && atMs > lastSeenMs ? levels.loss : level
+}
+
+export function distinct(obstacles: readonly Obstacle[]): Obstacle[] {
+  return [...new Map(obstacles.map((one) => [`${one.reason} ${one.peerId}`, one])).values()]
+}

@@ -1,0 +1,45 @@
+// Whether content would survive the loss of a house, and if not, why. Pure. A site is a zone as far as it can be trusted to be a
+// place of its own: spelling does not make a second one, and a storage machine is nowhere until its zone is named.
+import { defaultZone, type RingMember } from '../../../core/member.ts'
+import type { PeerId } from '../../../core/peer.ts'
+
+type Placed = Pick<RingMember, 'zone' | 'isStorage'>
+
+export const siteOfZone = (zone: string): string => zone.normalize('NFC').toLowerCase()
+
+export function siteOf({ zone, isStorage }: Placed): string | undefined {
+  return isStorage && zone === defaultZone ? undefined : siteOfZone(zone)
+}
+
+export function sitesOf(members: readonly Placed[]): Set<string> {
+  return new Set(members.flatMap((member) => siteOf(member) ?? []))
+}
+
+/**
+ * In rising order of urgency. `single`: one copy is wanted. `members`: nobody at another site may hold it. `zones`: somebody could,
+ * but the copies go to zones that are no sites.
+ */
+export const siteCauses = ['single', 'copying', 'away', 'zones', 'members', 'room', 'failing'] as const
+export type SiteCause = (typeof siteCauses)[number]
+
+export interface SiteEvidence {
+  copies: number
+  /** Members that may hold it. */
+  allowed: readonly RingMember[]
+  /** Machines with a proven copy, also those that are away and still expected. */
+  proven: readonly RingMember[]
+  /** What keeps each member from having it; undefined for one that is not asked to. Called only if the copy is missing. */
+  obstacles: () => (peer: PeerId) => 'copying' | 'away' | 'room' | 'failing' | undefined
+}
+
+/** Undefined if it has proven copies at two sites. */
+export function whyOnOneSite({ copies, allowed, proven, obstacles }: SiteEvidence): SiteCause | undefined {
+  const held = sitesOf(proven)
+  if (held.size > 1) return undefined
+  if (copies < 2) return 'single'
+  if (sitesOf(allowed).union(held).size < 2) return 'members'
+  const obstacleOf = obstacles()
+  const elsewhere = allowed.filter((member) => siteOf(member) !== undefined && !held.has(siteOf(member)!))
+  const found = elsewhere.map(({ peer }) => obstacleOf(peer))
+  return (['copying', 'away', 'failing', 'room'] as const).find((cause) => found.includes(cause)) ?? 'zones'
+}

@@ -1,0 +1,154 @@
+// The verdict on a pin or folder, from the drivers' reports on its parts. Pure. The least-replicated part decides, and a part that
+// nobody reports on has no copy. tolerance.ts, exposure.ts and deletion.ts answer the other questions from the same evidence.
+import type { PlaceInfo, Replication } from '../../../api/pins.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { CoordinatorReport, ReportedHolder } from '../messages.ts'
+import { copiesOf, type GroupPin } from '../pin.ts'
+import { type Parts, spreadOf, toleranceOf, type ZoneOf } from './tolerance.ts'
+
+export interface GroupState {
+  key: string
+  /** The newest record that is known; undefined if none could be read. */
+  pin: GroupPin | undefined
+  /** Undefined if no driver has reported on that revision. */
+  report: CoordinatorReport | undefined
+  /** Its driver reported on an earlier revision. */
+  isBehind?: boolean
+}
+
+export function holdersOf({ report }: Pick<GroupState, 'report'>): PeerId[] {
+  return report?.holders.flatMap(({ peer, state }) => (state === 'held' ? [peer] : [])) ?? []
+}
+
+/** The members that have proven any of the parts. */
+export function proversOf(states: readonly GroupState[]): PeerId[] {
+  return [...new Set(states.flatMap(holdersOf))]
+}
+
+/** What the parts tolerate now, and counting the machines that proved their copies before they went away. */
+export function toleratedBy(
+  states: readonly Pick<GroupState, 'report'>[],
+  zoneOf: ZoneOf,
+): Pick<Replication, 'tolerates'> {
+  const all = states.map((state) => [...holdersOf(state), ...(state.report?.absent ?? [])])
+  const [now, withAway] = [toleranceOf(states.map(holdersOf), zoneOf), toleranceOf(all, zoneOf)]
+  return now && withAway ? { tolerates: { now, withAway } } : {}
+}
+
+/** True if it has at least one proven copy, and as many as are wanted and possible. */
+export function isReplicated(state: GroupState): boolean {
+  const { pin, report } = state
+  return pin !== undefined && hasPossibleCopies(holdersOf(state).length, copiesOf(pin), report?.possible ?? 0)
+}
+
+export function hasPossibleCopies(copies: number, wanted: number, possible: number): boolean {
+  return copies >= Math.max(1, Math.min(wanted, possible))
+}
+
+/** True if the machine that grouped this state of a folder found all of it in groups. */
+export function isSubject(states: readonly GroupState[], root: { toString(): string }): boolean {
+  return states.some(({ pin }) => pin?.group.subject === root.toString())
+}
+
+/** Its record was lost, or is only on members that are away. */
+export function isUntracked({ report, isBehind }: GroupState): boolean {
+  return !report && !isBehind
+}
+
+export const untrackedText = 'some copies cannot be counted, because no connected machine has a record of them'
+
+export function isMoving({ report, isBehind }: Pick<GroupState, 'report' | 'isBehind'>): boolean {
+  return isBehind === true || report?.holders.some(({ state }) => state === 'fetching' || state === 'asked') === true
+}
+
+/** True if all its copies are in one zone, however many they are, and one in another zone is being made. */
+function awaitsZone(state: GroupState, zoneOf: ZoneOf): boolean {
+  const zones = new Set([...holdersOf(state), ...(state.report?.absent ?? [])].map(zoneOf))
+  const adds = ({ peer, state }: ReportedHolder): boolean =>
+    (state === 'fetching' || state === 'asked') && !zones.has(zoneOf(peer))
+  return zones.size < 2 && state.report?.holders.some(adds) === true
+}
+
+/** True if no member that is here has proven it, and that is not merely because it is new. */
+export function isDown(state: GroupState): boolean {
+  const { pin, report, isBehind } = state
+  if (isBehind || holdersOf(state).length > 0 || pin?.group.blocks === 0) return false
+  if (!report || pin?.proven?.length || (report.cause === 'room' && report.holders.length === 0)) return true
+  return report.holders.some(({ state }) => state === 'failing') || (!isMoving(state) && report.holders.length > 0)
+}
+
+export function summarize(all: readonly GroupState[], wanted: number, zoneOf: ZoneOf = () => ''): Replication {
+  const states = all.filter(({ pin }) => pin?.group.blocks !== 0)
+  const [first = [], ...others] = states.map(holdersOf)
+  const copies = spreadOf([first, ...others])
+  const counted = states.map(({ report }) => report?.copiesWithAway ?? 0)
+  const copiesWithAway = counted.reduce((least, count) => Math.min(least, count), counted[0] ?? 0)
+  const holders = first.filter((peer) => others.every((some) => some.includes(peer))).sort()
+  const counts = { wanted, copies, copiesWithAway, holders, groups: all.length, ...toleratedBy(states, zoneOf) }
+  if (states.some(isUntracked)) return { ...counts, state: 'unknown', why: untrackedText }
+  // One copy is not safe, even where there can be no second one.
+  const short = states.filter(
+    (state) => !isReplicated(state) || holdersOf(state).length < Math.min(2, wanted) || awaitsZone(state, zoneOf),
+  )
+  if (short.length === 0 && states.length > 0) return { ...counts, state: 'safe' }
+  const [blocked] = short.filter((state) => !isMoving(state)).sort((a, b) => holdersOf(a).length - holdersOf(b).length)
+  if (!blocked) return { ...counts, state: 'copying' }
+  const { why, cause } = blocked.report ?? {}
+  const kept = cause === 'away' ? keptText(copiesWithAway) : ''
+  return { ...counts, state: 'waiting', ...(why !== undefined && { why: why + kept }), ...(cause && { cause }) }
+}
+
+/** For a state that its groups do not list completely yet. */
+export function withoutCopies({ tolerates: _, ...verdict }: Replication): Replication {
+  const state = verdict.state === 'safe' ? 'copying' : verdict.state
+  return { ...verdict, state, copies: 0, copiesWithAway: 0, holders: [] }
+}
+
+export interface Scans {
+  isHere: boolean
+  isElsewhere: boolean
+  /** Why the scan on this machine cannot end. */
+  failure?: string | undefined
+}
+
+/** Copies prove nothing about files that have not been read yet, so a folder is not `safe` before its directories are scanned. */
+export function whileScanning(verdict: Replication, { isHere, isElsewhere, failure }: Scans): Replication {
+  if (verdict.state !== 'safe' || !(isHere || isElsewhere)) return verdict
+  if (isHere && failure !== undefined) return { ...verdict, state: 'waiting', cause: 'failing', why: failure }
+  return {
+    ...verdict,
+    state: 'copying',
+    why: `its directory ${isHere ? '' : 'on another machine '}is still being read`,
+  }
+}
+
+/** Adds the copies that were confirmed a moment ago, unless a driver knows better. They never make the state `safe`. */
+export function withRecentCopies(verdict: Replication, states: readonly GroupState[], recent: Parts): Replication {
+  const doubted = new Set(placesOf(states).flatMap(({ peerId, state }) => (isHopeful(state) ? [] : [peerId])))
+  const isPlaced = ({ report }: GroupState): boolean => Boolean(report?.holders.length || report?.cause)
+  const settled = states.filter((state) => state.pin?.group.blocks !== 0 && !isMoving(state) && isPlaced(state))
+  const parts = [...recent.map((some) => some.filter((peer) => !doubted.has(peer))), ...settled.map(holdersOf)]
+  const copies = Math.max(verdict.copies, spreadOf(parts))
+  return { ...verdict, copies, copiesWithAway: Math.max(verdict.copiesWithAway, copies) }
+}
+
+const isHopeful = (state: ReportedHolder['state']): boolean => state !== 'failing' && state !== 'away'
+
+export function keptText(copiesWithAway: number): string {
+  return copiesWithAway >= 2 ? `; ${copiesWithAway} machines have it, counting those that are away` : ''
+}
+
+const worstFirst: readonly ReportedHolder['state'][] = ['away', 'failing', 'fetching', 'asked', 'held', 'full']
+
+/** Each member's part: the bytes that it has of all groups, and the state of the group it is furthest behind with. */
+export function placesOf(states: readonly GroupState[]): Omit<PlaceInfo, 'zone'>[] {
+  const reported = states.flatMap(({ report }) => report?.holders ?? [])
+  return Array.from(
+    Map.groupBy(reported, ({ peer }) => peer),
+    ([peerId, parts]) => {
+      const { state, why } = parts.reduce((a, b) => (worstFirst.indexOf(b.state) < worstFirst.indexOf(a.state) ? b : a))
+      const bytes = parts.reduce((sum, { doneBytes }) => sum + doneBytes, 0)
+      return { peerId, state, bytes, ...(why !== undefined && { why }) }
+    },
+  )
+}

@@ -1,0 +1,121 @@
+// Answering other members about pins. Only peers that have proven that they are members are answered at all; what they say of
+// the pins that this peer drives or holds is believed as far as an audit or a look at the record cannot show it wrong.
+
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { AnswerCall } from '../../core/ports.ts'
+import { requireRight } from '../../core/rights.ts'
+import { answerAudit } from './audit.ts'
+import type { Context } from './context.ts'
+import type { Coordinator } from './coordinator/coordinator.ts'
+import { reportOn } from './coordinator/reports.ts'
+import { custodyOf, snapshotsAt } from './custody/answers.ts'
+import { PinsError } from './errors.ts'
+import type { PinSets } from './groups/pin-sets.ts'
+import type { Holder } from './holder/holder.ts'
+import { type Answer, answers, type Doubt, type Request, requests } from './messages.ts'
+import { onOneSiteHere } from './one-site.ts'
+import { pinKey } from './pin.ts'
+import type { Reconciler } from './reconcile/reconciler.ts'
+import { waitingHere } from './shortage.ts'
+import { poolLevel } from './upgrades.ts'
+
+/** About what one place takes in a message. */
+const bytesOfPlace = 256
+
+export type ServeDeps = Context & { coordinator: Coordinator; holder: Holder; reconciler: Reconciler; pinSets: PinSets }
+
+export function answerCalls(deps: ServeDeps): AnswerCall {
+  return async (bytes, from) => {
+    if (!deps.membership.proven(from))
+      throw new PinsError('NOT_MEMBER', 'this peer has not seen a proof that you are a member; join the cluster first')
+    return answers.encode(await act(deps, requests.decode(bytes), from))
+  }
+}
+
+/** Does what a request asks, of this peer itself too. */
+export async function act(deps: ServeDeps, request: Request, from: PeerId): Promise<Answer> {
+  const { clock, room, coordinator, holder, reconciler, store } = deps
+  const head = () => ({ nowMs: clock.nowMs(), usedBytes: room.usedBytes + room.comingBytes })
+  const noted = () =>
+    ({
+      ...head(),
+      kind: 'noted',
+      level: undefined,
+      freeBytes: undefined,
+      storedBytes: undefined,
+      isDamaged: holder.losses.isRunning,
+    }) as const
+  switch (request.kind) {
+    case 'hold': {
+      // Together, so that they are made durable together.
+      const progress = await Promise.all(request.pins.map((wanted) => holder.hold(wanted)))
+      return { ...head(), kind: 'progress', progress }
+    }
+    case 'release':
+      reconciler.release(request.keys)
+      return noted()
+    case 'report':
+      coordinator.reported(from, request.progress)
+      return noted()
+    case 'tell':
+      for (const key of request.keys) coordinator.askedAbout(key)
+      return { ...head(), kind: 'told', reports: reportsFor(deps, request) }
+    case 'audit': {
+      const hashes = await answerAudit(store, request.blocks, request.nonce)
+      // What an audit finds missing is seldom all; and whoever asks mostly has what it asks for.
+      if (hashes.includes(undefined)) {
+        for (const cid of request.blocks) holder.lacks(pinKey(cid), from)
+        holder.recheckAllSoon()
+      }
+      return { ...head(), kind: 'hashes', hashes }
+    }
+    case 'used':
+      return { ...noted(), level: poolLevel, freeBytes: await room.freeBytes(), storedBytes: room.storedBytes }
+    case 'has':
+      return {
+        ...head(),
+        kind: 'has',
+        present: Uint8Array.from(request.blocks, (cid) => Number(deps.readable.has(cid))),
+      }
+    case 'snapshots':
+      requireRight(deps.rights, from, 'readCustody')
+      return { ...head(), kind: 'snapshots', ...snapshotsAt(deps.custody, request) }
+    case 'custody':
+      requireRight(deps.rights, from, 'readCustody')
+      return { ...head(), kind: 'custody', ...custodyOf(deps.custody, request.key) }
+    case 'orphans':
+      requireRight(deps.rights, from, 'manageOrphans')
+      if (request.ruling) await reconciler.rule(request.ruling.id, request.ruling.action, {})
+      return { ...head(), kind: 'orphans', orphans: reconciler.orphans.list().slice(0, limits.pinsPerMessage) }
+    case 'revision':
+      return { ...head(), kind: 'revision', revision: deps.holdings.lastComplete(request.key) }
+    case 'waiting': {
+      deps.pinSets.retrySoon()
+      const [doubt, onOneSite] = [doubtOf(deps, request.away), request.hasSites ? onOneSiteHere(deps) : undefined]
+      return { ...head(), kind: 'waiting', ...waitingHere(deps, request.except), doubt, onOneSite }
+    }
+  }
+}
+
+/** A report that does not fit in the message counts as unknown, and is requested again, alone or elsewhere. */
+function reportsFor(deps: ServeDeps, request: Extract<Request, { kind: 'tell' }>): ReturnType<typeof reportOn>[] {
+  let roomBytes = limits.pinBytesPerMessage
+  return request.keys.map((key) => {
+    const one = roomBytes > 0 ? reportOn(deps, key) : undefined
+    roomBytes -= one ? one.pin.byteLength + one.holders.length * bytesOfPlace : 0
+    return one && !request.isDetailed
+      ? { ...one, cause: undefined, possible: undefined, copiesWithAway: undefined, absent: undefined }
+      : one
+  })
+}
+
+/** Why this member's account of the copies may be too good. `away`: members whose failure the asker has noticed. */
+function doubtOf(
+  { holder, records, presence, reconciler }: ServeDeps,
+  away: readonly PeerId[] = [],
+): Doubt | undefined {
+  if (holder.losses.isRunning) return 'damage'
+  if (!records.isInformed() || reconciler.isSeekingOrphans) return 'records'
+  return away.some((peer) => presence.seesPeer(peer)) ? 'presence' : undefined
+}

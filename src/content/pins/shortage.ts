@@ -1,0 +1,183 @@
+// Which pins and folders of the cluster have too few copies and get no more now, and why. Each driver counts its own, and
+// the member that asks adds them up. Reasons carry their cause and copies as data; the sentence is only for people.
+
+import type { PinInfo } from '../../api/pins.ts'
+import { type Abortable, withDeadline } from '../../base/abort.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { limits } from '../../core/limits.ts'
+import { votersOf } from '../../core/member.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { times } from '../../core/times.ts'
+import type { Context } from './context.ts'
+import type { Coordinator } from './coordinator/coordinator.ts'
+import { askCoordinators, type ReportDeps, reportOn } from './coordinator/reports.ts'
+
+import { isOfPin, setOfKey } from './group-keys.ts'
+import type { OnOneSite, Reason } from './messages.ts'
+import { joinOnOneSite } from './one-site.ts'
+import { copiesOf, decodePinOf, isWanted } from './pin.ts'
+import type { Shortage } from './ports.ts'
+import { hasPossibleCopies, untrackedText } from './safety/verdict.ts'
+
+type ShortageDeps = Context & { coordinator: Coordinator; list: () => AsyncIterable<PinInfo> }
+
+/** Of the pins and groups that this peer drives; the commonest reasons first. */
+export function waitingHere(
+  deps: Pick<ReportDeps, 'coordinator' | 'presence'> & { pinSets: { untracked: ReadonlySet<string> } },
+  except: readonly string[] = [],
+): { pins: number; reasons: Reason[]; isCopying: boolean } {
+  const found: Reason[] = []
+  for (const key of deps.pinSets.untracked) {
+    const set = deps.coordinator.get(key)?.pin.set
+    if (set) found.push({ why: untrackedText, cause: 'failing', copies: 0, down: [key], pins: 0, sets: [set.id] })
+  }
+  // In a cluster with fewer members than `copies` every pin is short. Those must not use up the sample and hide the endangered ones.
+  const looked = { onAll: 0, others: 0 }
+  let isCopying = false
+  for (const driven of deps.coordinator.coordinated()) {
+    const { key, pin } = driven
+    if (!isWanted(pin) || pin.group?.blocks === 0 || !deps.coordinator.isShort(driven)) continue
+    if (pin.group && except.includes(setOfKey(key))) continue
+    const held = pin.holders.filter((peer) => deps.coordinator.confirms(driven, peer) && deps.presence.seesPeer(peer))
+    const isOnAll = hasPossibleCopies(held.length, copiesOf(pin), deps.coordinator.possibleFor(pin))
+    if (looked[isOnAll ? 'onAll' : 'others']++ >= limits.pinsSampledForReasons) continue
+    const { why, cause, copiesWithAway: copies, holders = [] } = reportOn(deps, key) ?? {}
+    isCopying ||= why === undefined && !isOnAll
+    if (why === undefined) continue
+    const down = holders.some(({ state }) => state === 'held') ? [] : [key]
+    found.push({ why, cause, copies, down, pins: pin.group ? 0 : 1, sets: pin.group ? [setOfKey(key)] : [] })
+  }
+  return { pins: found.reduce((sum, { pins }) => sum + pins, 0), reasons: combine(found), isCopying }
+}
+
+/** The same for the whole cluster: each member is asked for what it drives. */
+export async function waitingAnywhere(
+  deps: ShortageDeps,
+  { except = [], hasSites = false, signal }: Abortable & { except?: readonly string[]; hasSites?: boolean },
+): Promise<Shortage> {
+  const { membership, presence, peers, clock, log } = deps
+  const members = membership.members().filter(({ state }) => state !== 'left')
+  const absent = members.filter((member) => !presence.isHere(member)).map(({ peer }) => peer)
+  const unreached: PeerId[] = []
+  const found: Reason[] = []
+  const onOneSite: OnOneSite[] = []
+  const unasked: PeerId[] = []
+  let pins = 0
+  const progress: Pick<Shortage, 'isCopying' | 'doubt'> = {}
+  const ask = async (peer: PeerId): Promise<void> => {
+    const question = (signal: AbortSignal) =>
+      peers.ask(peer, { kind: 'waiting', except, away: absent, hasSites }, 'waiting', { signal })
+    try {
+      const waiting = await withDeadline(clock, times.waitingAskedMs, 'asking for its pins', question, { signal })
+      pins += waiting.pins
+      found.push(...waiting.reasons)
+      if (waiting.onOneSite) onOneSite.push(...waiting.onOneSite)
+      else unasked.push(peer)
+      if (waiting.isCopying) progress.isCopying = true
+      if (waiting.doubt) progress.doubt = waiting.doubt
+    } catch (error) {
+      signal?.throwIfAborted()
+      log.debug(`${peer} did not say which of its pins wait: ${sentenceOf(error)}`)
+      unreached.push(peer)
+      // The earliest release refuses the question.
+      if (!deps.upgrades.isOutdated(peer)) progress.doubt ??= 'silence'
+    }
+  }
+  await Promise.all(members.filter((member) => presence.isHere(member)).map(({ peer }) => ask(peer)))
+  const combined = await withCauses(deps, combine(found), signal)
+  const counted = new Set<string>()
+  const reasons = combined.map(({ why, cause, copies, pins, sets = [] }) => {
+    const before = counted.size
+    for (const set of sets) counted.add(set)
+    return { why, cause, copies, pins: pins + counted.size - before }
+  })
+  const down = await namesOf(
+    deps,
+    combined.flatMap(({ down = [] }) => down),
+    signal,
+  )
+  // A set counts once, with its worst reason.
+  const distinct = reasons.filter(({ pins }) => pins > 0)
+  const owners = membership.view().members.filter(({ capacity }) => capacity > 0)
+  const away = owners.filter(({ peer }) => !presence.seesPeer(peer)).length
+  // Every record has an owner among the voters.
+  const isVoterAway = votersOf(owners).some(({ peer }) => !presence.seesPeer(peer))
+  const isPartial = isVoterAway && away >= Math.min(deps.coordinator.copies, owners.length)
+  return {
+    pins: pins + counted.size,
+    reasons: distinct,
+    unreached,
+    ...progress,
+    ...(isPartial && { isPartial }),
+    ...(down && { down }),
+    ...(hasSites && { sites: { onOne: joinOnOneSite(onOneSite), silent: [...unasked, ...unreached] } }),
+  }
+}
+
+/** Adds up equal reasons. Those with the fewest copies come first, so that the cut never hides the worst. */
+function combine(reasons: readonly Reason[]): Reason[] {
+  const combined = Array.from(
+    Map.groupBy(reasons, ({ why }) => why),
+    ([why, same]): Reason => {
+      const copies = same.flatMap(({ copies }) => copies ?? [])
+      const distinct = (name: 'sets' | 'down', most: number): string[] =>
+        [...new Set(same.flatMap((one) => one[name] ?? []))].slice(0, most)
+      return {
+        why,
+        pins: same.reduce((sum, { pins }) => sum + pins, 0),
+        cause: same.find(({ cause }) => cause)?.cause,
+        copies: copies.length > 0 ? Math.min(...copies) : undefined,
+        sets: distinct('sets', limits.pinsPerMessage),
+        down: distinct('down', limits.pinsNamedDown),
+      }
+    },
+  )
+  const weight = ({ pins, sets = [] }: Reason): number => pins + sets.length
+  const danger = ({ copies = 2, cause }: Reason): number =>
+    2 * Math.min(copies, 2) + Number(cause === 'members' || cause === 'away')
+  return combined.sort((a, b) => danger(a) - danger(b) || weight(b) - weight(a)).slice(0, limits.reasonsListed)
+}
+
+/** Members of earlier releases send only a sentence. The state of a pin that has that reason supplies the rest. */
+async function withCauses(
+  { list, coordinator }: ShortageDeps,
+  reasons: Reason[],
+  signal: AbortSignal | undefined,
+): Promise<Reason[]> {
+  const open = new Map(reasons.flatMap((reason, at) => (reason.cause ? [] : [[reason.why, at] as const])))
+  try {
+    if (open.size > 0)
+      for await (const pin of list()) {
+        const at = open.get(pin.why ?? '')
+        if (at === undefined) continue
+        open.delete(pin.why!)
+        reasons[at] = { ...reasons[at]!, ...causeOf(pin, coordinator.largestRoom) }
+        if (open.size === 0) break
+      }
+  } catch {
+    signal?.throwIfAborted()
+  }
+  return reasons
+}
+
+/** Pure. For a pin whose driver did not say. */
+export function causeOf(
+  { places, held, open = 0, size }: PinInfo,
+  largestRoom = Number.POSITIVE_INFINITY,
+): Pick<Reason, 'cause' | 'copies'> {
+  const count = (wanted: string): number => places.filter(({ state }) => state === wanted).length
+  const isCramped = count('full') > 0 || (size ?? 0) > largestRoom
+  const cause = count('failing') > 0 ? 'failing' : count('away') > 0 ? 'away' : isCramped ? 'room' : 'members'
+  return { cause, copies: held + open === 0 ? 0 : held + open + count('away') }
+}
+
+async function namesOf(deps: ReportDeps, keys: string[], signal: AbortSignal | undefined): Promise<Shortage['down']> {
+  if (keys.length === 0) return undefined
+  const [pins, folders] = [new Set<string>(), new Set<string>()]
+  for (const [key, report] of await askCoordinators(deps, keys, { signal })) {
+    const { cid, group, series, label } = decodePinOf(key, report.pin)
+    if (series || (group && !isOfPin(key))) folders.add(label?.name ?? cid)
+    else if (!group || group.subject) pins.add(group?.subject ?? cid)
+  }
+  return { pins: [...pins].slice(0, limits.pinsNamedDown), folders: [...folders] }
+}

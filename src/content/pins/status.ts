@@ -1,0 +1,46 @@
+// The state of a pin as people and programs see it: what its record says, and what whoever drives it has told of its holders.
+// Pure; it asks nobody. When nobody has told anything, the members that the record names count as asked, and none as a holder.
+import type { PinInfo } from '../../api/pins.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Membership } from '../../core/ports.ts'
+import { timeOf } from '../../core/units.ts'
+import type { CoordinatorReport, ReportedHolder } from './messages.ts'
+import { copiesOf, endOf, type Pin } from './pin.ts'
+import { zonesIn } from './safety/tolerance.ts'
+import { holdersOf, isMoving, toleratedBy } from './safety/verdict.ts'
+
+/** `report` is undefined when nobody who drives the pin has answered. */
+export function infoOf(
+  { membership }: { membership: Pick<Membership, 'member'> },
+  pin: Pin,
+  report: CoordinatorReport | undefined,
+): PinInfo {
+  const [copies, zoneOf] = [copiesOf(pin), zonesIn(membership)]
+  const asked = (peer: PeerId): ReportedHolder => ({ peer, state: 'asked', doneBytes: 0, why: undefined })
+  const members = report?.holders ?? pin.holders.map(asked)
+  const places = members.map(({ peer, state, doneBytes: bytes, why }) => {
+    return { peerId: peer, zone: zoneOf(peer), state, bytes, ...(why !== undefined && { why }) }
+  })
+  const holders = holdersOf({ report })
+  const fetched = places.reduce((sum, { state, bytes }) => sum + (state === 'fetching' ? bytes : 0), 0)
+  const why = report ? report.why : 'the member that looks after it does not answer now'
+  const endMs = endOf(pin)
+  return {
+    cid: pin.cid,
+    copies,
+    held: holders.length,
+    holders,
+    ...toleratedBy([{ report }], zoneOf),
+    ...(pin.series && { open: pin.series.others.length }),
+    state: holders.length >= copies ? 'held' : !report || isMoving({ report }) ? 'copying' : 'waiting',
+    ...(why !== undefined && { why }),
+    ...(report?.cause && { cause: report.cause }),
+    size: pin.sizeBytes,
+    places,
+    bytesToGo: Math.max(0, Math.max(0, copies - holders.length) * pin.sizeBytes - fetched),
+    bytesPerSecond: report?.bytesPerSecond ?? 0,
+    ...(endMs !== undefined && { expires: timeOf(endMs) }),
+    ...(pin.label?.name !== undefined && { label: pin.label.name }),
+    ...(pin.label && { by: pin.label.by, since: timeOf(pin.label.atMs) }),
+  }
+}

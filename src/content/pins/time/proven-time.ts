@@ -1,0 +1,135 @@
+// The one measure of passed time by which versions, the trash and custody expire. reckoning.ts has the decisions; this keeps the
+// count on disk and reads the clocks of other members.
+
+import { decode, encode } from '@ipld/dag-cbor'
+import { abortable } from '../../../base/abort.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { times } from '../../../core/times.ts'
+import type { ClusterTime } from '../cluster-time.ts'
+import type { Peers } from '../peers.ts'
+import type { PinsDeps } from '../ports.ts'
+import type { Presence } from '../presence.ts'
+import { advanced, compared, expiredBeforeMs, type Reckoning, startReckoning, unprovenMs } from './reckoning.ts'
+
+export interface PassedTime {
+  /** Milliseconds that have demonstrably passed since some start. Survives restarts. */
+  readonly elapsedMs: number
+  /** What `elapsedMs` becomes if a gap is confirmed. Stamp events with this, so that the gap is not added to their age. */
+  readonly elapsedAtMostMs: number
+  /** What was stamped here with an earlier wall time is really `periodMs` old, whatever the clock has done. */
+  expiredBeforeMs(periodMs: number): number
+}
+
+type Deps = Pick<PinsDeps, 'clock' | 'table' | 'membership'> & { time: ClusterTime; presence: Presence; peers: Peers }
+
+const row = 'passed-time'
+
+export class ProvenTime extends WakeableWorker implements PassedTime {
+  readonly name = 'measuring time'
+  readonly #deps: Deps
+  #reckoning: Reckoning
+  #stored: Reckoning | undefined
+  #monotonicMs: number
+  #comparedAtMs = Number.NEGATIVE_INFINITY
+
+  constructor(deps: Deps) {
+    super()
+    const bytes = deps.table.get(row)
+    this.#deps = deps
+    this.#stored = bytes && decode<Reckoning>(bytes)
+    this.#reckoning = this.#stored ?? startReckoning(deps.clock.nowMs())
+    this.#monotonicMs = deps.clock.monotonicMs()
+  }
+
+  get elapsedMs(): number {
+    return this.#advance().elapsedMs
+  }
+
+  get elapsedAtMostMs(): number {
+    const reckoning = this.#advance()
+    return reckoning.elapsedMs + unprovenMs(reckoning, this.#deps.clock.nowMs())
+  }
+
+  expiredBeforeMs(periodMs: number): number {
+    const { time, clock } = this.#deps
+    return expiredBeforeMs(this.#advance(), periodMs, Math.min(time.nowMs(), clock.nowMs()))
+  }
+
+  onMembersChanged(): void {
+    if (this.#isComparisonDue(this.#witnesses())) this.wake()
+  }
+
+  status(): string {
+    return 'counts the time by which versions and the trash expire'
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { clock, membership } = this.#deps
+    const witnesses = this.#witnesses()
+    const isAlone = membership.members().every(({ peer, state }) => peer === membership.self || state === 'left')
+    if (this.#isComparisonDue(witnesses)) {
+      const offsets = (await abortable(Promise.all(witnesses.map((peer) => this.#read(peer, signal))), signal)).flat()
+      const [before, wallMs, nowMs] = [this.#advance(), clock.nowMs(), clock.monotonicMs()]
+      if (offsets.length > 0 || isAlone) {
+        const readings = offsets.map(([peer, offsetMs]) => [peer, nowMs + offsetMs] as const)
+        this.#reckoning = compared(before, wallMs, readings)
+        this.#comparedAtMs = nowMs
+      }
+    }
+    if (isWorthStoring(this.#advance(), this.#stored)) await this.store()
+    const isWaiting = witnesses.length > 0 && this.#isComparisonDue(witnesses)
+    return isWaiting ? { next: 'later', delayMs: times.clockAskAgainMs } : whileActive(times.clockDriftMs)
+  }
+
+  /** Running time that is not stored becomes a gap at the next start. */
+  async store(): Promise<void> {
+    const reckoning = this.#advance()
+    await this.#deps.table.write([{ put: row, value: encode(reckoning) }])
+    this.#stored = reckoning
+  }
+
+  #advance(): Reckoning {
+    const { clock, time } = this.#deps
+    const nowMs = clock.monotonicMs()
+    this.#reckoning = advanced(this.#reckoning, nowMs - this.#monotonicMs, clock.nowMs(), time.nowMs())
+    this.#monotonicMs = nowMs
+    return this.#reckoning
+  }
+
+  /** Members that are here; those whose clocks were read before come first. */
+  #witnesses(): PeerId[] {
+    const { membership, presence } = this.#deps
+    const known = new Set(this.#reckoning.members.map(([peer]) => peer))
+    const here = membership.members().filter((member) => member.peer !== membership.self && presence.isHere(member))
+    const peers = here.map(({ peer }) => peer).sort((a, b) => Number(known.has(b)) - Number(known.has(a)))
+    return peers.slice(0, limits.clocksAsked)
+  }
+
+  #isComparisonDue(witnesses: readonly PeerId[]): boolean {
+    const { clock } = this.#deps
+    const reckoning = this.#advance()
+    if (unprovenMs(reckoning, clock.nowMs()) > 0) return true
+    if (clock.monotonicMs() - this.#comparedAtMs >= times.clockStoredEveryMs) return true
+    return witnesses.some((peer) => !reckoning.members.some(([known]) => known === peer))
+  }
+
+  /** How far its wall clock is ahead of the monotonic one here; nothing if it does not answer. */
+  async #read(peer: PeerId, signal: AbortSignal): Promise<[PeerId, number][]> {
+    const { peers, clock } = this.#deps
+    const answer = await peers.ask(peer, { kind: 'used' }, 'noted', { signal }).catch(() => undefined)
+    return answer ? [[peer, answer.nowMs - clock.monotonicMs()]] : []
+  }
+}
+
+function isWorthStoring(now: Reckoning, stored: Reckoning | undefined): boolean {
+  if (!stored || now.elapsedMs - stored.elapsedMs >= times.clockStoredEveryMs) return true
+  const outline = ({ zeroMs, members, lows }: Reckoning): string =>
+    [
+      zeroMs,
+      ...members.map(([peer]) => peer).sort(),
+      ...lows.map(([, low]) => Math.round(low / times.clocksAgreeMs)),
+    ].join()
+  return outline(now) !== outline(stored)
+}

@@ -1,0 +1,222 @@
+// Which members run a release that knows groups. A member that is here says so when asked; for one that is away, the
+// record that it wrote at its first start does. A member of which neither is known counts as not upgraded.
+
+import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
+import { backOffMs } from '../../base/backoff.ts'
+import { sleep } from '../../base/clock.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import { limits } from '../../core/limits.ts'
+import type { Member } from '../../core/member.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { PinsError } from './errors.ts'
+import { groupTimes } from './groups/limits.ts'
+import type { Peers } from './peers.ts'
+import type { PinsDeps } from './ports.ts'
+import type { Presence } from './presence.ts'
+
+/** What a release understands; later releases raise it. */
+const levels = { groups: 1, roles: 2, form3: 3, conversion: 4, form4: 5 }
+export const poolLevel = levels.form4
+/** Of a member's record, and of the local row that remembers it. */
+const prefix = 'level/'
+
+type UpgradesDeps = Pick<PinsDeps, 'membership' | 'records' | 'table' | 'readableTable' | 'clock' | 'rights'> & {
+  presence: Presence
+  peers: Peers
+}
+
+export class Upgrades extends WakeableWorker {
+  readonly name = 'releases of members'
+  readonly #deps: UpgradesDeps
+  /** Members that answered as earlier releases do, with their incarnation then. */
+  readonly #outdated = new Map<PeerId, number>()
+  /** Members that have told their level, with their incarnation then. */
+  readonly #answered = new Map<PeerId, number>()
+  #attempts = 0
+
+  constructor(deps: UpgradesDeps) {
+    super()
+    this.#deps = deps
+  }
+
+  onMembersChanged(): void {
+    if (this.pending().length === 0 && this.#unanswered().length === 0) return
+    this.#attempts = 0
+    this.wake()
+  }
+
+  status(): string {
+    const pending = this.pending()
+    return pending.length === 0 ? 'all members support groups' : `not known to be upgraded: ${pending.join(', ')}`
+  }
+
+  /** True only if it has answered as an earlier release does. */
+  isOutdated(peer: PeerId): boolean {
+    return this.#outdated.has(peer)
+  }
+
+  get outdatedCount(): number {
+    return this.#outdated.size
+  }
+
+  /** Members that are not known to be upgraded. */
+  pending(): PeerId[] {
+    return this.#pendingMembers().map(({ peer }) => peer)
+  }
+
+  /** The same after asking those that have not answered since their last start. */
+  async check({ signal }: Abortable = {}): Promise<PeerId[]> {
+    const unknown = this.#pendingMembers().filter(({ peer, incarnation }) => this.#outdated.get(peer) !== incarnation)
+    await Promise.all(unknown.map((member) => this.#askPatiently(member, signal)))
+    return this.pending()
+  }
+
+  /** Throws UPGRADE_NEEDED. */
+  async require(feature: string, options: Abortable = {}): Promise<void> {
+    const pending = await this.check(options)
+    if (pending.length > 0) throw new PinsError('UPGRADE_NEEDED', upgradeText(feature, pending))
+  }
+
+  /** The same for roles and private folders. */
+  requireRoles(feature: string, options: Abortable = {}): Promise<void> {
+    return this.#requireLevel(levels.roles, feature, options)
+  }
+
+  /** The same for what needs form 3 of a folder. */
+  requireForm3(feature: string, options: Abortable = {}): Promise<void> {
+    return this.#requireLevel(levels.form3, feature, options)
+  }
+
+  /** The same for making a plain folder private. */
+  requireConversion(feature: string, options: Abortable = {}): Promise<void> {
+    return this.#requireLevel(levels.conversion, feature, options)
+  }
+
+  /** The error UPGRADE_NEEDED if a member cannot read form 4. Scans repeat this, so absent members are left to the worker. */
+  async longNamesRefusal({ signal }: Abortable = {}): Promise<Error | undefined> {
+    const present = this.#unanswered().filter(({ peer }) => this.#deps.presence.seesPeer(peer))
+    await Promise.all(present.map((member) => this.#askPatiently(member, signal)))
+    const pending = this.#withoutForm4()
+    if (pending.length === 0) return undefined
+    return new PinsError('UPGRADE_NEEDED', upgradeText(`a name of more than ${limits.nameBytesMax} bytes`, pending))
+  }
+
+  /** Members that have said since their last start that they support form 3, but not form 4. */
+  knownWithoutForm4(): PeerId[] {
+    const unsure = new Set([...this.#unanswered(), ...this.#pendingMembers(levels.form3)].map(({ peer }) => peer))
+    return this.#withoutForm4().filter((peer) => !unsure.has(peer))
+  }
+
+  /** A storage machine reads no map. */
+  #withoutForm4(): PeerId[] {
+    const { rights, readableTable } = this.#deps
+    return this.#pendingMembers(levels.form4)
+      .map(({ peer }) => peer)
+      .filter((peer) => rights?.roleOf(peer) !== 'storage' && levelOf(readableTable?.get(prefix + peer)) < levels.form4)
+  }
+
+  /** Members that may have been upgraded since they were last asked. */
+  #unanswered(): Member[] {
+    return this.#pendingMembers(poolLevel).filter(({ peer, incarnation }) => this.#answered.get(peer) !== incarnation)
+  }
+
+  /** Members that are here and answer that they support groups, but not form 3. */
+  async withoutForm3({ signal }: Abortable = {}): Promise<PeerId[]> {
+    const { presence } = this.#deps
+    const present = this.#pendingMembers(levels.form3).filter(({ peer }) => presence.seesPeer(peer))
+    await Promise.all(present.map((member) => this.#ask(member, signal)))
+    return this.knownWithoutForm3().filter((peer) => presence.seesPeer(peer))
+  }
+
+  /** The same by what they said last, with those that are away. */
+  knownWithoutForm3(): PeerId[] {
+    const isBetween = (level: number): boolean => level >= levels.groups && level < levels.form3
+    const pending = this.#pendingMembers(levels.form3).map(({ peer }) => peer)
+    return pending.filter((peer) => isBetween(levelOf(this.#deps.table.get(prefix + peer))))
+  }
+
+  /** True unless every member is known to be of a release after 0.2.0. */
+  get mayLackForm3(): boolean {
+    return this.#pendingMembers(levels.form3).length > 0
+  }
+
+  async #requireLevel(level: number, feature: string, { signal }: Abortable): Promise<void> {
+    await Promise.all(this.#pendingMembers(level).map((member) => this.#askPatiently(member, signal)))
+    const pending = this.#pendingMembers(level)
+      .map(({ peer }) => peer)
+      .filter((peer) => levelOf(this.#deps.readableTable?.get(prefix + peer)) < level)
+    if (pending.length > 0) throw new PinsError('UPGRADE_NEEDED', upgradeText(feature, pending))
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { records, membership, table } = this.#deps
+    const due = new Map([...this.#pendingMembers(), ...this.#unanswered()].map((member) => [member.peer, member]))
+    await Promise.all(due.values().map((member) => this.#ask(member, signal)))
+    const key = prefix + membership.self
+    const isDue = levelOf(table.get(key)) < poolLevel && membership.member(membership.self) !== undefined
+    // A storage machine sees nobody who could keep a readable record.
+    const hasOwners = membership.view().members.some(({ capacity }) => capacity > 0)
+    if (isDue && hasOwners) {
+      const { siblings, context } = await abortable(records.get(key, { signal }), signal)
+      const level = Uint8Array.of(poolLevel)
+      if (!siblings.some(({ value }) => levelOf(value) >= poolLevel)) await records.put(key, level, { context, signal })
+      await table.write([{ put: key, value: level }])
+    }
+    const waits = { firstMs: groupTimes.upgradesFirstMs, mostMs: groupTimes.upgradesMostMs }
+    const isWaiting = this.pending().length > 0 || (isDue && !hasOwners)
+    return { next: 'later', delayMs: isWaiting ? backOffMs(++this.#attempts, waits) : waits.mostMs }
+  }
+
+  #pendingMembers(level = levels.groups): Member[] {
+    const { membership, table } = this.#deps
+    return membership
+      .members()
+      .filter(
+        ({ peer, state }) => state !== 'left' && peer !== membership.self && levelOf(table.get(prefix + peer)) < level,
+      )
+  }
+
+  /** A member that has only just appeared refuses requests until its handshake with this peer has ended. */
+  async #askPatiently(member: Member, signal: AbortSignal | undefined): Promise<void> {
+    const { presence, clock } = this.#deps
+    const untilMs = clock.monotonicMs() + groupTimes.handshakeMs
+    while (!(await this.#ask(member, signal)) && presence.seesPeer(member.peer) && clock.monotonicMs() < untilMs)
+      await sleep(clock, groupTimes.handshakeMs / 20, signal)
+  }
+
+  /** False if nothing was learned. */
+  async #ask({ peer, incarnation }: Member, signal: AbortSignal | undefined): Promise<boolean> {
+    const { peers, presence, records, table, clock } = this.#deps
+    const within = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T | undefined> =>
+      withDeadline(clock, groupTimes.probeMs, `asking for the release of ${peer}`, work, { signal }).catch(
+        () => undefined,
+      )
+    const answer = presence.seesPeer(peer)
+      ? await within((signal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal }))
+      : undefined
+    const record = answer ? undefined : await within((signal) => records.get(prefix + peer, { signal }))
+    const level = Math.max(answer?.level ?? 0, ...(record?.siblings ?? []).map(({ value }) => levelOf(value)))
+    signal?.throwIfAborted()
+    if (level > 0) {
+      this.#outdated.delete(peer)
+      if (level !== levelOf(table.get(prefix + peer)))
+        await table.write([{ put: prefix + peer, value: Uint8Array.of(level) }])
+    } else if (answer) this.#outdated.set(peer, incarnation)
+    if (answer) this.#answered.set(peer, incarnation)
+    return level > 0 || answer !== undefined
+  }
+}
+
+function levelOf(value: Uint8Array | undefined): number {
+  return value?.[0] ?? 0
+}
+
+export function upgradeText(feature: string, pending: readonly PeerId[]): string {
+  const { what, mend } = upgradeTrouble(feature, pending)
+  return `${what}: ${mend}`
+}
+
+export function upgradeTrouble(feature: string, pending: readonly PeerId[]): { what: string; mend: string } {
+  const mend = `upgrade and start ${pending.length === 1 ? 'it' : 'them'}, or run 'potluck forget' for a machine that is gone`
+  return { what: `${feature} needs a newer potluck on ${pending.join(', ')}`, mend }
+}

@@ -1,0 +1,212 @@
+// The changes of the records under a prefix, without gaps. Notifications come from this replica and from gossip, which can be lost.
+// Whenever one may have been missed, the prefix is listed again and compared with the versions that the reader has seen.
+// A slow reader gets only the latest version of each key.
+import { abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { Lru } from '../../base/lru.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import { limits } from '../../core/limits.ts'
+import { parseVersion } from './encoding.ts'
+import { RecordsError } from './errors.ts'
+import type { Records } from './records.ts'
+import { foundOf } from './results.ts'
+import type { Found, ListedVersions } from './types.ts'
+import { covers, emptySet, sameVersion } from './version.ts'
+import type { Gap } from './watchers.ts'
+
+export type ChangeSource = Pick<Records, 'get' | 'watch' | 'onGap' | 'listVersions'>
+
+/** The pause after a listing, as a multiple of its duration. In a busy cluster a gap is always `possible`. */
+const pauseFactors: Record<Gap, number> = { likely: 2, possible: 100 }
+
+/** True if the version `next` has a write that a reader of `known` has not seen. Pure. */
+export function isNewer(next: string, known: string | undefined): boolean {
+  if (known === undefined || next === known) return next !== known
+  const [a, b] = [parseVersion(next), parseVersion(known)]
+  return !sameVersion(a, b) && [...a.seen].some(([store, count]) => !covers(b.seen, { store, count }))
+}
+
+interface Seen {
+  version: string
+  hasValue: boolean
+  /** False for a version from before the watch began. */
+  isDelivered: boolean
+}
+
+export class Changes extends WakeableWorker {
+  readonly name = 'watching names'
+  readonly #clock: Clock
+  readonly #prefix: string
+  readonly #startedMs: number
+  readonly #unread = new Lru<string, Found>(limits.watchedBytes, weightOf)
+  readonly #seen = new Map<string, Seen>()
+  #source: ChangeSource | undefined
+  /** The first listing only records what was there, unless that is too late to tell. */
+  #isBaseline = true
+  #gap: Gap | undefined
+  #lastListing = { endedMs: 0, tookMs: 0 }
+  #onAdded = (): void => {}
+  #onTaken = (): void => {}
+
+  constructor(clock: Clock, prefix: string) {
+    super()
+    this.#clock = clock
+    this.#prefix = prefix
+    this.#startedMs = clock.nowMs()
+  }
+
+  status(): string {
+    return `${this.#unread.size} changes are unread`
+  }
+
+  /** Follows these records until the returned function is called. A peer gets new ones when it joins a cluster. */
+  attach(source: ChangeSource): () => void {
+    this.#source = source
+    const stopWatching = source.watch(this.#prefix, (found) => {
+      // The first listing may have taken this change for an old value.
+      const seen = this.#seen.get(found.key)
+      if (seen?.isDelivered === false) this.#seen.delete(found.key)
+      if (seen?.isDelivered === false && isNewer(seen.version, found.context)) this.#noteGap('likely')
+      else this.#offer(found)
+    })
+    const stopListening = source.onGap((gap) => this.#noteGap(gap))
+    this.#noteGap('likely')
+    return () => {
+      this.#source = undefined
+      this.#isBaseline = false
+      stopWatching()
+      stopListening()
+    }
+  }
+
+  /** The present values, in place of the first listing. Read them before the worker runs. */
+  async *present(signal: AbortSignal): AsyncGenerator<Found> {
+    this.#isBaseline = false
+    this.#gap = undefined
+    for await (const { entries, isComplete } of this.#pages(signal)) {
+      if (!isComplete) this.#gap ??= 'likely'
+      for (const listed of entries) {
+        // Under a strict policy, only a strict read tells a value from before the policy from a write that it excludes.
+        const found = listed.stale && this.#source ? await this.#source.get(listed.key, { signal }) : listed
+        const unread = this.#unread.get(found.key)
+        if (unread && !isNewer(unread.context, found.context)) this.#unread.delete(found.key)
+        this.#note(found, true)
+        if (found.winner) yield found
+      }
+    }
+  }
+
+  /** Waits for the next change. */
+  async take(signal: AbortSignal): Promise<Found> {
+    for (;;) {
+      const [found] = this.#unread.values()
+      if (found) {
+        this.#unread.delete(found.key)
+        this.#note(found, true)
+        this.#onTaken()
+        return found
+      }
+      const added = Promise.withResolvers<void>()
+      this.#onAdded = added.resolve
+      await abortable(added.promise, signal)
+    }
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { endedMs, tookMs } = this.#lastListing
+    const dueMs = this.#gap ? endedMs + tookMs * pauseFactors[this.#gap] : Number.POSITIVE_INFINITY
+    const delayMs = dueMs - this.#clock.monotonicMs()
+    if (delayMs > 0) return { next: 'later', delayMs }
+    this.#gap = undefined
+    try {
+      await this.#compare(signal)
+    } catch (error) {
+      this.#gap = 'likely'
+      throw error
+    } finally {
+      this.#isBaseline = false
+    }
+    return { next: 'now' }
+  }
+
+  async #compare(signal: AbortSignal): Promise<void> {
+    const unlisted = new Map(this.#seen)
+    let [hasAll, hasFailed] = [false, false]
+    for await (const { entries, isComplete, isWorthRepeating, next } of this.#pages(signal)) {
+      if (!isComplete) unlisted.clear()
+      hasFailed ||= isWorthRepeating
+      hasAll = next === undefined
+      for (const found of entries) {
+        unlisted.delete(found.key)
+        const isNotified = this.#seen.has(found.key) || this.#unread.get(found.key) !== undefined
+        if (this.#isBaseline && !isNotified && !this.#isRecent(found)) this.#note(found, false)
+        else if (found.stale) continue
+        else if (this.#isBaseline) this.#offer(found)
+        else await this.#offerInTurn(found, signal)
+      }
+    }
+    // Its tombstone has expired, or it belongs to a cluster that this peer has left.
+    for (const [key, seen] of hasAll ? unlisted : []) {
+      if (this.#seen.get(key) !== seen || this.#unread.get(key)) continue
+      this.#seen.delete(key)
+      if (seen.hasValue) await this.#offerInTurn(foundOf(key, emptySet), signal)
+    }
+    if (!hasFailed) return
+    // The time spent waiting for a silent member says nothing about the cost of a listing.
+    this.#lastListing.tookMs = 0
+    throw new RecordsError('QUORUM_UNAVAILABLE', 'a member did not list its names', { retryable: true })
+  }
+
+  async *#pages(signal: AbortSignal): AsyncGenerator<ListedVersions> {
+    const source = this.#source
+    let tookMs = 0
+    for (let after: string | undefined = ''; after !== undefined && source && source === this.#source; ) {
+      const askedMs = this.#clock.monotonicMs()
+      const page = await source.listVersions(this.#prefix, { after, signal })
+      const endedMs = this.#clock.monotonicMs()
+      tookMs += endedMs - askedMs
+      this.#lastListing = { endedMs, tookMs }
+      after = page.next
+      yield page
+    }
+  }
+
+  /** It was written during the first listing, and its notification may be lost. */
+  #isRecent({ siblings }: Found): boolean {
+    return siblings.some(({ atMs }) => atMs > this.#startedMs && atMs <= this.#clock.nowMs())
+  }
+
+  /** A listing goes at the reader's pace, or it would overflow the queue itself. */
+  async #offerInTurn(found: Found, signal: AbortSignal): Promise<void> {
+    const taken = Promise.withResolvers<void>()
+    this.#onTaken = taken.resolve
+    if (this.#offer(found)) await abortable(taken.promise, signal)
+  }
+
+  /** False if the reader has this version, or will get it. */
+  #offer(found: Found): boolean {
+    const { key, context } = found
+    if (!isNewer(context, this.#unread.get(key)?.context ?? this.#seen.get(key)?.version)) return false
+    for (const [dropped] of this.#unread.set(key, found)) {
+      if (this.#seen.get(dropped)?.isDelivered === false) this.#seen.delete(dropped)
+      this.#isBaseline = false
+      this.#noteGap('likely')
+    }
+    this.#onAdded()
+    return true
+  }
+
+  #note({ key, context, winner }: Found, isDelivered: boolean): void {
+    this.#seen.set(key, { version: context, hasValue: winner !== undefined, isDelivered })
+  }
+
+  #noteGap(gap: Gap): void {
+    if (this.#gap !== 'likely') this.#gap = gap
+    this.wake()
+  }
+}
+
+function weightOf({ siblings }: Found): number {
+  const bytes = siblings.reduce((sum, { value }) => sum + (value?.byteLength ?? 0), 1_024)
+  return Math.min(bytes, limits.watchedBytes)
+}

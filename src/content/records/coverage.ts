@@ -1,0 +1,145 @@
+// Which partitions this store has received in full. An owner that is still waiting for a partition cannot say that a key in it
+// does not exist. The store has caught up with a ring once every other member has handed over and has been compared with it.
+import { backOffMs } from '../../base/backoff.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import type { View } from '../../core/member.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Membership, Table } from '../../core/ports.ts'
+import { message, row } from '../../core/shapes.ts'
+import { ringOf, viewOf } from '../placement/ring.ts'
+import type { AntiEntropyWorker } from './anti-entropy.ts'
+import { invalid } from './errors.ts'
+import { strictTimes } from './limits.ts'
+import type { Peers } from './peers.ts'
+import { type Rings, ring } from './rings.ts'
+import { coverageRow } from './rows.ts'
+import { copies, voterId } from './strict/layout.ts'
+import type { LayoutStore } from './strict/layout-store.ts'
+import { recordOwners } from './strict/voting.ts'
+import { expect } from './sync.ts'
+
+const rows = message(row('coverage', { id: voterId, members: ring, copies }), { refuse: invalid })
+
+interface CoverageDeps {
+  membership: Membership
+  clusterTable: Table
+  rings: Rings
+  layouts: LayoutStore
+}
+
+export class Coverage {
+  readonly #deps: CoverageDeps
+  /** The last ring that this store caught up with. */
+  #base: { view: View; copies: number } | undefined
+
+  constructor(deps: CoverageDeps) {
+    this.#deps = deps
+    const bytes = deps.clusterTable.get(coverageRow)
+    const saved = bytes && rows.decode(bytes)
+    if (saved?.id === deps.layouts.id) this.#base = { ...saved, view: viewOf(saved.members) }
+  }
+
+  get isCurrent(): boolean {
+    const { rings } = this.#deps
+    return this.#base?.view.epoch === rings.epoch && this.#base.copies === rings.copies
+  }
+
+  has(partition: number): boolean {
+    const { rings, membership } = this.#deps
+    const base = this.#base
+    if (!base || !rings.isOwner(partition)) return false
+    if (this.isCurrent) return true
+    // A quorum of fewer owners need not include one that acknowledged a write.
+    if (ringOf(base.view).owners(partition, base.copies).length > rings.copies) return false
+    // A store that was alone knows nothing about the records of the members it has met since.
+    if (base.view.members.length === 1) return false
+    return [base.view, ...rings.earlier].every((view) =>
+      recordOwners(view, partition, base.copies).includes(membership.self),
+    )
+  }
+
+  async markCurrent(): Promise<void> {
+    const { membership, rings, layouts, clusterTable } = this.#deps
+    const base = { view: membership.view(), copies: rings.copies }
+    await clusterTable.write([
+      { put: coverageRow, value: rows.encode({ ...base, id: layouts.id, members: base.view.members }) },
+    ])
+    this.#base = base
+  }
+}
+
+/** Members that may hold records. One without capacity only does until it has handed over, so it is not waited for. */
+export function holdersOf(membership: Membership): PeerId[] {
+  return membership
+    .members()
+    .filter(({ state, capacity, liveness }) => state !== 'left' && (capacity > 0 || liveness === 'alive'))
+    .map(({ peer }) => peer)
+}
+
+type CatchUpDeps = CoverageDeps & { coverage: Coverage; peers: Peers; antiEntropy: AntiEntropyWorker; log: Log }
+
+export class CatchUpWorker extends WakeableWorker {
+  readonly name = 'catch-up'
+  readonly #deps: CatchUpDeps
+  #progress = { ring: '', compared: new Set<PeerId>(), heard: new Set<PeerId>(), attempts: 0 }
+
+  constructor(deps: CatchUpDeps) {
+    super()
+    this.#deps = deps
+  }
+
+  status(): string {
+    return this.#deps.coverage.isCurrent
+      ? 'has received all its partitions'
+      : 'waiting for partitions from other members'
+  }
+
+  /** True once it has the records of every member that is here. Unlike full coverage, this does not wait for absent ones. */
+  get hasHeardAll(): boolean {
+    const { membership, rings, coverage } = this.#deps
+    const { ring, heard } = this.#progress
+    const isOpen = (peer: PeerId): boolean =>
+      membership.member(peer)?.liveness !== 'dead' && !(ring === this.#ring && heard.has(peer))
+    return coverage.isCurrent || !rings.stays || !this.#sources.some(isOpen)
+  }
+
+  get #ring(): string {
+    return `${this.#deps.membership.view().epoch} ${this.#deps.rings.copies}`
+  }
+
+  get #sources(): PeerId[] {
+    const { membership } = this.#deps
+    const stores = (membership.member(membership.self)?.capacity ?? 0) > 0
+    return stores ? holdersOf(membership).filter((peer) => peer !== membership.self) : []
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { membership, rings, layouts, coverage, peers, antiEntropy, log } = this.#deps
+    if (coverage.isCurrent || layouts.hasMetNobody || !rings.stays)
+      return { next: 'later', delayMs: strictTimes.retry.mostMs }
+    if (this.#progress.ring !== this.#ring)
+      this.#progress = { ring: this.#ring, compared: new Set(), heard: new Set(), attempts: 0 }
+    const { ring, compared, heard } = this.#progress
+    const sources = this.#sources.filter((peer) => !compared.has(peer))
+    for (const peer of sources) {
+      if (membership.member(peer)?.liveness === 'dead') continue
+      try {
+        if (!heard.has(peer)) await antiEntropy.compareWith(peer, signal)
+        heard.add(peer)
+        if (!expect(await peers.ask(peer, { type: 'settled' }, { signal }), 'done').isDone) continue
+        // A member with a lower `copies` setting compares only some of the partitions that this one owns.
+        const theirs = expect(await peers.ask(peer, { type: 'hashes', ranges: [] }, { signal }), 'hashes').copies
+        if (theirs !== undefined && theirs < Math.min(rings.copies, rings.owners(0).length)) continue
+        await antiEntropy.compareWith(peer, signal)
+        compared.add(peer)
+      } catch (error) {
+        log.debug(`could not catch up with ${peer}: ${sentenceOf(error)}`)
+      }
+      if (signal.aborted || ring !== this.#ring) return { next: 'now' }
+    }
+    if (sources.every((peer) => compared.has(peer))) await coverage.markCurrent()
+    return { next: 'later', delayMs: backOffMs(++this.#progress.attempts, strictTimes.retry) }
+  }
+}

@@ -1,0 +1,195 @@
+// Records as bytes: a write that its author signed, the set of siblings that replicas store and exchange, and the version
+// that callers hold in their hands as text. All are canonical DAG-CBOR, so equal sets have equal bytes and equal hashes.
+
+import { sameBytes } from '../../base/bytes.ts'
+import { Lru } from '../../base/lru.ts'
+import { encodeCbor } from '../../core/cbor.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Signer } from '../../core/ports.ts'
+import { bytes, count, flat, list, message, nullable, type Shape, text, tuple, word } from '../../core/shapes.ts'
+import { invalid, RecordsError } from './errors.ts'
+import { pathBytesMax, signTogether } from './signatures.ts'
+import { compareDots, covers, type Dot, type SiblingSet, type Vector, type Version, type Write } from './version.ts'
+
+const signatureBytesMax = 128
+
+const keyText = text('key', limits.recordKeyBytesMax)
+/** Refuses a key that no honest peer sends. */
+export const key: Shape<string> = {
+  pack: (value) => value,
+  read(value, refuse) {
+    const found = keyText.read(value, refuse)
+    const fault = keyFault(found)
+    if (fault !== undefined) throw refuse(`a key that ${fault}`)
+    return found
+  },
+}
+export const peer = text<PeerId>('PeerId', 128)
+export const storeId = text('store id', 64)
+const writeId = text('write id', 64)
+
+const counts = flat('version', { store: storeId, count: count('count') }, limits.recordStoresMax)
+const vector: Shape<Vector> = {
+  pack(value) {
+    const packed: (string | number)[] = []
+    for (const store of [...value.keys()].sort()) packed.push(store, value.get(store)!)
+    return packed
+  },
+  read: (packed, refuse) => new Map(counts.read(packed, refuse).map(({ store, count }) => [store, count])),
+}
+
+const ids = list('list of writes', writeId, limits.recordSiblingsHeldMax)
+const writeIds: Shape<readonly string[]> = {
+  pack: ids.pack,
+  read: (packed, refuse) => ids.read(packed, refuse).toSorted(),
+}
+
+/** What is signed begins so: nothing else is taken for a write. */
+const domain = 'potluck record 1'
+const body = message(
+  tuple(
+    'write',
+    word('kind of write', [domain]),
+    key,
+    nullable(bytes('value', limits.recordValueBytesMax)),
+    peer,
+    writeId,
+    vector,
+    writeIds,
+    count('time'),
+  ),
+  { refuse: invalid },
+)
+
+/** A write with its signature, and the hashes that lead from it to what was signed. */
+const signedWrite = message(
+  tuple(
+    'write',
+    bytes('write', limits.recordBodyBytesMax),
+    bytes('signature', signatureBytesMax),
+    bytes('signature', pathBytesMax),
+  ),
+  { refuse: invalid },
+)
+export const decodeSignedWrite = signedWrite.decode
+
+/** What an author says. */
+export type WriteParts = Omit<Write, 'author' | 'bytes'>
+
+/** Signs writes, at most `limits.recordsSignedTogether`, with one signature: key, value, causal context and id of each. */
+export function signWrites(signer: Signer, several: readonly WriteParts[]): Write[] {
+  const author = signer.self
+  const bodies = several.map(({ key, value, id, context, atMs }) =>
+    body.encode([domain, key, value ?? null, author, id, context.seen, context.writes, atMs]),
+  )
+  const signed = signTogether(signer, bodies)
+  return several.map((parts, index) => {
+    const { signature, path } = signed[index]!
+    return { ...parts, author, bytes: signedWrite.encode([bodies[index]!, signature, path]) }
+  })
+}
+
+/** A write as it was signed; the signature is not checked here. Throws RECORD_INVALID. */
+export function decodeWrite(bytes: Uint8Array): Write {
+  const [signed] = decodeSignedWrite(bytes)
+  const [, key, value, author, id, seen, writes, atMs] = body.decode(signed)
+  return { key, value: value ?? undefined, author, id, context: { seen, writes }, atMs, bytes }
+}
+
+const listOfDots = flat('list of dots', { store: storeId, count: count('count') }, limits.recordDotsMax)
+const dots: Shape<readonly Dot[]> = {
+  pack: listOfDots.pack,
+  read(packed, refuse) {
+    const found = listOfDots.read(packed, refuse)
+    // In one order only: equal records must have equal bytes.
+    const isSorted = found.every((dot, index) => index === 0 || compareDots(found[index - 1]!, dot) < 0)
+    if (found.length === 0 || !isSorted) throw refuse('a bad list of dots')
+    return found
+  },
+}
+
+const dotsAndWrite = tuple<readonly [readonly Dot[], Uint8Array]>(
+  'sibling',
+  dots,
+  bytes('write', limits.recordBodyBytesMax + 2 * signatureBytesMax + pathBytesMax),
+)
+
+const siblingSet = message(
+  tuple(
+    'record',
+    vector,
+    list('list of siblings', dotsAndWrite, limits.recordSiblingsHeldMax),
+    flat('list of past writes', { rank: count('rank'), id: writeId }, limits.recordPastIdsMax),
+  ),
+  { refuse: invalid },
+)
+
+/** Throws RECORD_INVALID for one that nobody could read or send: what members tell, taken together, may be too much. */
+export function encodeSet(set: SiblingSet): Uint8Array {
+  requireConsistent(set.siblings[0]?.write.key, set)
+  // Each write was checked when it was signed or decoded.
+  const bytes = siblingSet.encode([set.seen, set.siblings.map(({ dots, write }) => [dots, write.bytes]), set.past])
+  if (bytes.byteLength > limits.recordSetBytesMax) throw invalid('more than one record can hold')
+  if (set.siblings[0]) remember(set.siblings[0].write.key, bytes, set)
+  return bytes
+}
+
+/** A set of siblings of `key`; signatures are not checked here. Throws RECORD_INVALID. */
+export function decodeSet(key: string, bytes: Uint8Array): SiblingSet {
+  const known = lately.get(key)?.find((one) => sameBytes(one.bytes, bytes))
+  if (known) return known.set
+  const [seen, siblings, past] = siblingSet.decode(bytes)
+  const set = { seen, siblings: siblings.map(([dots, write]) => ({ dots, write: decodeWrite(write) })), past }
+  requireConsistent(key, set)
+  remember(key, bytes, set)
+  return set
+}
+
+function requireConsistent(key: string | undefined, { seen, siblings }: SiblingSet): void {
+  for (const { dots, write } of siblings) {
+    if (write.key !== key) throw invalid('a write of another key')
+    if (!dots.every((dot) => covers(seen, dot))) throw invalid('a record that has not seen its own dots')
+  }
+}
+
+/** The last two values of a key: a write meets the old and the new bytes in several places, and decoding costs most of it. */
+const lately = new Lru<string, { bytes: Uint8Array; set: SiblingSet }[]>(limits.recordSetsRemembered)
+
+function remember(key: string, bytes: Uint8Array, set: SiblingSet): void {
+  if (bytes.byteLength > limits.recordSetRememberedBytes) return
+  const before = lately.get(key)?.find((one) => !sameBytes(one.bytes, bytes))
+  lately.set(key, before ? [{ bytes, set }, before] : [{ bytes, set }])
+}
+
+const versionShape = tuple<readonly [Vector, readonly string[]]>('version', vector, writeIds)
+const version = message(versionShape, { refuse: invalid })
+
+/** A version as text, for callers. It is checked when it comes back: a read must succeed even if the owners' answers exceed the limits together. */
+export function versionText({ seen, writes }: Version): string {
+  return seen.size === 0 ? 'none' : Buffer.from(encodeCbor(versionShape.pack([seen, writes]))).toString('base64url')
+}
+
+/** Throws VERSION_INVALID. */
+export function parseVersion(text: string): Version {
+  if (text === 'none') return { seen: new Map(), writes: [] }
+  try {
+    const [seen, writes] = version.decode(Buffer.from(text, 'base64url'))
+    if (seen.size > 0) return { seen, writes }
+  } catch {
+    // What it was instead of a version is of no use to anybody.
+  }
+  throw new RecordsError(
+    'VERSION_INVALID',
+    `'${text.slice(0, 80)}' is not a version; take the one that a read has shown`,
+  )
+}
+
+/** What is wrong with a key; undefined if nothing is. */
+export function keyFault(key: string): string | undefined {
+  if (key === '') return 'is empty'
+  if (Buffer.byteLength(key) > limits.recordKeyBytesMax) return `has more than ${limits.recordKeyBytesMax} bytes`
+  // The table's keys are text and end with the record's: a zero or half of a surrogate pair would not come back the same.
+  if (/\p{Cc}/u.test(key)) return 'has control characters'
+  return key.isWellFormed() ? undefined : 'is not well-formed text'
+}

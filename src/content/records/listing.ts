@@ -1,0 +1,151 @@
+// Listing keys by prefix. Every member that holds partitions knows its own part; their pages are merged, and the answer ends
+// where the first of them ended, so that nothing is skipped. What could not be asked is said.
+import type { Abortable } from '../../base/abort.ts'
+import { compareByCodePoint } from '../../base/code-points.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Membership } from '../../core/ports.ts'
+import { decodeSet, decodeWrite } from './encoding.ts'
+import { invalid } from './errors.ts'
+import { shownPast } from './history.ts'
+import type { Carried, Request } from './messages.ts'
+import type { Peers } from './peers.ts'
+import type { Replica } from './replica.ts'
+import { foundOf } from './results.ts'
+import type { Rules } from './rules.ts'
+import { expect } from './sync.ts'
+import type { Listed, ListOptions, PastWrite, RecordCopy } from './types.ts'
+import type { Verifier } from './verifier.ts'
+import type { SiblingSet, Write } from './version.ts'
+
+export interface ListingDeps {
+  membership: Membership
+  replica: Replica
+  peers: Peers
+  verifier: Verifier
+  rules: Rules
+  log: Log
+}
+
+interface Page {
+  peer: PeerId
+  records: readonly (readonly [key: string, set: SiblingSet])[]
+  more: boolean
+}
+
+/** Removed keys are included, without a winner. Those for which `isHidden` holds are marked as stale. */
+export async function listRecords(
+  deps: ListingDeps,
+  prefix: string,
+  options: ListOptions,
+  isHidden?: (key: string, set: SiblingSet) => boolean,
+): Promise<Listed> {
+  const { after = '', limit = limits.recordsListed, signal } = options
+  const most = Math.min(Math.max(1, limit), limits.recordsListed)
+  const request: Request = { type: 'list', prefix, after, limit: most }
+  const { pages, unreached } = await askAll(deps, async (peer) => {
+    const page = expect(await deps.peers.ask(peer, request, { signal }), 'records')
+    return { ...checkedPage(deps, page, { prefix, after }), peer }
+  })
+  const ends = pages.flatMap(({ records, more }) => (more ? [records.at(-1)?.[0] ?? after] : []))
+  const end = ends.sort(compareByCodePoint)[0]
+  const sets = new Map<string, SiblingSet>()
+  for (const [key, set] of pages.flatMap((page: Page) => page.records)) {
+    if (end !== undefined && compareByCodePoint(key, end) > 0) continue
+    const other = sets.get(key)
+    sets.set(key, other ? deps.rules.merge(other, set) : set)
+  }
+  const keys = [...sets.keys()].sort(compareByCodePoint)
+  const shown = keys.slice(0, most)
+  const next = shown.length < keys.length ? shown.at(-1) : end
+  const entries = shown.map((key) => ({
+    ...foundOf(key, sets.get(key)!),
+    ...(isHidden?.(key, sets.get(key)!) && { stale: true }),
+  }))
+  return { entries, next, unreached, ...(options.withCopies && { copies: copiesIn(pages, sets) }) }
+}
+
+function copiesIn(pages: readonly Page[], merged: ReadonlyMap<string, SiblingSet>): Map<string, RecordCopy[]> {
+  const copies = new Map(Array.from(merged.keys(), (key): [string, RecordCopy[]] => [key, []]))
+  for (const { peer, records } of pages)
+    for (const [key, { siblings }] of records) {
+      const writes = new Set(siblings.map(({ write }) => write.id))
+      const isCurrent = merged.get(key)?.siblings.every(({ write }) => writes.has(write.id)) === true
+      copies.get(key)?.push({ peer, isCurrent })
+    }
+  return copies
+}
+
+export async function historyOf(
+  deps: ListingDeps,
+  key: string,
+  owners: readonly PeerId[],
+  { signal }: Abortable,
+): Promise<PastWrite[]> {
+  const writes = new Map<string, Write>()
+  const note = (write: Write) => {
+    if (write.key === key) writes.set(write.id, write)
+  }
+  for (const write of deps.replica.past(key)) note(write)
+  const asked = owners.filter((peer) => peer !== deps.membership.self)
+  await Promise.all(
+    asked.map(async (peer) => {
+      try {
+        const answer = expect(await deps.peers.ask(peer, { type: 'past', key }, { signal }), 'past')
+        for (const bytes of answer.writes) {
+          const write = decodeWrite(bytes)
+          deps.verifier.check(write)
+          note(write)
+        }
+      } catch (error) {
+        signal?.throwIfAborted()
+        deps.log.debug(`${peer} did not tell the history of '${key}': ${sentenceOf(error)}`)
+      }
+    }),
+  )
+  const past = [...writes.values()].sort((a, b) => b.atMs - a.atMs || (a.id < b.id ? 1 : -1))
+  return past.map(shownPast)
+}
+
+/** Throws RECORD_INVALID: who answers with rubbish, or with what was not asked for, has not answered. */
+function checkedPage(
+  deps: ListingDeps,
+  { records, more }: { records: readonly Carried[]; more: boolean },
+  { prefix, after }: { prefix: string; after: string },
+): Omit<Page, 'peer'> {
+  const isAsked = ([key]: Carried) => key.startsWith(prefix) && compareByCodePoint(key, after) > 0
+  // A page without an end would be asked for again and again.
+  if (!records.every(isAsked) || (more && records.length === 0)) throw invalid('a page that nobody has asked for')
+  return { records: records.map(([key, bytes]) => [key, checkedSet(deps, key, bytes)]), more }
+}
+
+function checkedSet({ verifier, replica }: ListingDeps, key: string, bytes: Uint8Array): SiblingSet {
+  const set = decodeSet(key, bytes)
+  const known = replica.bytesOf(key)
+  if (!known || !Buffer.from(known).equals(bytes)) for (const { write } of set.siblings) verifier.check(write)
+  return set
+}
+
+async function askAll(
+  { membership, log }: ListingDeps,
+  ask: (peer: PeerId) => Promise<Page>,
+): Promise<{ pages: Page[]; unreached: PeerId[] }> {
+  const pages: Page[] = []
+  const unreached: PeerId[] = []
+  const holders = membership.members().filter(({ state, capacity }) => state !== 'left' && capacity > 0)
+  const asked = new Set([membership.self, ...holders.map(({ peer }) => peer)])
+  await Promise.all(
+    [...asked].map(async (peer) => {
+      try {
+        if (membership.member(peer)?.liveness === 'dead') throw new Error('it is away')
+        pages.push(await ask(peer))
+      } catch (error) {
+        unreached.push(peer)
+        log.debug(`${peer} did not list its records: ${sentenceOf(error)}`)
+      }
+    }),
+  )
+  return { pages, unreached: unreached.sort() }
+}

@@ -1,0 +1,232 @@
+// Names for people: a name is a key, its value is text, most often a CID. Values written at the same time by peers that did
+// not see each other are all kept and all shown, the same one first at everybody, until somebody chooses. This file says
+// what a name may look like and how records are told to people; keeping them is the records' affair.
+import type { NameInfo, NamePolicy, PastValue } from '../../api/names.ts'
+import type { Abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import { Scope } from '../../base/scope.ts'
+import { runWorkers } from '../../base/worker.ts'
+import { limits } from '../../core/limits.ts'
+import { type ChangeSource, Changes } from './changes.ts'
+import { keyFault } from './encoding.ts'
+import { RecordsError } from './errors.ts'
+import type { Records } from './records.ts'
+import type {
+  Found,
+  GetOptions,
+  Level,
+  PutOptions,
+  PutResult,
+  RemoveOptions,
+  ShownSibling,
+  StaleOptions,
+} from './types.ts'
+
+export interface SetOptions extends PutOptions {
+  /** Write only if there is a conflict, in place of all its values. */
+  merge?: boolean
+}
+
+const prefix = 'name/'
+
+export class Names {
+  readonly #records: Records
+
+  constructor(deps: { records: Records }) {
+    this.#records = deps.records
+  }
+
+  /** Throws KEY_INVALID and what `Records.get` throws. A name without a value is no error here: its value is null. */
+  async get(name: string, options: GetOptions = {}): Promise<NameInfo> {
+    return infoOf(await this.#records.get(keyOf(name), options))
+  }
+
+  /** Throws KEY_INVALID, NO_CONFLICT and what `Records.put` throws. */
+  async set(name: string, value: string, { merge = false, ...options }: SetOptions = {}): Promise<NameInfo> {
+    const key = keyOf(name)
+    if (!merge) return written(await this.#records.put(key, Buffer.from(value), options))
+    const { siblings, context } = await this.#records.get(key, readBefore(options))
+    if (siblings.length < 2)
+      throw new RecordsError('NO_CONFLICT', `${shown(name)} has no conflict to merge; set it without --merge`)
+    return written(await this.#records.put(key, Buffer.from(value), { ...options, context }))
+  }
+
+  /** Throws KEY_INVALID, NAME_NOT_FOUND and what `Records.remove` throws. */
+  async remove(name: string, options: RemoveOptions = {}): Promise<NameInfo> {
+    const reading = readBefore(options)
+    const present = await this.#records.get(keyOf(name), reading)
+    // A minority cannot tell that the name is absent; the strict write reports that.
+    if (!present.winner && !(reading.strict && present.stale)) throw notFound(name)
+    return written(await this.#records.remove(keyOf(name), { ...options, mustExist: true }))
+  }
+
+  /** Sets the policy of all names that begin with `start`. Throws KEY_INVALID, MEMBERS_OUTDATED, QUORUM_UNAVAILABLE. */
+  async policy(
+    start: string,
+    policy: NamePolicy['policy'],
+    options: Abortable = {},
+  ): Promise<NamePolicy & { unreached: string[] }> {
+    if (!isName(start) && !isName(`${start}x`))
+      throw new RecordsError('KEY_INVALID', `no name can begin with ${shown(start)}`)
+    const normalized = start.normalize('NFC')
+    const unreached = await this.#records.setPolicy(prefix + normalized, policy === 'strict', options)
+    return { prefix: normalized, policy, unreached }
+  }
+
+  async *policies(): AsyncGenerator<NamePolicy> {
+    for (const each of this.#records.policies())
+      yield { prefix: each.prefix.slice(prefix.length), policy: each.isStrict ? 'strict' : 'available' }
+  }
+
+  /** Names that begin with the prefix, in order. */
+  async *list(start: string, { r, signal }: StaleOptions = {}): AsyncGenerator<NameInfo> {
+    let after: string | undefined
+    do {
+      const page = await this.#records.list(prefix + start, { r, signal, ...(after !== undefined && { after }) })
+      for (const found of page.entries) yield listed(found)
+      after = page.next
+    } while (after !== undefined)
+  }
+
+  /** The value in this member's replica, which may be outdated or absent. */
+  peek(name: string): NameInfo {
+    return listed(this.#records.peek(keyOf(name)))
+  }
+
+  /** Replaced values, newest first: as many as the replicas keep. */
+  async *history(name: string, options: StaleOptions = {}): AsyncGenerator<PastValue> {
+    for (const { value, author, atMs } of await this.#records.history(keyOf(name), options))
+      yield { name, value: value ? textOf(value) : null, author, at: timeOf(atMs) }
+  }
+}
+
+interface WatchDeps {
+  clock: Clock
+  log: Log
+  /** Attaches to the peer's records, now and after each join, until the returned function is called. */
+  follow(attach: (records: ChangeSource) => () => void): () => void
+}
+
+/** The changes of names that begin with `start`, from the first call of `next` on. Throws KEY_INVALID. */
+export async function* watchNames(
+  { clock, log, follow }: WatchDeps,
+  start: string,
+  { initial, signal }: { initial: boolean | undefined; signal: AbortSignal },
+): AsyncGenerator<NameInfo> {
+  const keys = prefix + start.normalize('NFC')
+  if (keyFault(keys) !== undefined) throw new RecordsError('KEY_INVALID', `no name can begin with ${shown(start)}`)
+  await using scope = new Scope()
+  const changes = new Changes(clock, keys)
+  scope.defer(follow((records) => changes.attach(records)))
+  if (initial) for await (const found of changes.present(signal)) yield listed(found)
+  runWorkers(scope, { clock, log }, [changes])
+  for (;;) yield listed(await changes.take(signal))
+}
+
+/** Throws NAME_NOT_FOUND for a name without a value. */
+export function requireValue({ value, name }: Pick<NameInfo, 'value' | 'name'>): string {
+  if (value === null) throw notFound(name)
+  return value
+}
+
+/** True for what can be a name; `CID/a/b` and paths of a file system cannot. */
+export function isName(name: string): boolean {
+  try {
+    requireName(name)
+    return true
+  } catch {
+    return false
+  }
+}
+
+/** Throws KEY_INVALID with what is wrong. */
+export function requireName(name: string): void {
+  keyOf(name)
+}
+
+/** A read that precedes a write is as strict as the write. */
+function readBefore({ strict = false, ifVersion, signal }: RemoveOptions): GetOptions {
+  return { strict: strict || ifVersion !== undefined, signal }
+}
+
+function keyOf(name: string): string {
+  const parts = name.split('/')
+  const wrong =
+    name === ''
+      ? 'it is empty'
+      : Buffer.byteLength(name) > limits.nameKeyBytesMax
+        ? `it has more than ${limits.nameKeyBytesMax} bytes`
+        : steering.test(name) || !name.isWellFormed()
+          ? 'it has control characters'
+          : parts.some((part) => part === '.' || part === '..')
+            ? "it has '.' or '..' in it"
+            : parts.includes('')
+              ? "it begins or ends with '/', or has two in a row"
+              : undefined
+  if (wrong) throw new RecordsError('KEY_INVALID', `${shown(name)} cannot be a name: ${wrong}`)
+  // The same letters may be written in two ways, and people cannot see which.
+  return prefix + name.normalize('NFC')
+}
+
+const steering = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u
+
+function shown(name: string): string {
+  return JSON.stringify(name.length > 80 ? `${name.slice(0, 80)}…` : name)
+}
+
+function notFound(name: string): RecordsError {
+  return new RecordsError('NAME_NOT_FOUND', `there is no name ${shown(name)}; 'potluck name ls' shows all`)
+}
+
+function infoOf(found: Found & { acks: number; wanted: number; older?: string[] | undefined }): NameInfo {
+  const { key, siblings, winner, context, acks, wanted, stale, older } = found
+  const others = siblings.filter((sibling) => sibling !== winner && sibling.writeId !== winner?.writeId)
+  return {
+    name: key.slice(prefix.length),
+    value: winner ? shownValue(winner) : null,
+    version: context,
+    // Removals at the same time are a conflict only with a value.
+    conflicts: winner ? others.map(shownValue) : [],
+    acks,
+    wanted,
+    ...(stale && { stale }),
+    ...(older && { olderMembers: older }),
+  }
+}
+
+function listed(found: Found): NameInfo {
+  return infoOf({ ...found, acks: 0, wanted: 0 })
+}
+
+function written({ key, version, siblings, acks, wanted, older }: PutResult): NameInfo {
+  const winner = siblings.find(({ value }) => value !== undefined)
+  return infoOf({ key, siblings, winner, context: version, acks, wanted, older })
+}
+
+function shownValue({ value }: ShownSibling): string | null {
+  return value ? textOf(value) : null
+}
+
+function textOf(value: Uint8Array): string {
+  return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString()
+}
+
+function timeOf(atMs: number): string {
+  const date = new Date(atMs)
+  return Number.isNaN(date.getTime()) ? 'unknown' : date.toISOString()
+}
+
+/** `one`, `quorum`, `all` or a number, as people write it. Throws LEVEL_INVALID. */
+export function parseLevel(text: string): Level {
+  if (text === 'one' || text === 'quorum' || text === 'all') return text
+  const count = /^\d{1,3}$/.test(text) ? Number(text) : 0
+  if (count < 1) throw new RecordsError('LEVEL_INVALID', `'${text}' is not one, quorum, all or a number of peers`)
+  return count
+}
+
+/** Throws LEVEL_INVALID. */
+export function parsePolicy(text: string): NamePolicy['policy'] {
+  if (text === 'strict' || text === 'available') return text
+  throw new RecordsError('LEVEL_INVALID', `'${text}' is not a policy; choose strict or available`)
+}

@@ -1,0 +1,97 @@
+// Asking other members. A request is encoded once, however many it goes to; a member that sees another ring is brought to
+// agree first. When it is this peer that was behind, RING_CHANGED is thrown: whoever asked must plan anew.
+
+import type { Abortable } from '../../base/abort.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Calls, Membership } from '../../core/ports.ts'
+import { RecordsError, type RecordsErrorCode } from './errors.ts'
+import { type Answer, answers, isLayoutRequest, type Request, requests } from './messages.ts'
+import type { Rings } from './rings.ts'
+import { stampOf } from './strict/layout.ts'
+import { type LayoutStore, layoutChanged } from './strict/layout-store.ts'
+
+export interface PeersDeps {
+  membership: Membership
+  rings: Rings
+  layouts: LayoutStore
+  calls: Calls
+  /** Answers a request of this peer to itself. */
+  local: (request: Request) => Promise<Answer>
+}
+
+type AskOptions = Abortable & { timeoutMs?: number }
+
+/** Sorts above every stamp, so the receiver does not answer with its layout. */
+const anyLayout = '~'
+
+export class Peers {
+  readonly #deps: PeersDeps
+  readonly #encoded = new WeakMap<Request, { epoch: string; stamp: string; bytes: Uint8Array }>()
+
+  constructor(deps: PeersDeps) {
+    this.#deps = deps
+  }
+
+  /** Throws RING_CHANGED, what the other refused, and what calls throw. */
+  async ask(peer: PeerId, request: Request, options: AskOptions = {}): Promise<Answer> {
+    const { membership, layouts, local } = this.#deps
+    if (peer === membership.self) return await local(request)
+    const answer = await this.#call(peer, request, layouts.stamp, options)
+    if (answer.type !== 'layout') return answer
+    // A full disk must not keep this peer from plain reads.
+    if (answer.layout)
+      await layouts.adopt(answer.layout).catch((error: unknown) => {
+        if (isLayoutRequest(request)) throw error
+      })
+    if ('stamp' in request) {
+      const layout = layouts.require(request.stamp)
+      if (stampOf(answer.layout) < request.stamp) await this.#call(peer, { type: 'adopt', layout }, anyLayout, options)
+    }
+    const second = await this.#call(peer, request, anyLayout, options)
+    if (second.type !== 'layout') return second
+    if (second.layout) await layouts.adopt(second.layout)
+    throw layoutChanged()
+  }
+
+  async #call(peer: PeerId, request: Request, stamp: string, options: AskOptions): Promise<Answer> {
+    const { membership, rings, layouts, calls } = this.#deps
+    const { epoch, copies } = rings
+    const answer = answers.decode(await calls.call(peer, this.#bytesOf(request, epoch, stamp), options))
+    if (isLayoutRequest(request)) layouts.noteRelease(peer, answer.type === 'refused' && !answer.hasLayouts)
+    if (answer.type !== 'epoch') return accepted(answer)
+    membership.learn([...answer.claims])
+    await rings.update()
+    if (rings.epoch !== epoch) throw ringChanged()
+    // The other is behind: it learns what is known here together with the request.
+    const bytes = requests.encode({ epoch, claims: membership.claims(), request, stamp, copies })
+    const second = accepted(answers.decode(await calls.call(peer, bytes, options)))
+    if (second.type === 'epoch') throw ringChanged()
+    return second
+  }
+
+  #bytesOf(request: Request, epoch: string, stamp: string): Uint8Array {
+    const known = this.#encoded.get(request)
+    if (known?.epoch === epoch && known.stamp === stamp) return known.bytes
+    const bytes = requests.encode({ epoch, claims: [], request, stamp, copies: this.#deps.rings.copies })
+    this.#encoded.set(request, { epoch, stamp, bytes })
+    return bytes
+  }
+}
+
+/** The sets of a `kept` answer or the set of a `record` one; anything else is not an answer to what was asked. */
+export function setsOf(answer: Answer): readonly Uint8Array[] {
+  if (answer.type === 'record') return answer.set ? [answer.set] : []
+  return answer.type === 'kept' ? answer.news.filter((set) => set !== null) : []
+}
+
+const refusals = new Set<string>(['TOO_MANY_SIBLINGS', 'NOT_MEMBER'])
+
+function accepted(answer: Answer): Answer {
+  if (answer.type !== 'refused') return answer
+  const code = refusals.has(answer.code) ? (answer.code as RecordsErrorCode) : 'RECORD_INVALID'
+  throw new RecordsError(code, answer.sentence)
+}
+
+function ringChanged(): RecordsError {
+  return new RecordsError('RING_CHANGED', 'members join or leave at this moment; try again', { retryable: true })
+}

@@ -1,0 +1,102 @@
+// Whom a read or write of one key asks, and how many answers it needs from which owners.
+import { partitionOf } from '../../core/keyspace.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Membership } from '../../core/ports.ts'
+import { ringOf } from '../placement/ring.ts'
+import { RecordsError } from './errors.ts'
+import { type Group, majorityOf, needOf, type Plan } from './quorum.ts'
+import type { Rings } from './rings.ts'
+import { ownersOf } from './strict/layout.ts'
+import type { LayoutStore } from './strict/layout-store.ts'
+import { electorateOf, hasNonVoters } from './strict/voting.ts'
+import type { Level } from './types.ts'
+
+export interface PlanDeps {
+  membership: Membership
+  rings: Rings
+  layouts: LayoutStore
+}
+
+export interface Asked {
+  /** Undefined: as much as can be had. */
+  level: Level | undefined
+  isStrict: boolean
+  /** Replaces the level where some members have no vote: a majority of the key's voters, or every owner that is awake. */
+  among?: 'voters' | 'awake'
+  signal?: AbortSignal | undefined
+}
+
+export function planOf(
+  deps: PlanDeps,
+  key: string,
+  { level, isStrict, among }: Asked,
+  { asksAll }: { asksAll: boolean },
+): Plan {
+  const { membership, rings } = deps
+  const partition = partitionOf(key)
+  const groups = rings.groups(partition)
+  const livenessOf = (peer: PeerId) =>
+    peer === membership.self ? 'alive' : (membership.member(peer)?.liveness ?? 'dead')
+  const need = (owners: number) => {
+    const wanted = needOf(level ?? 'quorum', owners)
+    if (wanted === undefined) throw tooFewOwners(level as Level, owners)
+    return isStrict ? Math.max(wanted, needOf('quorum', owners)!) : wanted
+  }
+  const [present = [], ...earlier] = groups
+  if (present.length === 0) throw tooFewOwners(level ?? 'quorum', 0)
+  const standIns = rings.standIns(partition).filter((peer) => livenessOf(peer) === 'alive')
+  // The last resort is this peer itself, whatever it holds otherwise; but who leaves takes nothing with it.
+  const isLone = !present.includes(membership.self) && !standIns.includes(membership.self) && rings.stays
+  const narrowed =
+    among && hasNonVoters(rings.view)
+      ? groupsAmong(among, present, votersOfKey(deps, partition), livenessOf)
+      : undefined
+  return {
+    groups: narrowed ?? [
+      { owners: present, need: need(present.length) },
+      ...earlier.map((owners) => ({ owners, need: level === 'one' ? 1 : needOf('quorum', owners.length)! })),
+    ],
+    standIns: isStrict || narrowed ? [] : isLone && asksAll ? [...standIns, membership.self] : standIns,
+    asksAll,
+    isPatient: isStrict || level !== undefined,
+    livenessOf,
+  }
+}
+
+/** By the layout, which may still include members that have since said that they sleep. */
+function votersOfKey({ layouts, rings }: PlanDeps, partition: number): readonly PeerId[] {
+  const layout = layouts.current
+  return layout ? ownersOf(layout.voters, partition) : ringOf(electorateOf(rings.view)).owners(partition, rings.copies)
+}
+
+/** The first group is all owners, so that a write goes to each of them. */
+function groupsAmong(
+  among: NonNullable<Asked['among']>,
+  owners: readonly PeerId[],
+  voters: readonly PeerId[],
+  livenessOf: Plan['livenessOf'],
+): Group[] | undefined {
+  if (among === 'awake')
+    return [{ owners, need: Math.max(1, owners.filter((peer) => livenessOf(peer) === 'alive').length) }]
+  const storing = voters.filter((peer) => owners.includes(peer))
+  if (storing.length === 0) return undefined
+  const need = Math.max(1, majorityOf(voters.length) - (voters.length - storing.length))
+  return [
+    { owners, need },
+    { owners: storing, need },
+  ]
+}
+
+export function tooFewOwners(level: Level, owners: number): RecordsError {
+  if (owners === 0)
+    return new RecordsError(
+      'QUORUM_UNAVAILABLE',
+      "no member offers any space, so nothing can be stored: add a machine with 'potluck invite', or run 'potluck config capacity 10GB' on a member",
+    )
+  const members = owners === 1 ? 'one member' : `${owners} members`
+  const choices = owners === 1 ? 'choose one' : `choose one, quorum, all, or a number up to ${owners}`
+  return new RecordsError(
+    'QUORUM_UNAVAILABLE',
+    `${level} copies were asked for, and each name is kept by ${members} here; ${choices}`,
+  )
+}

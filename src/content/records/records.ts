@@ -1,0 +1,440 @@
+// Records: keys with versioned values, kept by as many owners as the cluster's copies say, readable and writable through
+// any member. This file puts the parts together and is the only one that others open.
+
+import { type Abortable, abortable } from '../../base/abort.ts'
+import { copyOf } from '../../base/bytes.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { Scope } from '../../base/scope.ts'
+import type { Worker } from '../../base/worker.ts'
+import { partitionOf } from '../../core/keyspace.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { Acceptor } from './acceptor.ts'
+import { AntiEntropyWorker } from './anti-entropy.ts'
+import { BatchSigner } from './batch-signer.ts'
+import { BatchedPuts } from './batched-puts.ts'
+import { type Asked, Coordinator, type Outcome } from './coordinator.ts'
+import { CatchUpWorker, Coverage } from './coverage.ts'
+import { Dots } from './dots.ts'
+import { decodeSet, keyFault, parseVersion } from './encoding.ts'
+import { RecordsError } from './errors.ts'
+import { Followers } from './followers.ts'
+import { Gossip, type News } from './gossip.ts'
+import { GroupCommitTable } from './group-commit.ts'
+import { HandOffWorker } from './hand-off.ts'
+import { HintDelivery } from './hint-delivery.ts'
+import { historyOf, listRecords } from './listing.ts'
+import { Peers } from './peers.ts'
+import { Ticker } from './quorum-call.ts'
+import { Readiness } from './readiness.ts'
+import { Replica } from './replica.ts'
+import { contextOf, foundOf, shownSiblings } from './results.ts'
+import { Rings } from './rings.ts'
+import { realRules } from './rules.ts'
+import { act, answerCalls, issueHere, type ServeDeps } from './serve.ts'
+import { isStrictStore, type WriteRequest } from './strict/change.ts'
+import { LayoutStore } from './strict/layout-store.ts'
+import { LayoutWorker } from './strict/layout-worker.ts'
+import { isUnavailable, StrictOperations } from './strict/operations.ts'
+import { Reconfigurer } from './strict/reconfigure.ts'
+import { Registers } from './strict/registers.ts'
+import { Transfer } from './strict/transfer.ts'
+import { votesOf } from './strict/votes.ts'
+import { MachineLabels } from './strict/voting.ts'
+import { TombstoneCollector } from './tombstones.ts'
+import type {
+  Found,
+  GetOptions,
+  GetResult,
+  Listed,
+  ListedVersions,
+  ListOptions,
+  LocalRecord,
+  PastWrite,
+  PutOptions,
+  PutResult,
+  RecordsDeps,
+  RecordsOptions,
+  RecordsStatus,
+  RecoverOptions,
+  Recovery,
+  RemoveOptions,
+  StaleOptions,
+  Votes,
+} from './types.ts'
+import { Verifier } from './verifier.ts'
+import { emptySet, type Version, versionOf, type Write } from './version.ts'
+import { type Gap, Watchers } from './watchers.ts'
+
+const protocol = '/potluck/records/1.0.0'
+const writeIdBytes = 12
+
+/** Opens the parts that keep state on this peer. */
+async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvited }: RecordsOptions) {
+  const { membership, signer, clock, random, log, rules = realRules, clusterTable = deps.table } = deps
+  const table = new GroupCommitTable(deps.table)
+  const rings = await Rings.open({ membership, table, rules }, { copies })
+  const dots = await Dots.open({ table, random, rules, clock })
+  opening.defer(() =>
+    dots.close().catch((error) => log.warn(`the store was not closed in order: ${sentenceOf(error)}`)),
+  )
+  const verifier = new Verifier(signer, deps.permits)
+  const replica = new Replica({ table, dots, rings, rules, verifier, clock })
+  const acceptor = new Acceptor({ table, replica, verifier })
+  const readiness = new Readiness({ ...deps, table }, { isInvited })
+  const layouts = await LayoutStore.open(
+    { ...deps, clusterTable },
+    { store: dots.store, isInvited, isComplete: !readiness.isIncomplete },
+  )
+  opening.defer(() => layouts.close())
+  await readiness.compared(undefined)
+  const coverage = new Coverage({ membership, clusterTable, rings, layouts })
+  if (layouts.isUpgrade && rings.earlier.length === 0) await coverage.markCurrent()
+  const registers = new Registers({ membership, table, layouts, replica, rings, coverage, verifier })
+  const watchers = new Watchers({ log, rules })
+  watchers.isHidden = (key, { siblings }) =>
+    layouts.policyOf(key) !== undefined && !siblings.some(({ dots }) => dots.some(({ store }) => isStrictStore(store)))
+  const followers = new Followers({ replica, log })
+  replica.onChange = (key, set) => {
+    deps.activity?.note()
+    acceptor.noticed(key, set)
+    for (const listeners of [watchers, followers]) listeners.tell(key, set)
+  }
+  replica.onGone = (key) => followers.tell(key, emptySet)
+  const stores = { table, clusterTable, rings, dots, replica, acceptor, readiness, layouts, coverage, registers }
+  const listingHooks: ServeDeps['listingHooks'] = new Map()
+  return { ...deps, ...stores, listingHooks, rules, verifier, watchers, followers, labels: new MachineLabels() }
+}
+
+/** Opens this peer's part of the records. Its workers run only when something runs them. Closing leaves the table as it is. */
+export async function openRecords(deps: RecordsDeps, options: RecordsOptions): Promise<Records> {
+  await using opening = new Scope()
+  const storage = await openStorage(opening, deps, options)
+  const { membership, signer, clock, log, rings, layouts, verifier } = storage
+  let transfer: Transfer | undefined
+  let handOff: HandOffWorker | undefined
+  let gossip: Gossip | undefined
+  const serving: ServeDeps = {
+    ...storage,
+    fill: async (stamp) => (await transfer?.fill(stamp)) ?? false,
+    isDrained: () => handOff?.toHandOver().length === 0,
+    onIssued: (key) => gossip?.tell(key),
+  }
+  const calls = opening.use(await deps.openCalls({ protocol, answer: answerCalls(serving) }))
+  const peers = new Peers({
+    membership,
+    rings,
+    layouts,
+    calls,
+    local: (request) => act(serving, request, membership.self),
+  })
+  const components = {
+    ...storage,
+    batchSigner: new BatchSigner({ signer, verifier }),
+    peers,
+    batchedPuts: new BatchedPuts(peers),
+    ticker: new Ticker(clock),
+  }
+  const issuing = { ...serving, onIssued: () => {} }
+  const coordinator = new Coordinator({
+    ...components,
+    issueHere: (write, onDecided) => issueHere(issuing, write, [], onDecided),
+    announce: (key) => gossip?.tell(key),
+  })
+  const hints = new HintDelivery(components)
+  const antiEntropy = new AntiEntropyWorker(components)
+  handOff = new HandOffWorker(components)
+  transfer = new Transfer(components)
+  const catchUp = new CatchUpWorker({ ...components, antiEntropy })
+  const reconfigurer = new Reconfigurer({ ...components, coordinator })
+  const layoutWorker = new LayoutWorker({ ...components, coordinator, reconfigurer })
+  layouts.onChange = () => layoutWorker.wake({ view: false })
+  gossip = opening.use(new Gossip(components, (news) => void hear(components, coordinator, news)))
+  opening.defer(
+    membership.onChange(({ view }) => {
+      if (view) void rings.update().catch((error) => log.warn(`the ring was not kept: ${sentenceOf(error)}`))
+      if (view) handOff.wake()
+      hints.wake()
+      catchUp.wake()
+      layoutWorker.wake({ view })
+      storage.watchers.gaps.tell('likely')
+    }),
+  )
+  const all = { ...components, coordinator, handOff, catchUp, reconfigurer, layoutWorker }
+  const voting = options.isAvailableOnly ? [] : [layoutWorker]
+  const workers = [hints, antiEntropy, handOff, new TombstoneCollector(components), catchUp, ...voting]
+  return new Records({ ...all, strict: new StrictOperations(all), workers }, opening.move())
+}
+
+type Components = Awaited<ReturnType<typeof openStorage>> & {
+  batchSigner: BatchSigner
+  peers: Peers
+  batchedPuts: BatchedPuts
+  ticker: Ticker
+}
+
+/** Takes in what somebody has told everybody. */
+async function hear(components: Components, coordinator: Coordinator, [key, set, version]: News): Promise<void> {
+  const { rings, replica, watchers, verifier, log } = components
+  try {
+    if (set && rings.isOwner(partitionOf(key))) await replica.merge(key, set)
+    else if (watchers.wants(key) && !watchers.knows(key, version)) {
+      if (!set) return watchers.tell(key, (await coordinator.read(key, { level: undefined, isStrict: false })).set)
+      const heard = decodeSet(key, set)
+      for (const { write } of heard.siblings) verifier.check(write)
+      watchers.tell(key, heard)
+    }
+  } catch (error) {
+    log.debug(`news of '${key}' were of no use: ${sentenceOf(error)}`)
+  }
+}
+
+type OpenComponents = Components & {
+  coordinator: Coordinator
+  handOff: HandOffWorker
+  catchUp: CatchUpWorker
+  reconfigurer: Reconfigurer
+  layoutWorker: LayoutWorker
+  strict: StrictOperations
+  workers: Worker[]
+}
+
+export class Records implements AsyncDisposable {
+  /** Hints, anti-entropy and hand-off. They run only when something runs them. */
+  readonly workers: Worker[]
+  readonly votes: Votes
+  readonly #components: OpenComponents
+  readonly #scope: Scope
+
+  constructor(components: OpenComponents, scope: Scope) {
+    this.#components = components
+    this.#scope = scope
+    this.workers = components.workers
+    this.votes = votesOf(components)
+  }
+
+  /** The value of a key. Throws KEY_INVALID, QUORUM_UNAVAILABLE. */
+  async get(key: string, options: GetOptions = {}): Promise<GetResult> {
+    requireKey(key)
+    const { coordinator, layouts, strict } = this.#components
+    const { r: level, strict: isStrict = false, ownersOnly = false, amongVoters, signal } = options
+    const plainly = () =>
+      coordinator.read(key, { level, isStrict: ownersOnly, ...(amongVoters && { among: 'voters' }), signal })
+    const strictly = () => strict.read(key, { level, isStrict: true, signal })
+    const allowsStale = (level === 'one' || level === 1) && (!isStrict || layouts.policyOf(key) !== undefined)
+    const outcome = await (allowsStale ? plainly() : isStrict ? strictly() : this.#byPolicy(key, plainly, strictly))
+    const { set, acks, wanted, from, isEnough, older, refusal } = outcome
+    const stale = !isEnough || (allowsStale && layouts.policyOf(key) !== undefined)
+    return {
+      ...foundOf(key, set),
+      acks,
+      wanted,
+      from,
+      ...(stale && { stale }),
+      ...(older && { older }),
+      ...(refusal && { refusal }),
+    }
+  }
+
+  /**
+   * Writes a value of at most `limits.recordValueBytesMax` bytes. Throws KEY_INVALID, VALUE_TOO_LARGE, VERSION_INVALID,
+   * VERSION_MISMATCH, TOO_MANY_SIBLINGS, QUORUM_UNAVAILABLE. After QUORUM_UNAVAILABLE the write may still happen.
+   */
+  async put(key: string, value: Uint8Array, options: PutOptions = {}): Promise<PutResult> {
+    if (value.byteLength > limits.recordValueBytesMax)
+      throw new RecordsError(
+        'VALUE_TOO_LARGE',
+        `a value may have ${limits.recordValueBytesMax} bytes and this one has ${value.byteLength}; add it as content and store its address`,
+      )
+    return await this.#write(key, value, options)
+  }
+
+  /** Removes a key: a write without a value. Throws like `put`. */
+  async remove(key: string, options: RemoveOptions = {}): Promise<PutResult> {
+    return await this.#write(key, undefined, options)
+  }
+
+  /** Keys that begin with `prefix`, from all members that hold partitions. */
+  async list(prefix: string, options: ListOptions = {}): Promise<Listed> {
+    if (prefix !== '') requireKey(prefix)
+    return await this.#components.strict.list(prefix, options)
+  }
+
+  /** Versions that were replaced, newest first: as many as the replicas keep. */
+  async history(key: string, options: StaleOptions = {}): Promise<PastWrite[]> {
+    requireKey(key)
+    if (options.r !== 'one' && this.#components.layouts.policyOf(key)) await this.get(key, { signal: options.signal })
+    return await historyOf(this.#components, key, this.#components.rings.owners(partitionOf(key)), options)
+  }
+
+  /** The policies known to this member, sorted by prefix. The longest matching prefix applies. */
+  policies(): readonly { prefix: string; isStrict: boolean }[] {
+    return this.#components.layouts.current?.policies ?? []
+  }
+
+  /** Returns the members that have not heard of it yet. Throws KEY_INVALID, MEMBERS_OUTDATED, QUORUM_UNAVAILABLE. */
+  async setPolicy(prefix: string, isStrict: boolean, { signal }: Abortable = {}): Promise<PeerId[]> {
+    requireKey(prefix)
+    return await this.#components.strict.setPolicy(prefix, isStrict, signal)
+  }
+
+  /** Reports whether a majority is lost; with `acceptLoss` the remaining members take over. Throws QUORUM_UNAVAILABLE. */
+  recover({ acceptLoss, votedKeys = async () => [], signal }: RecoverOptions): Promise<Recovery> {
+    return abortable(this.#components.reconfigurer.recover(acceptLoss === true, votedKeys), signal)
+  }
+
+  /** Calls back with every new version of keys that begin with `prefix`, once each; the returned function stops that. */
+  watch(prefix: string, listener: (found: Found) => void): () => void {
+    return this.#components.watchers.add(prefix, listener)
+  }
+
+  /** Calls back when `watch` may have missed versions; the returned function stops that. */
+  onGap(listener: (gap: Gap) => void): () => void {
+    return this.#components.watchers.gaps.add(listener)
+  }
+
+  /** A page of what the replicas have, with removals and without a vote. Plain writes under a strict policy are marked as stale. */
+  async listVersions(prefix: string, options: ListOptions): Promise<ListedVersions> {
+    const { membership, watchers, rings } = this.#components
+    const page = await listRecords(this.#components, prefix, options, watchers.isHidden)
+    return {
+      ...page,
+      isComplete: page.unreached.length === 0 && rings.earlier.length === 0,
+      isWorthRepeating: page.unreached.some((peer) => membership.member(peer)?.liveness === 'alive'),
+    }
+  }
+
+  /** What this replica has of a key, without asking anybody. */
+  peek(key: string): Found {
+    return foundOf(key, this.#components.replica.read(key)?.set ?? emptySet)
+  }
+
+  isOwner(key: string): boolean {
+    return this.#components.rings.isOwner(partitionOf(key))
+  }
+
+  /** This member answers a listing of such keys only after `prepare`, which must be quick. The returned function stops that. */
+  beforeListing(prefix: string, prepare: () => Promise<unknown> | undefined): () => void {
+    const { listingHooks } = this.#components
+    listingHooks.set(prepare, prefix)
+    return () => listingHooks.delete(prepare)
+  }
+
+  /**
+   * Calls back with every key of this replica that begins with `prefix`, now, and again with each change of one here; with no
+   * siblings when it goes to others. What only others keep is not followed. The returned function stops that.
+   */
+  follow(prefix: string, listener: (found: Found) => void): () => void {
+    return this.#components.followers.add(prefix, listener)
+  }
+
+  /** Everything that this replica has, without asking anybody. */
+  *local(): Iterable<LocalRecord> {
+    const { replica } = this.#components
+    for (const key of replica.keys('', undefined)) {
+      const stored = replica.read(key)
+      if (!stored) continue
+      const standIn = replica.isStandInFor(key)
+      yield { key, standIn, siblings: shownSiblings(stored.set), context: contextOf(stored.set) }
+    }
+  }
+
+  /** Hints that this peer keeps for others. */
+  pendingHints(): number {
+    return this.#components.replica.hints.size
+  }
+
+  /** True when this peer holds nothing that others should: a member that leaves waits for this. */
+  drained(): boolean {
+    const { handOff, replica, rings, readiness, layoutWorker } = this.#components
+    if (!rings.stays && !layoutWorker.isReleased()) return false
+    if (handOff.toHandOver().length > 0 || this.pendingHints() > 0 || readiness.hasMetNobody) return false
+    return replica.changing().every((key) => rings.isOwner(partitionOf(key)))
+  }
+
+  /** False while this peer may lack records that a member which is here has, or has some that such a member waits for. */
+  isInformed(): boolean {
+    const { membership, replica, rings, handOff, catchUp } = this.#components
+    const away = membership.members().filter(({ state, liveness }) => state !== 'left' && liveness === 'dead')
+    const isHandingOver = away.length === 0 && rings.earlier.length > 0 && handOff.toHandOver().length > 0
+    const hasHints = replica.hints.owners().some((peer) => membership.member(peer)?.liveness === 'alive')
+    return catchUp.hasHeardAll && !isHandingOver && !hasHints
+  }
+
+  /** Each key has so many owners from now on. */
+  change({ copies }: Pick<RecordsOptions, 'copies'>): void {
+    const { rings, handOff, catchUp, layoutWorker } = this.#components
+    rings.copies = copies
+    catchUp.wake()
+    layoutWorker.wake({ view: true })
+    handOff.wake()
+  }
+
+  status(): RecordsStatus {
+    const { replica, rings, dots, handOff, layouts } = this.#components
+    return {
+      store: dots.store,
+      keys: replica.digests.records,
+      keysStoodIn: replica.stoodIn,
+      hints: replica.hints.size,
+      partitionsToHandOver: handOff.toHandOver().length,
+      ringsUnsettled: rings.earlier.length,
+      hasMetNobody: layouts.hasMetNobody,
+    }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#scope.close()
+  }
+
+  async #write(key: string, value: Uint8Array | undefined, options: RemoveOptions): Promise<PutResult> {
+    requireKey(key)
+    const { w: level, strict: isStrict = false, context, ifVersion, mustExist = false, signal } = options
+    const { coordinator, strict } = this.#components
+    const request: WriteRequest = {
+      key,
+      sign: (seen) => this.#sign(key, value, seen),
+      context: context === undefined ? undefined : parseVersion(context),
+      expected: ifVersion === undefined ? undefined : parseVersion(ifVersion),
+      mustExist,
+      mayReturnChosen: options.mayReturnChosen,
+    }
+    const strictly = () => strict.write(request, { level, isStrict: true, signal }, options)
+    const plainly = async () => {
+      const asked: Asked = { level, isStrict: false, signal }
+      const seen = request.context ?? versionOf(await coordinator.present(key, asked))
+      return await coordinator.write(await request.sign(seen), asked)
+    }
+    return putResult(key, await (isStrict || request.expected ? strictly() : this.#byPolicy(key, plainly, strictly)))
+  }
+
+  /** A member that has missed a policy learns it from the first owner that answers, and then repeats the operation strictly. */
+  async #byPolicy(key: string, plainly: () => Promise<Outcome>, strictly: () => Promise<Outcome>): Promise<Outcome> {
+    const { layouts } = this.#components
+    try {
+      const outcome = layouts.policyOf(key) ? undefined : await plainly()
+      if (outcome && !layouts.policyOf(key)) return outcome
+    } catch (error) {
+      if (!isUnavailable(error) || !layouts.policyOf(key)) throw error
+    }
+    return await strictly()
+  }
+
+  #sign(key: string, given: Uint8Array | undefined, context: Version): Promise<Write> {
+    const { random, clock, batchSigner } = this.#components
+    const id = Buffer.from(random.bytes(writeIdBytes)).toString('base64url')
+    const atMs = Math.max(0, Math.round(clock.nowMs()))
+    // The write is remembered as it is, and the caller may use its bytes for something else.
+    const value = given && copyOf(given)
+    return batchSigner.sign({ key, value, id, context, atMs })
+  }
+}
+
+function putResult(key: string, { set, acks, wanted, from, older }: Outcome): PutResult {
+  return { key, version: contextOf(set), siblings: shownSiblings(set), acks, wanted, from, ...(older && { older }) }
+}
+
+function requireKey(key: string): void {
+  const fault = keyFault(key)
+  if (fault !== undefined) throw new RecordsError('KEY_INVALID', `this key ${fault}; choose another`)
+}

@@ -1,0 +1,214 @@
+// The rings that matter now: the present one, and those before it whose hand-off has not ended. Until it has, calls need a
+// quorum of the owners by each of them. Earlier rings survive a restart; when one may be forgotten is decided by who has
+// said that it holds nothing any more that others own.
+
+import { bisect } from '../../base/bisect.ts'
+import { limits, partitionCount } from '../../core/limits.ts'
+import type { RingMember, View } from '../../core/member.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Membership, Table } from '../../core/ports.ts'
+import { count, list, message, row, type Shape, text } from '../../core/shapes.ts'
+import { viewOf } from '../placement/ring.ts'
+import { peer } from './encoding.ts'
+import { invalid } from './errors.ts'
+import { majorityOf } from './quorum.ts'
+import { ringsRow } from './rows.ts'
+import type { Rules } from './rules.ts'
+import { recordOwners, recordOwnersIn } from './strict/voting.ts'
+
+export interface RingsDeps {
+  membership: Membership
+  table: Table
+  rules: Rules
+}
+
+const placed = row('member of a ring', { peer, zone: text('zone', 256), capacity: count('capacity') })
+/** Only a member that sleeps has a fourth field. */
+const ringMember: Shape<RingMember> = {
+  pack: (member) => [...(placed.pack(member) as unknown[]), ...(member.sleeps ? [true] : [])],
+  read: (packed, refuse) => ({
+    ...placed.read(packed, refuse),
+    ...((packed as unknown[])[3] === true && { sleeps: true }),
+  }),
+}
+export const ring = list('ring', ringMember, limits.membersMax)
+const kept = message(list('list of rings', ring, limits.recordRingsMax + 1), { refuse: invalid })
+
+export class Rings {
+  readonly #deps: RingsDeps
+  #copies: number
+  #present: View
+  #earlier: View[]
+  #shared: { epoch: string; byPeer: Map<string, number[]> } = { epoch: '', byPeer: new Map() }
+
+  /** Of the present ring, those that were asked for. */
+  #owners: { epoch: string; lists: Map<number, readonly PeerId[]> } = { epoch: '', lists: new Map() }
+
+  private constructor(deps: RingsDeps, copies: number, earlier: View[]) {
+    this.#deps = deps
+    this.#copies = copies
+    this.#present = deps.membership.view()
+    this.#earlier = earlier
+  }
+
+  static async open(deps: RingsDeps, { copies }: { copies: number }): Promise<Rings> {
+    const row = deps.table.get(ringsRow)
+    const view = deps.membership.view()
+    // Whoever joins knows no ring before this one: it takes the one without itself, whose owners have what it is to get.
+    const others = view.members.filter(({ peer }) => peer !== deps.membership.self)
+    const known = row ? kept.decode(row).map(viewOf) : others.length > 0 ? [viewOf(others)] : []
+    const rings = new Rings(deps, copies, known)
+    rings.#earlier = known.filter(({ epoch }) => epoch !== view.epoch)
+    await rings.#save()
+    return rings
+  }
+
+  /** Owners of each key from now on. What that moves goes its way as after a start with another figure. */
+  set copies(copies: number) {
+    this.#copies = copies
+    this.#owners = { epoch: '', lists: new Map() }
+    this.#shared = { epoch: '', byPeer: new Map() }
+  }
+
+  get copies(): number {
+    return this.#copies
+  }
+
+  get epoch(): string {
+    return this.#present.epoch
+  }
+
+  get view(): View {
+    return this.#present
+  }
+
+  get earlier(): readonly View[] {
+    return this.#earlier
+  }
+
+  /** Takes in the present view; true if it has changed. Durable when it resolves. */
+  async update(): Promise<boolean> {
+    const view = this.#deps.membership.view()
+    if (view.epoch === this.#present.epoch) return false
+    const earlier = [...this.#earlier, this.#present].filter(({ epoch }) => epoch !== view.epoch)
+    this.#earlier = earlier.slice(-limits.recordRingsMax)
+    this.#present = view
+    await this.#save()
+    return true
+  }
+
+  /** The owners of a partition by the present ring, the primary first. */
+  owners(partition: number): readonly PeerId[] {
+    if (this.#owners.epoch !== this.epoch) this.#owners = { epoch: this.epoch, lists: new Map() }
+    const known = this.#owners.lists.get(partition)
+    if (known) return known
+    const owners = recordOwners(this.#present, partition, this.#copies)
+    this.#owners.lists.set(partition, owners)
+    return owners
+  }
+
+  /** False while this peer leaves, and after: what it took for others now would go with it. */
+  get stays(): boolean {
+    const { membership } = this.#deps
+    return membership.member(membership.self)?.state === 'joined'
+  }
+
+  isOwner(partition: number, peer: PeerId = this.#deps.membership.self): boolean {
+    return this.owners(partition).includes(peer)
+  }
+
+  /** True if this peer is an owner for a member whose `copies` setting is higher. */
+  isOwnerWith(partition: number, copies: number): boolean {
+    return copies > this.#copies && recordOwners(this.#present, partition, copies).includes(this.#deps.membership.self)
+  }
+
+  /** Whose quorums a call needs, the present owners first. */
+  groups(partition: number): readonly (readonly PeerId[])[] {
+    const present = this.owners(partition)
+    if (this.#earlier.length === 0) return [present]
+    const earlier = this.#earlier.map((view) => this.#known(recordOwners(view, partition, this.#copies)))
+    return this.#deps.rules.groups(
+      present,
+      earlier.filter((owners) => owners.length > 0),
+    )
+  }
+
+  /** Members that come after the owners on the ring, and may stand in for them. */
+  standIns(partition: number): readonly PeerId[] {
+    const owners = this.owners(partition)
+    const more = recordOwners(this.#present, partition, this.#copies + limits.recordStandInsMax)
+    return more.filter((peer) => !owners.includes(peer))
+  }
+
+  /** Partitions that this peer and another both own by the lower of their `copies` settings, ascending. */
+  sharedWith(peer: PeerId, theirCopies = this.#copies): readonly number[] {
+    const copies = Math.min(theirCopies, this.#copies)
+    const { self } = this.#deps.membership
+    if (this.#shared.epoch !== this.epoch) this.#shared = { epoch: this.epoch, byPeer: new Map() }
+    const known = this.#shared.byPeer.get(`${copies} ${peer}`)
+    if (known) return known
+    const shared: number[] = []
+    this.#shared.byPeer.set(`${copies} ${peer}`, shared)
+    const ownersOf = recordOwnersIn(this.#present, copies)
+    for (let partition = 0; partition < partitionCount; partition++) {
+      const owners = ownersOf(partition)
+      if (owners.includes(peer) && owners.includes(self)) shared.push(partition)
+    }
+    return shared
+  }
+
+  /** Those of them in a range. */
+  sharedWithin(peer: PeerId, [from, to]: readonly [from: number, to: number], theirCopies?: number): readonly number[] {
+    const shared = this.sharedWith(peer, theirCopies)
+    // The whole list itself, by which its hash is remembered.
+    if (from === 0 && to === partitionCount) return shared
+    return shared.slice(firstAtLeast(shared, from), firstAtLeast(shared, to))
+  }
+
+  /** Forgets the earlier rings from which everything has reached the owners by the ring of this epoch, if it is still present. */
+  async settle(done: ReadonlySet<PeerId>, epoch: string): Promise<void> {
+    if (epoch !== this.#present.epoch) return
+    const open = this.#earlier.filter((view) => !this.#isSettled(view, done))
+    if (open.length === this.#earlier.length) return
+    this.#earlier = open
+    await this.#save()
+  }
+
+  // A quorum of the owners by a ring has what any quorum of them ever acknowledged: once these have handed over, all has moved.
+  #isSettled(view: View, done: ReadonlySet<PeerId>): boolean {
+    const known = new Set(this.#known(view.members.map(({ peer }) => peer)))
+    if (known.isSubsetOf(done)) return true
+    const [ownersThen, ownersNow] = [recordOwnersIn(view, this.#copies), recordOwnersIn(this.#present, this.#copies)]
+    for (let partition = 0; partition < partitionCount; partition++) {
+      let [owners, settled] = [0, 0]
+      const all = ownersThen(partition)
+      for (const owner of all) {
+        if (!known.has(owner)) continue
+        owners++
+        if (done.has(owner)) settled++
+      }
+      if (settled >= Math.min(majorityOf(owners), owners)) continue
+      // Where the owners are the same, nothing has to move.
+      const present = ownersNow(partition)
+      if (owners !== present.length || all.some((owner) => known.has(owner) && !present.includes(owner))) return false
+    }
+    return true
+  }
+
+  /** Whoever was forgotten or has left answers no more. */
+  #known(owners: readonly PeerId[]): PeerId[] {
+    return owners.filter((peer) => {
+      const state = this.#deps.membership.member(peer)?.state
+      return state !== undefined && state !== 'left'
+    })
+  }
+
+  async #save(): Promise<void> {
+    const views = [...this.#earlier, this.#present].map(({ members }) => members)
+    await this.#deps.table.write([{ put: ringsRow, value: kept.encode(views) }])
+  }
+}
+
+function firstAtLeast(ascending: readonly number[], wanted: number): number {
+  return bisect(0, ascending.length, (at) => ascending[at]! < wanted)
+}

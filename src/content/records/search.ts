@@ -1,0 +1,54 @@
+// Looks for a key beyond its owners when too few of them have received its partition. Stand-ins and new owners answer a read,
+// but their answers do not show that the key is absent.
+import { partitionOf } from '../../core/keyspace.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Membership } from '../../core/ports.ts'
+import { ringOf } from '../placement/ring.ts'
+import { holdersOf } from './coverage.ts'
+import { strictLimits } from './limits.ts'
+import type { Answer } from './messages.ts'
+import { type Group, majorityOf } from './quorum.ts'
+import type { LayoutStore } from './strict/layout-store.ts'
+
+export interface SearchDeps {
+  membership: Membership
+  layouts: LayoutStore
+}
+
+function completeOwners({ owners }: Group, answers: ReadonlyMap<PeerId, Answer>): number {
+  return owners.filter((owner) => {
+    const answer = answers.get(owner)
+    return answer?.type === 'record' && answer.isOwner && !answer.isPartial
+  }).length
+}
+
+/** True if enough of the answers come from owners that have received the partition. */
+export function isConclusive(group: Group, answers: ReadonlyMap<PeerId, Answer>): boolean {
+  return completeOwners(group, answers) >= Math.min(group.need, majorityOf(group.owners.length))
+}
+
+/** `isExhaustive`: a write that a quorum acknowledged is among the answers, if any member still has it. */
+export async function search(
+  { membership, layouts }: SearchDeps,
+  key: string,
+  group: Group,
+  ask: (peer: PeerId) => Promise<Answer>,
+): Promise<{ answers: Answer[]; isExhaustive: boolean }> {
+  const candidates = candidatesOf(membership, key)
+  const answers = new Map<PeerId, Answer>()
+  // Hand-off deletes a record only after its owners have it, so asking the owners last cannot miss one in transit.
+  for (const peers of [candidates.filter((peer) => !group.owners.includes(peer)), group.owners]) {
+    const reachable = peers.filter((peer) => membership.member(peer)?.liveness !== 'dead')
+    await Promise.allSettled(reachable.map(async (peer) => answers.set(peer, await ask(peer))))
+  }
+  const isExhaustive =
+    isConclusive(group, answers) || (!layouts.hasMetNobody && candidates.every((peer) => answers.has(peer)))
+  return { answers: [...answers.values()], isExhaustive }
+}
+
+function candidatesOf(membership: Membership, key: string): PeerId[] {
+  const holders = holdersOf(membership)
+  if (holders.length <= strictLimits.searchedMax) return holders
+  const near = ringOf(membership.view()).owners(partitionOf(key), strictLimits.searchedMax)
+  return holders.filter((peer) => near.includes(peer) || membership.member(peer)?.state === 'leaving')
+}

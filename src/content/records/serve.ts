@@ -1,0 +1,283 @@
+// Answering other members, and this peer itself: each request is one small act on the replica. Only peers that have proven
+// that they are members get anything, and only those that see the same ring get more than the claims to see it.
+
+import { sameBytes } from '../../base/bytes.ts'
+import { CodedError } from '../../base/errors.ts'
+import { partitionOf } from '../../core/keyspace.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { AnswerCall, Membership } from '../../core/ports.ts'
+import type { Acceptor } from './acceptor.ts'
+import type { Coverage } from './coverage.ts'
+import { hashOfRecord } from './digests.ts'
+import { decodeWrite } from './encoding.ts'
+import { RecordsError } from './errors.ts'
+import {
+  type Answer,
+  answers,
+  type Carried,
+  isLayoutRequest,
+  type KeyHash,
+  type LayoutRequest,
+  type Request,
+  requests,
+} from './messages.ts'
+import type { Readiness } from './readiness.ts'
+import type { Replica } from './replica.ts'
+import type { Rings } from './rings.ts'
+import { type LayoutStore, layoutChanged } from './strict/layout-store.ts'
+import type { Registers } from './strict/registers.ts'
+import type { Write } from './version.ts'
+
+export interface ServeDeps {
+  membership: Membership
+  rings: Rings
+  replica: Replica
+  acceptor: Acceptor
+  readiness: Readiness
+  layouts: LayoutStore
+  registers: Registers
+  coverage: Coverage
+  /** Copies the registers that this member takes over; true when it has them all. */
+  fill: (stamp: string) => Promise<boolean>
+  /** The work that precedes a listing, with the prefix of the keys that it may write. */
+  listingHooks: Map<() => Promise<unknown> | undefined, string>
+  /** True when this peer holds nothing that others own. */
+  isDrained: () => boolean
+  /** Called when a write was issued here for the first time. */
+  onIssued: (key: string) => void
+}
+
+/** Answers requests of others; never throws. */
+export function answerCalls(deps: ServeDeps): AnswerCall {
+  return async (bytes, from) => {
+    try {
+      return answers.encode(await answerCall(deps, bytes, from))
+    } catch (error) {
+      if (!(error instanceof CodedError)) throw error
+      return answers.encode({ type: 'refused', code: error.code, sentence: error.message, hasLayouts: true })
+    }
+  }
+}
+
+async function answerCall(deps: ServeDeps, bytes: Uint8Array, from: PeerId): Promise<Answer> {
+  const { membership, rings, layouts } = deps
+  if (!membership.proven(from))
+    throw new RecordsError('NOT_MEMBER', 'this peer has not seen a proof that you are a member; join the cluster first')
+  const { epoch, claims, request, stamp, copies } = requests.decode(bytes)
+  layouts.noteRelease(from, stamp === undefined)
+  if (epoch !== rings.epoch && ringMatters(request)) {
+    if (claims.length > 0) membership.learn([...claims])
+    await rings.update()
+    if (epoch !== rings.epoch) return { type: 'epoch', claims: membership.claims() }
+  }
+  const differs = (): boolean =>
+    'stamp' in request ? request.stamp !== layouts.stamp : stamp !== undefined && stamp < layouts.stamp
+  try {
+    if (!differs()) return await act(deps, request, from, copies)
+  } catch (error) {
+    if (!isLayoutRequest(request) || !differs()) throw error
+  }
+  return { type: 'layout', layout: layouts.current ?? null }
+}
+
+function ringMatters(request: Request): boolean {
+  return isLayoutRequest(request) ? request.type === 'status' : request.type !== 'list' && request.type !== 'past'
+}
+
+async function actOnLayout(deps: ServeDeps, request: LayoutRequest, from: PeerId): Promise<Answer> {
+  const { layouts, registers, rings } = deps
+  switch (request.type) {
+    case 'status':
+      return { type: 'status', id: layouts.id, copies: rings.copies, older: layouts.older() }
+    case 'elect':
+      return await layouts.vote(request)
+    case 'query':
+      return await registers.query(request)
+    case 'propose':
+      return await registers.accept(request)
+    case 'registers':
+      return await registers.page(request, from)
+    case 'adopt':
+      await layouts.adopt(request.layout)
+      break
+    case 'fill':
+      if (!(await deps.fill(request.stamp)))
+        throw new RecordsError('QUORUM_UNAVAILABLE', 'too few previous owners answered')
+      break
+    case 'announce':
+      deps.onIssued(request.key)
+  }
+  return { type: 'done', isDone: true }
+}
+
+function requireNoPolicy({ layouts }: ServeDeps, key: string): void {
+  if (layouts.policyOf(key)) throw new RecordsError('QUORUM_UNAVAILABLE', `'${key}' has a strict policy`)
+}
+
+/** The ballots of earlier releases would bypass the registers, so they are served only while such a member is present. */
+function requireOlderMembers(deps: ServeDeps, key: string): void {
+  requireNoPolicy(deps, key)
+  if (deps.layouts.current && deps.layouts.older().length === 0) throw layoutChanged()
+}
+
+/** Does what a request asks. Throws RECORD_INVALID, TOO_MANY_SIBLINGS and what the table throws. */
+export async function act(
+  deps: ServeDeps,
+  request: Request,
+  from: PeerId,
+  copies = deps.rings.copies,
+): Promise<Answer> {
+  const { replica, rings, acceptor } = deps
+  if (isLayoutRequest(request)) return await actOnLayout(deps, request, from)
+  switch (request.type) {
+    case 'get': {
+      if (request.strict) requireComplete(deps.readiness)
+      const partition = partitionOf(request.key)
+      const isOwner = rings.isOwner(partition)
+      // What others own alone may have been removed while this peer was away.
+      // So may a stand-in's copy that was delivered long ago, which a search would bring back.
+      const isLeftover = request.isSearch && !replica.ownedBytesOf(request.key) && !replica.hints.ownersOf(request.key)
+      const isHidden = !isOwner && (deps.readiness.wasAway || isLeftover)
+      return {
+        type: 'record',
+        set: isHidden ? null : (replica.bytesOf(request.key) ?? null),
+        isOwner,
+        isPartial: !deps.coverage.has(partition),
+      }
+    }
+    case 'issue':
+      return await issueHere(deps, decodeWrite(request.write), request.missing)
+    case 'put':
+      return await putHere(deps, request, copies)
+    case 'prepare':
+      requireOlderMembers(deps, request.key)
+      requireComplete(deps.readiness)
+      return await acceptor.prepare(request.key, request.ballot)
+    case 'accept':
+      requireOlderMembers(deps, request.key)
+      return await acceptor.accept(request.key, request.ballot, request.write)
+    case 'list':
+      return await listHere(deps, request)
+    case 'past':
+      return { type: 'past', writes: replica.past(request.key).map(({ bytes }) => bytes) }
+    case 'hashes': {
+      const hashes = request.ranges.map((range) => replica.digests.over(rings.sharedWithin(from, range, copies)))
+      return { type: 'hashes', hashes, copies: rings.copies, changes: replica.digests.changes }
+    }
+    case 'keys':
+      return keysHere(replica, request)
+    case 'fetch':
+      return carry(request.keys, (key) => replica.ownedBytesOf(key))
+    case 'drop':
+      // A register may still hold the value that the tombstone removed.
+      return await dropHere(
+        replica,
+        request.keys.filter(([key]) => !deps.registers.hasValue(key)),
+      )
+    case 'settled':
+      return { type: 'done', isDone: deps.isDrained() }
+  }
+}
+
+// A store that was wiped has forgotten what it acknowledged: until it has met all who may know, it cannot vouch for anything.
+function requireComplete({ isIncomplete }: Readiness): void {
+  if (!isIncomplete) return
+  throw new RecordsError('QUORUM_UNAVAILABLE', 'this store is new and has not met all other members yet', {
+    retryable: true,
+  })
+}
+
+// Whoever was asked to stand in while it still stayed may begin to leave before its turn comes.
+function requireStay({ rings }: ServeDeps): void {
+  if (rings.stays) return
+  throw new RecordsError('RING_CHANGED', 'this peer leaves the cluster and keeps nothing more for others', {
+    retryable: true,
+  })
+}
+
+/** Issues a write as this peer; `onDecided` hears what is on its way to the disk. Throws like `act`. */
+export async function issueHere(
+  deps: ServeDeps,
+  write: Write,
+  missing: readonly PeerId[] = [],
+  onDecided?: (set: Uint8Array) => void,
+): Promise<Answer> {
+  requireNoPolicy(deps, write.key)
+  const isOwner = deps.rings.isOwner(partitionOf(write.key))
+  if (!isOwner && missing.length === 0)
+    throw new RecordsError('RECORD_INVALID', `this peer does not own '${write.key}'`)
+  if (!isOwner) requireStay(deps)
+  const stored = await deps.replica.issue(write, missing, onDecided)
+  deps.onIssued(write.key)
+  return { type: 'record', set: stored.bytes, isOwner, isPartial: false }
+}
+
+// Who owned a partition before and still has it keeps nothing new: that it was asked tells it that the ring has changed, and
+// the present owners keep what is new.
+async function putHere(
+  deps: ServeDeps,
+  { records, missing, tells, known }: Request & { type: 'put' },
+  copies: number,
+): Promise<Answer> {
+  const { replica, rings } = deps
+  let isOwner = true
+  const keep = async ([key, set]: Carried): Promise<Uint8Array | null> => {
+    // The sender counts this answer as a copy if its own `copies` makes this peer an owner.
+    const isOwned = rings.isOwner(partitionOf(key)) || rings.isOwnerWith(partitionOf(key), copies)
+    isOwner &&= isOwned
+    if (!isOwned && missing.length === 0) return null
+    if (!isOwned) requireStay(deps)
+    if (known && !replica.bytesOf(key)) return null
+    const { bytes } = await replica.merge(key, set, missing)
+    return tells && !sameBytes(bytes, set) ? bytes : null
+  }
+  return { type: 'kept', news: await Promise.all(records.map(keep)), isOwner }
+}
+
+async function dropHere(replica: Replica, keys: readonly KeyHash[]): Promise<Answer> {
+  const dropped = await Promise.all(
+    keys.map(([key, hash]) => replica.drop(key, (bytes) => sameBytes(hashOfRecord(key, bytes), hash))),
+  )
+  return { type: 'done', isDone: dropped.every(Boolean) }
+}
+
+async function listHere(
+  { replica, listingHooks }: ServeDeps,
+  { prefix, after, limit }: Request & { type: 'list' },
+): Promise<Answer> {
+  const hooks = [...listingHooks].filter(([, other]) => other.startsWith(prefix) || prefix.startsWith(other))
+  if (hooks.length > 0) await Promise.allSettled(hooks.map(([prepare]) => prepare()))
+  return carry(replica.keys(prefix, after === '' ? undefined : after), (key) => replica.bytesOf(key), limit)
+}
+
+/** As many records as one message carries; at least one, whatever its size. */
+function carry(
+  keys: Iterable<string>,
+  bytesOf: (key: string) => Uint8Array | undefined,
+  most: number = limits.recordsPerMessage,
+): Answer {
+  const records: Carried[] = []
+  let sizeBytes = 0
+  for (const key of keys) {
+    const bytes = bytesOf(key)
+    if (!bytes) continue
+    sizeBytes += bytes.byteLength + key.length
+    if (
+      records.length > 0 &&
+      (records.length >= Math.min(most, limits.recordsPerMessage) || sizeBytes > limits.recordBytesPerMessage)
+    )
+      return { type: 'records', records, more: true }
+    records.push([key, bytes])
+  }
+  return { type: 'records', records, more: false }
+}
+
+function keysHere(replica: Replica, { partition, after }: Request & { type: 'keys' }): Answer {
+  const keys: KeyHash[] = []
+  for (const hash of replica.hashesIn(partition, after)) {
+    if (keys.length === limits.recordHashesPerMessage) return { type: 'keys', keys, more: true }
+    keys.push(hash)
+  }
+  return { type: 'keys', keys, more: false }
+}

@@ -1,0 +1,68 @@
+// The accept round of a ballot. A voter that knows that its vote completes the majority also knows that the value is chosen, and
+// stores it in its replica in the same commit. With up to three voters, a proposer that votes first thus saves the round that
+// would copy the value to the replicas.
+
+import type { Abortable } from '../../../base/abort.ts'
+import { codeOf } from '../../../base/errors.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { EarlyCopies } from '../coordinator.ts'
+import { strictLimits, strictTimes } from '../limits.ts'
+import type { Answer, Request } from '../messages.ts'
+import type { Rings } from '../rings.ts'
+import { type AskVoter, type Quorum, type Vote, type VoteDeps, vote } from './vote.ts'
+
+type Proposal = Request & { type: 'propose' }
+
+export class AcceptRounds {
+  readonly #deps: VoteDeps & { rings: Rings }
+  /** How long this member's last votes took. The shortest is its disk's time without a queue. */
+  #ownVotesMs = Array<number>(strictLimits.ownVotesTimed).fill(0)
+
+  constructor(deps: VoteDeps & { rings: Rings }) {
+    this.#deps = deps
+  }
+
+  /** `isFinal`: nobody waits for the replicas, so voting first would only take longer. `onRejected` also reports late answers. */
+  async run(
+    quorum: Quorum,
+    proposal: Proposal,
+    { signal, isFinal, onRejected }: Abortable & { isFinal: boolean; onRejected: () => void },
+  ): Promise<Vote<'done'> & { early: EarlyCopies }> {
+    const { membership, peers, rings } = this.#deps
+    const { epoch } = rings
+    const deciding: Proposal = { ...proposal, decidesIn: epoch }
+    const first = quorum.need === 1 ? deciding : proposal
+    const own = quorum.owners.includes(membership.self) ? this.#voteHere(first) : undefined
+    const votesFirst = own && !isFinal && quorum.need === 2 && Math.min(...this.#ownVotesMs) <= strictTimes.ownVoteMs
+    const hasVoted = votesFirst && own.then(({ type }) => type === 'done').catch(() => false)
+    const stored = new Map<PeerId, () => Promise<boolean>>()
+    const ask: AskVoter = async (peer, options) => {
+      const isOwn = own && peer === membership.self
+      const request = !isOwn && hasVoted && (await hasVoted) ? deciding : first
+      const answer = isOwn ? own : peers.ask(peer, request, options)
+      if (request === deciding) stored.set(peer, () => isStored(answer))
+      const given = await answer
+      if (given.type === 'rejected') onRejected()
+      return given.type === 'chosen' ? { type: 'done', isDone: true } : given
+    }
+    return { ...(await vote(this.#deps, [quorum], ask, 'done', signal)), early: { epoch, stored } }
+  }
+
+  async #voteHere(proposal: Proposal): Promise<Answer> {
+    const { membership, peers, clock } = this.#deps
+    const startedMs = clock.monotonicMs()
+    const answer = await peers.ask(membership.self, proposal)
+    if (answer.type === 'done') this.#ownVotesMs = [...this.#ownVotesMs.slice(1), clock.monotonicMs() - startedMs]
+    return answer
+  }
+}
+
+/** Throws TIMED_OUT, so that a silent voter is not waited for twice. */
+async function isStored(answering: Promise<Answer>): Promise<boolean> {
+  try {
+    return (await answering).type === 'chosen'
+  } catch (error) {
+    if (codeOf(error) === 'TIMED_OUT') throw error
+    return false
+  }
+}

@@ -1,0 +1,96 @@
+// A strict write as a function from one register value to the next. It remembers its proposals, because another proposer may
+// complete one of them: the write must then succeed without being applied twice.
+import { limits } from '../../../core/limits.ts'
+import { mismatch } from '../compare-and-set.ts'
+import { RecordsError, shownKey } from '../errors.ts'
+import { tooManySiblings } from '../replica.ts'
+import type { Rules } from '../rules.ts'
+import { isRemoved, joined, knows, matches, type SiblingSet, type Version, versionOf, type Write } from '../version.ts'
+
+export interface WriteRequest {
+  key: string
+  sign: (context: Version) => Promise<Write>
+  /** The version to replace. Default: the current one. */
+  context: Version | undefined
+  /** For compare-and-set, the version that must be current. */
+  expected: Version | undefined
+  mustExist: boolean
+  mayReturnChosen?: boolean | undefined
+}
+
+export interface Step {
+  /** The register's next value. */
+  value: SiblingSet
+  /** What to report once that value is chosen. */
+  result: SiblingSet | RecordsError
+}
+
+/** Strict writes are totally ordered, so a lineage issues their dots as if it were one store. No store ID has this prefix. */
+const strictStorePrefix = '!'
+
+export const strictStoreOf = (lineage: string): string => strictStorePrefix + lineage
+
+export function isStrictStore(store: string): boolean {
+  return store.startsWith(strictStorePrefix)
+}
+
+/** How many strict writes of a lineage a value has seen. */
+export function strictWrites({ seen }: SiblingSet, lineage: string): number {
+  return seen.get(strictStoreOf(lineage)) ?? 0
+}
+
+export class Change {
+  /** How often it was sent to a voter that has not rejected it. At zero no voter has it, so no other proposer can pass it on. */
+  possibleVotes = 0
+  readonly #rules: Rules
+  readonly #request: WriteRequest
+  readonly #proposals: { write: Write; value: SiblingSet }[] = []
+
+  constructor(rules: Rules, request: WriteRequest) {
+    this.#rules = rules
+    this.#request = request
+  }
+
+  get isConditional(): boolean {
+    return this.#request.expected !== undefined
+  }
+
+  /** Each of two voters may answer reads from its replica alone, and a single one waits for a second copy. */
+  returnsChosen(voters: number): boolean {
+    return this.#request.mayReturnChosen === true && voters >= 3
+  }
+
+  get wasProposed(): boolean {
+    return this.#proposals.length > 0
+  }
+
+  /** Throws QUORUM_UNAVAILABLE if it is no longer possible to tell whether an earlier proposal took effect. */
+  async apply(value: SiblingSet, replicated: SiblingSet, lineage: string): Promise<Step> {
+    const { key, sign, context, expected, mustExist } = this.#request
+    const completed = this.#proposals.find(({ write }) => knows(value, write.id))
+    if (completed) return { value, result: completed.value }
+    if (this.#proposals.some((proposal) => mayBeForgotten(proposal.value, value))) {
+      const sentence = `'${shownKey(key)}' changed too often to tell whether this write happened; read it and try again`
+      throw new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })
+    }
+    if (mustExist && isRemoved(value))
+      return { value, result: new RecordsError('NAME_NOT_FOUND', `'${shownKey(key)}' does not exist`) }
+    if (expected && !matches(value, expected)) return { value, result: mismatch(key, value) }
+    // The write also replaces plain writes that a policy kept out of the value.
+    const current = { ...versionOf(value), seen: joined(value.seen, replicated.seen) }
+    const write = await sign(expected ? current : (context ?? current))
+    const store = strictStoreOf(lineage)
+    const count = Math.max(value.seen.get(store) ?? 0, write.context.seen.get(store) ?? 0) + 1
+    const next = this.#rules.issue(value, write, { store, count })
+    const refusal = tooManySiblings(key, next)
+    if (refusal) return { value, result: refusal }
+    this.#proposals.push({ write, value: next })
+    return { value: next, result: next }
+  }
+}
+
+/** A set lists only the highest-ranking writes that it replaced, and whatever replaced a proposal has seen all of it. */
+function mayBeForgotten(proposed: SiblingSet, { past }: SiblingSet): boolean {
+  const rank = proposed.seen.values().reduce((sum, count) => sum + count, 0)
+  return past.length >= limits.recordPastIdsMax && past.every((each) => each.rank >= rank)
+}

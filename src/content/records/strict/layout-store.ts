@@ -1,0 +1,210 @@
+// This member's durable view of the layout, and its vote on the next one (a Paxos acceptor). A layout takes effect here only
+// once it is on disk, so a voter that has fenced off an earlier layout still does so after a crash.
+import { sentenceOf } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import type { Random } from '../../../base/random.ts'
+import { Turns } from '../../../base/turns.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Membership, Table } from '../../../core/ports.ts'
+import { count, flag, message, nullable, row, type TypeOf } from '../../../core/shapes.ts'
+import { storeId } from '../encoding.ts'
+import { invalid, RecordsError } from '../errors.ts'
+import { type Answer, acceptedLayout, type Request } from '../messages.ts'
+import { layoutRow } from '../rows.ts'
+import {
+  ballot,
+  compareBallots,
+  isVoter,
+  type Layout,
+  layout,
+  noBallot,
+  type Policy,
+  peerList,
+  stampOf,
+  strictPolicyOf,
+  voterId,
+} from './layout.ts'
+
+const state = row('layout state', {
+  store: storeId,
+  id: voterId,
+  /** False for a member that was invited into an existing cluster. */
+  isFounder: flag,
+  /** Members that had been forgotten when this state was created. */
+  forgotten: count('number of members'),
+  /** Members last seen running a release without layouts. */
+  older: peerList,
+  layout: nullable(layout),
+  promised: ballot,
+  accepted: acceptedLayout,
+})
+type State = TypeOf<typeof state>
+const states = message(state, { refuse: invalid })
+
+interface LayoutStoreDeps {
+  membership: Membership
+  clusterTable: Table
+  random: Random
+  log: Log
+}
+
+function forgottenCount(membership: Membership): number {
+  return membership.claims().length - membership.members().length
+}
+
+export function isMember(membership: Membership, peer: PeerId): boolean {
+  return (membership.member(peer)?.state ?? 'left') !== 'left'
+}
+
+export function uniqueId(random: Random): string {
+  return Buffer.from(random.bytes(6)).toString('base64url')
+}
+
+export class LayoutStore {
+  readonly #deps: LayoutStoreDeps
+  readonly #turns = new Turns()
+  readonly #older: Set<PeerId>
+  #state: State
+  #stamp: string
+  #isClosed = false
+  /** True at the first start on a home that an earlier release has used in this cluster. */
+  readonly isUpgrade: boolean
+  onChange: () => void = () => {}
+
+  private constructor(deps: LayoutStoreDeps, state: State, isUpgrade: boolean) {
+    this.#deps = deps
+    this.#state = state
+    this.#stamp = stampOf(state.layout)
+    this.#older = new Set(state.older)
+    this.isUpgrade = isUpgrade
+  }
+
+  static async open(
+    deps: LayoutStoreDeps,
+    { store, isInvited, isComplete }: { store: string; isInvited: boolean; isComplete: boolean },
+  ): Promise<LayoutStore> {
+    const { membership, clusterTable, random } = deps
+    const bytes = clusterTable.get(layoutRow)
+    const saved = bytes && states.decode(bytes)
+    if (saved?.store === store) return new LayoutStore(deps, saved, false)
+    const isUpgrade = !saved && isComplete && (membership.member(membership.self)?.incarnation ?? 0) > 1
+    const others = membership.members().flatMap(({ peer }) => (peer === membership.self ? [] : [peer]))
+    const initial = {
+      isFounder: !isInvited || isUpgrade,
+      forgotten: forgottenCount(membership),
+      older: isUpgrade ? others : [],
+      layout: null,
+      promised: noBallot,
+      accepted: null,
+    }
+    const opened = new LayoutStore(deps, { ...(saved ?? initial), store, id: uniqueId(random) }, isUpgrade)
+    await opened.#save({})
+    return opened
+  }
+
+  get id(): string {
+    return this.#state.id
+  }
+
+  get current(): Layout | undefined {
+    return this.#state.layout ?? undefined
+  }
+
+  get stamp(): string {
+    return this.#stamp
+  }
+
+  get isFounder(): boolean {
+    return this.#state.isFounder
+  }
+
+  /** True if this member has voted for a next layout, which may be in effect elsewhere. */
+  get hasVotedForNext(): boolean {
+    return this.#state.accepted !== null
+  }
+
+  get hasMetNobody(): boolean {
+    return !this.#state.isFounder && this.#deps.membership.claims().length < 2
+  }
+
+  /** True if so many members were forgotten that the rest may be a minority, which must not found a layout. */
+  get isOutnumbered(): boolean {
+    const { membership } = this.#deps
+    return forgottenCount(membership) - this.#state.forgotten >= membership.view().members.length
+  }
+
+  policyOf(key: string): Policy | undefined {
+    return this.#state.layout ? strictPolicyOf(this.#state.layout.policies, key) : undefined
+  }
+
+  /** Current members that run a release without layouts, sorted. */
+  older(): PeerId[] {
+    const all = new Set([...this.#older, ...(this.current?.older ?? [])])
+    return [...all].filter((peer) => isMember(this.#deps.membership, peer)).sort()
+  }
+
+  noteRelease(peer: PeerId, isOlder: boolean): void {
+    if (this.#older.has(peer) === isOlder) return
+    if (isOlder) this.#older.add(peer)
+    else this.#older.delete(peer)
+    this.#turns
+      .run(() => this.#save({}))
+      .catch((error: unknown) => this.#deps.log.debug(`could not save the release of ${peer}: ${sentenceOf(error)}`))
+    this.onChange()
+  }
+
+  /** Switches to a chosen layout, unless a higher one is known. */
+  adopt(layout: Layout): Promise<void> {
+    return this.#turns.run(async () => {
+      if (stampOf(layout) <= this.#stamp) return
+      for (const { peer } of layout.voters) this.#older.delete(peer)
+      await this.#save({ layout, promised: noBallot, accepted: null })
+      this.#deps.log.debug(
+        `layout ${layout.number}: ${layout.voters.length} members${layout.previous ? ', moving' : ''}`,
+      )
+      this.onChange()
+    })
+  }
+
+  /** The layout with this stamp. Throws RING_CHANGED if it is not the current one. */
+  require(stamp: string): Layout {
+    if (stamp !== this.#stamp || !this.current) throw layoutChanged()
+    return this.current
+  }
+
+  /** Promises a ballot for the next layout, or accepts `next` if it is given. */
+  vote({ stamp, ballot, next }: Request & { type: 'elect' }): Promise<Answer> {
+    return this.#turns.run(async () => {
+      const { layout, promised, accepted, id } = this.#state
+      if (stamp !== this.#stamp) throw layoutChanged()
+      if (layout && !isVoter(layout.voters, this.#deps.membership.self, id)) throw notVoter()
+      if (compareBallots(ballot, promised) < 0) return { type: 'rejected', round: promised[1] }
+      for (const { peer } of next?.voters ?? []) this.#older.delete(peer)
+      await this.#save({ promised: ballot, accepted: next ? [ballot, next] : accepted })
+      return { type: 'elected', accepted: next ? null : accepted }
+    })
+  }
+
+  /** Nothing is written afterwards: a late answer must not carry this layout into the next cluster's table. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await this.#turns.run(async () => {})
+  }
+
+  async #save(change: Partial<State>): Promise<void> {
+    if (this.#isClosed) throw layoutChanged()
+    const older = [...this.#older].filter((peer) => isMember(this.#deps.membership, peer))
+    const next = { ...this.#state, ...change, older }
+    await this.#deps.clusterTable.write([{ put: layoutRow, value: states.encode(next) }])
+    this.#state = next
+    this.#stamp = stampOf(next.layout)
+  }
+}
+
+export function layoutChanged(): RecordsError {
+  return new RecordsError('RING_CHANGED', 'the membership is changing; try again', { retryable: true })
+}
+
+export function notVoter(): RecordsError {
+  return new RecordsError('QUORUM_UNAVAILABLE', 'this store is not a voter in the current layout', { retryable: true })
+}

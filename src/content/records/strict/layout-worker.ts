@@ -1,0 +1,173 @@
+// Decides when this member tries to change the layout. It sends nothing while the layout matches the member list.
+import { abortable } from '../../../base/abort.ts'
+import { backOffMs, withJitter } from '../../../base/backoff.ts'
+import { sleep } from '../../../base/clock.ts'
+import type { StepResult, Worker } from '../../../base/worker.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { times } from '../../../core/times.ts'
+import { strictLimits, strictTimes } from '../limits.ts'
+import type { Voting } from '../types.ts'
+import { deciders, isMet, isVoter, toleranceOf, type Voter, type Voters, viewOfVoters } from './layout.ts'
+import { isMember } from './layout-store.ts'
+import type { ReconfigureDeps, Reconfigurer } from './reconfigure.ts'
+import type { Registers } from './registers.ts'
+import { seemsUp } from './vote.ts'
+import { absenceAdvice, electorateOf, recoveryAdvice } from './voting.ts'
+
+type LayoutWorkerDeps = ReconfigureDeps & { reconfigurer: Reconfigurer; registers: Registers }
+
+export class LayoutWorker implements Worker {
+  readonly name = 'layout'
+  readonly #deps: LayoutWorkerDeps
+  #wake: () => void = () => {}
+  #attempts = 0
+  #prunedStamp = ''
+  #changedMs: number
+
+  constructor(deps: LayoutWorkerDeps) {
+    this.#deps = deps
+    this.#changedMs = deps.clock.monotonicMs()
+  }
+
+  onWork(wake: () => void): void {
+    this.#wake = wake
+  }
+
+  /** `view`: the ring or a local setting has changed, not only a member's liveness. */
+  wake({ view }: { view: boolean }): void {
+    this.#attempts = 0
+    if (view) this.#changedMs = this.#deps.clock.monotonicMs()
+    if (view) this.#deps.reconfigurer.obstacle = undefined
+    this.#wake()
+  }
+
+  status(): string {
+    const { layouts, reconfigurer } = this.#deps
+    if (this.#isCurrent()) return `layout ${layouts.current?.number} matches the member list`
+    if (layouts.older().length > 0) return 'waiting for members to be upgraded'
+    if (reconfigurer.obstacle === 'lost') return "strict operations have lost a majority; see 'potluck recover'"
+    return layouts.current ? `changing layout ${layouts.current.number}` : 'no layout yet'
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { layouts, membership, reconfigurer, registers, clock, random } = this.#deps
+    const idle: StepResult = { next: 'later', delayMs: strictTimes.retry.mostMs }
+    const { stamp } = layouts
+    if (stamp !== this.#prunedStamp && !layouts.current?.previous) await registers.prune()
+    this.#prunedStamp = stamp
+    const up = membership.members().filter(({ peer }) => seemsUp(membership, peer))
+    const rank = up.findIndex(({ peer }) => peer === membership.self)
+    // A peer that is alone founds a layout only on demand: it may be about to meet its cluster.
+    if (rank < 0 || this.#isCurrent() || (!layouts.current && up.length < 2)) return idle
+    if (rank >= strictLimits.driversMax && this.#isOwnEntryCurrent()) return idle
+    await sleep(clock, strictTimes.staggerMs * Math.min(rank, strictLimits.driversMax + random.unit()), signal)
+    if (!this.#isCurrent() && layouts.stamp === stamp) await abortable(reconfigurer.follow(), signal)
+    return { next: 'later', delayMs: withJitter(backOffMs(++this.#attempts, strictTimes.retry), random) }
+  }
+
+  /** Gives the layout a moment to follow a recent membership change, and founds it if there is none. */
+  async catchUp(signal: AbortSignal | undefined, sinceMs = this.#changedMs): Promise<void> {
+    const { layouts, reconfigurer, clock, random } = this.#deps
+    const isDue = (): boolean => !this.#isCurrent() && layouts.older().length === 0
+    const untilMs = (layouts.current ? sinceMs : clock.monotonicMs()) + strictTimes.followMs
+    while (clock.monotonicMs() < untilMs && isDue()) {
+      await abortable(reconfigurer.follow(), signal)
+      if (!isDue() || (layouts.current && reconfigurer.obstacle)) return
+      await sleep(clock, times.recordBallotWaitMs * (1 + random.unit()), signal)
+    }
+  }
+
+  /** True if this member can leave without costing strict operations a vote that they could keep. */
+  isReleased(): boolean {
+    const { layouts, membership, reconfigurer, registers } = this.#deps
+    const { current, id } = layouts
+    if (!current || ![current.voters, current.previous].some((voters) => isVoter(voters, membership.self, id)))
+      return true
+    if (reconfigurer.obstacle === 'lost') return true
+    // Those who make no use of strict operations do not wait for absent members because of them.
+    const isBlocked =
+      layouts.older().length > 0 ||
+      electorateOf(membership.view()).members.some(({ peer }) => !seemsUp(membership, peer))
+    return reconfigurer.obstacle === 'unreachable' && isBlocked && registers.isEmpty && current.policies.length === 0
+  }
+
+  /** By what this member knows now; it asks nobody. */
+  voting(): Voting {
+    const { layouts, membership, reconfigurer } = this.#deps
+    const layout = layouts.current
+    const planned = electorateOf(membership.view()).members.filter(({ capacity }) => capacity > 0)
+    const quorums = layout ? toleranceOf(layout) : [{ voters: planned.map(({ peer }) => peer), absentMax: 0 }]
+    const voters = [...new Set(quorums.flatMap((quorum) => quorum.voters))]
+    const absent = voters.filter((peer) => !seemsUp(membership, peer))
+    const isOutvoted = layout !== undefined && !isMet(deciders(layout.voters), (peer) => isMember(membership, peer))
+    const isLost = isOutvoted || (reconfigurer.obstacle === 'lost' && !this.#isCurrent())
+    const common = { voters, absent, isInUse: this.#isInUse() }
+    if (isLost) return { ...common, state: 'lost', advice: recoveryAdvice(membership.view()) }
+    const isEnough = quorums.every(
+      ({ voters, absentMax }) => voters.filter((peer) => absent.includes(peer)).length <= absentMax,
+    )
+    if (isEnough) return { ...common, state: 'available' }
+    return { ...common, state: 'waiting', advice: absenceAdvice(this.#deps, absent) }
+  }
+
+  /**
+   * Tries to bring the layout in line with the members' presence. Returns the members that this still waits for, perhaps none, or
+   * undefined if there is nothing to wait for. Absent members matter only while this machine has a vote that it is to give up.
+   */
+  async followPresence(signal: AbortSignal | undefined): Promise<PeerId[] | undefined> {
+    const { layouts, membership, reconfigurer, clock } = this.#deps
+    const isDue = (): boolean =>
+      !this.#isCurrent() &&
+      layouts.older().length === 0 &&
+      membership.view().members.length > 1 &&
+      membership.members().some(({ presence }) => presence !== undefined)
+    if (isDue()) await this.catchUp(signal, clock.monotonicMs())
+    if (!isDue() || reconfigurer.obstacle === 'lost') return undefined
+    const { voters = [], previous } = layouts.current ?? {}
+    const involved = [...electorateOf(membership.view()).members, ...voters, ...(previous ?? [])]
+    const absent = [...new Set(involved.map(({ peer }) => peer))].filter(
+      (peer) => isMember(membership, peer) && !seemsUp(membership, peer),
+    )
+    const isGivingUp = !this.#isElected() && isVoter(voters, membership.self, layouts.id)
+    return isGivingUp || (!reconfigurer.obstacle && layouts.current && absent.length === 0) ? absent : undefined
+  }
+
+  /** A member without a vote keeps no registers, so it cannot tell, and assumes that they are. */
+  #isInUse(): boolean {
+    const { layouts, membership, registers } = this.#deps
+    const hasSleepers = membership.view().members.some(({ sleeps }) => sleeps)
+    return !registers.isEmpty || Boolean(layouts.current?.policies.length) || hasSleepers
+  }
+
+  #isElected(): boolean {
+    const { membership } = this.#deps
+    return electorateOf(membership.view()).members.some(({ peer }) => peer === membership.self)
+  }
+
+  /** False if absent members are enough to explain why a majority cannot be reached. */
+  mayBeLost(): boolean {
+    const { membership } = this.#deps
+    return (
+      !this.#isCurrent() ||
+      electorateOf(membership.view()).members.every(({ peer }) => peer === membership.self || membership.proven(peer))
+    )
+  }
+
+  #isCurrent(): boolean {
+    const { layouts, membership } = this.#deps
+    const layout = layouts.current
+    if (!layout || layout.previous || layouts.older().length > 0) return false
+    return viewOfVoters(layout.voters).epoch === electorateOf(membership.view()).epoch && this.#isOwnEntryCurrent()
+  }
+
+  /** Only this member knows that its store or its `copies` has changed. */
+  #isOwnEntryCurrent(): boolean {
+    const { layouts, membership, rings } = this.#deps
+    const find = (voters: Voters | null | undefined): Voter | undefined =>
+      voters?.find(({ peer }) => peer === membership.self)
+    const own = find(layouts.current?.voters)
+    return rings.stays && this.#isElected()
+      ? own?.id === layouts.id && own.copies === rings.copies
+      : !own && !find(layouts.current?.previous)
+  }
+}

@@ -1,0 +1,196 @@
+// A layout says who votes on strict operations. Unlike the ring, which follows the gossiped member list, layouts are numbered
+// and agreed: a majority of the voters of layout n chooses layout n + 1. Pure. test/records/layout.pml models the protocol.
+import { Lru } from '../../../base/lru.ts'
+import { limits, partitionCount } from '../../../core/limits.ts'
+import type { View } from '../../../core/member.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { count, flag, list, nullable, row, type Shape, type TypeOf, text, tuple } from '../../../core/shapes.ts'
+import { ringOf, viewOf } from '../../placement/ring.ts'
+import { peer } from '../encoding.ts'
+import { strictLimits } from '../limits.ts'
+import { type Group, majorityOf } from '../quorum.ts'
+
+export const voterId = text('voter ID', 32)
+export const copies = count('number of copies', limits.membersMax)
+export const peerList = list('list of peers', peer, limits.membersMax)
+export const lineage = text('lineage', 32)
+
+/** `id` changes when the member's store is wiped or restored, so a store that lost its votes is a different voter. */
+const voter = row('voter', { peer, zone: text('zone', 256), capacity: count('capacity'), id: voterId, copies })
+export type Voter = TypeOf<typeof voter>
+export type Voters = readonly Voter[]
+
+const voterList = list('list of voters', voter, limits.membersMax)
+const voters: Shape<Voters> = {
+  pack: voterList.pack,
+  read(packed, refuse) {
+    const found = voterList.read(packed, refuse)
+    const isSorted = found.every((each, index) => index === 0 || found[index - 1]!.peer < each.peer)
+    if (!isSorted || copiesOf(found) === 0) throw refuse('a bad list of voters')
+    return found
+  },
+}
+
+/** `since` is the number of the first layout in which the prefix was strict. */
+const policy = row('policy', { prefix: text('key', limits.recordKeyBytesMax), isStrict: flag, since: count('layout') })
+export type Policy = TypeOf<typeof policy>
+
+export const layout = row('layout', {
+  /** Identifies an unbroken chain of layouts. Founding and recovery start one. */
+  lineage,
+  number: count('layout'),
+  voters,
+  /** During a transition, the voters that the registers are moving from. */
+  previous: nullable(voters),
+  /** Members whose release has no layouts. */
+  older: peerList,
+  policies: list('list of policies', policy, strictLimits.policiesMax),
+})
+export type Layout = TypeOf<typeof layout>
+
+/** Every ballot of a layout outranks all ballots of earlier layouts, so promises need not move with a partition. */
+export type Ballot = readonly [layout: number, round: number, proposal: string]
+export const ballot = tuple<Ballot>('ballot', count('layout'), count('ballot'), text('proposal', 64))
+export const noBallot: Ballot = [0, 0, '']
+
+export function compareBallots(a: Ballot, b: Ballot): number {
+  return a[0] - b[0] || a[1] - b[1] || (a[2] < b[2] ? -1 : a[2] > b[2] ? 1 : 0)
+}
+
+/** The value accepted under the highest ballot. */
+export function highest<T extends readonly [Ballot, unknown]>(accepted: readonly (T | null)[]): T | undefined {
+  return accepted.filter((each) => each !== null).sort((a, b) => compareBallots(b[0], a[0]))[0]
+}
+
+const digits = (value: number, length: number): string => value.toString(36).padStart(length, '0')
+
+/** A recovered lineage sorts above its ancestor. Of two with as many recoveries, the older one sorts higher. */
+export function newLineage(ancestor: Layout | undefined, nowMs: number, unique: string): string {
+  const recoveries = ancestor ? Number.parseInt(ancestor.lineage.slice(0, 3), 36) + 1 : 0
+  return digits(recoveries, 3) + digits(36 ** 9 - 1 - Math.max(0, Math.round(nowMs)), 9) + unique
+}
+
+/** Text that orders layouts: members adopt the highest that they see. Empty without a layout. */
+export function stampOf(layout: Layout | null | undefined): string {
+  return layout ? layout.lineage + digits(layout.number, 6) : ''
+}
+
+const views = new WeakMap<Voters, View>()
+
+export function viewOfVoters(voters: Voters): View {
+  const view = views.get(voters) ?? viewOf(voters)
+  views.set(voters, view)
+  return view
+}
+
+/** `copies` is a local setting; the highest among the members that store records applies. */
+export function copiesOf(voters: Voters): number {
+  return voters.reduce((most, { capacity, copies }) => (capacity > 0 ? Math.max(most, copies) : most), 0)
+}
+
+export function ownersOf(voters: Voters, partition: number): readonly PeerId[] {
+  return ringOf(viewOfVoters(voters)).owners(partition, copiesOf(voters))
+}
+
+export function majority(owners: readonly PeerId[]): Group {
+  return { owners, need: majorityOf(owners.length) }
+}
+
+/** The fewest owners that share a member with every majority. */
+export function blocking(owners: readonly PeerId[]): Group {
+  return { owners, need: Math.ceil(owners.length / 2) }
+}
+
+export function isMet({ owners, need }: Group, has: (peer: PeerId) => boolean): boolean {
+  return owners.filter(has).length >= need
+}
+
+/** The quorum that chooses the next layout. */
+export function deciders(voters: Voters): Group {
+  return majority(voters.filter(({ capacity }) => capacity > 0).map(({ peer }) => peer))
+}
+
+/** The voters that strict operations need, during a transition also the previous ones, and how many may be absent whatever the key. */
+export function toleranceOf({ voters, previous }: Layout): { voters: readonly PeerId[]; absentMax: number }[] {
+  const of = (all: Voters, { owners, need }: Group) => ({
+    voters: deciders(all).owners,
+    absentMax: owners.length - need,
+  })
+  const present = of(voters, majority(ownersOf(voters, 0)))
+  return previous ? [present, of(previous, blocking(ownersOf(previous, 0)))] : [present]
+}
+
+export function isVoter(voters: Voters | null, peer: PeerId, id: string | undefined): boolean {
+  return voters?.some((voter) => voter.peer === peer && voter.id === id) ?? false
+}
+
+export function fingerprint(voters: Voters): string {
+  return `${viewOfVoters(voters).epoch} ${voters.map(({ id, copies }) => `${id}:${copies}`).join()}`
+}
+
+export interface Move {
+  from: readonly PeerId[]
+  to: readonly PeerId[]
+}
+
+const cachedMoves = new Lru<string, Move[]>(limits.ringsKept)
+
+/** The distinct pairs of old and new owners among the partitions whose voters change. */
+export function movesOf(before: Voters, after: Voters): readonly Move[] {
+  const cacheKey = `${fingerprint(before)} ${fingerprint(after)}`
+  const cached = cachedMoves.get(cacheKey)
+  if (cached) return cached
+  const unchanged = new Set(after.filter(({ peer, id }) => isVoter(before, peer, id)).map(({ peer }) => peer))
+  const letters = new Map([...before, ...after].map(({ peer }, index) => [peer, String.fromCharCode(index + 1)]))
+  const spell = (peers: readonly PeerId[]): string => peers.reduce((word, peer) => word + letters.get(peer), '')
+  const [oldRing, newRing] = [ringOf(viewOfVoters(before)), ringOf(viewOfVoters(after))]
+  const [oldCopies, newCopies] = [copiesOf(before), copiesOf(after)]
+  const distinct = new Map<string, Move>()
+  for (let partition = 0; partition < partitionCount; partition++) {
+    const from = oldRing.owners(partition, oldCopies)
+    const to = newRing.owners(partition, newCopies)
+    if (from.length === to.length && from.every((peer) => unchanged.has(peer) && to.includes(peer))) continue
+    distinct.set(spell(from) + spell(to), { from, to })
+  }
+  const moves = [...distinct.values()]
+  cachedMoves.set(cacheKey, moves)
+  return moves
+}
+
+/** True if the available voters suffice to move every register and to choose the layout that ends the transition. */
+export function canMove(before: Voters, after: Voters, isAvailable: (voter: Voter) => boolean): boolean {
+  if (before.every(isAvailable) && after.every(isAvailable)) return true
+  const [isSource, isTarget] = [among(before, isAvailable), among(after, isAvailable)]
+  if (!isMet(deciders(after), isTarget)) return false
+  return movesOf(before, after).every(
+    ({ from, to }) => isMet(blocking(from), isSource) && isMet(majority(to), isTarget),
+  )
+}
+
+/** True if the available voters can finish the layout's transition, if any, and then reach `target`. */
+export function canReach(layout: Layout, target: Voters, isAvailable: (voter: Voter) => boolean): boolean {
+  if (!isMet(deciders(layout.voters), among(layout.voters, isAvailable))) return false
+  if (layout.previous && !canMove(layout.previous, layout.voters, isAvailable)) return false
+  return canMove(layout.voters, target, isAvailable)
+}
+
+function among(voters: Voters, test: (voter: Voter) => boolean): (peer: PeerId) => boolean {
+  const peers = new Set(voters.filter(test).map(({ peer }) => peer))
+  return (peer) => peers.has(peer)
+}
+
+/** The policy with the longest prefix of `key`, if it is strict. */
+export function strictPolicyOf(policies: readonly Policy[], key: string): Policy | undefined {
+  // Policies are sorted by prefix, so the last match is the longest.
+  const found = policies.findLast(({ prefix }) => key.startsWith(prefix))
+  return found?.isStrict ? found : undefined
+}
+
+/** The policies of the next layout. Reverting a strict prefix removes its entry, unless a shorter strict prefix covers it. */
+export function withPolicy({ policies, number }: Layout, prefix: string, isStrict: boolean): Policy[] {
+  const others = policies.filter((policy) => policy.prefix !== prefix)
+  const current = strictPolicyOf(policies, prefix)
+  if (!isStrict && current && !strictPolicyOf(others, prefix)) return others
+  const since = isStrict ? (current?.since ?? number + 1) : 0
+  return [...others, { prefix, isStrict, since }].sort((a, b) => (a.prefix < b.prefix ? -1 : 1))
+}

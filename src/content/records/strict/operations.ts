@@ -1,0 +1,218 @@
+// Strict operations as callers see them: which protocol applies, copying chosen values to the replicas, and what a minority
+// answers. A write is acknowledged only when a quorum of replicas has it, so plain reads and recovery both find it;
+// salvage.ts covers the exception.
+import { abortable } from '../../../base/abort.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { eachOf } from '../../../base/parallel.ts'
+import { partitionOf } from '../../../core/keyspace.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { compareAndSet } from '../compare-and-set.ts'
+import type { Asked, Outcome } from '../coordinator.ts'
+import { RecordsError } from '../errors.ts'
+import { strictLimits } from '../limits.ts'
+import { type ListingDeps, listRecords } from '../listing.ts'
+import { foundOf } from '../results.ts'
+import type { Listed, ListOptions, PutOptions } from '../types.ts'
+import { versionOf } from '../version.ts'
+import { Change, type WriteRequest } from './change.ts'
+import { blocking, ownersOf } from './layout.ts'
+import type { LayoutWorker } from './layout-worker.ts'
+import { type Chosen, Proposer, type ProposerDeps } from './proposer.ts'
+import { type Reconfigurer, unavailable } from './reconfigure.ts'
+import { absenceAdvice, electorateOf } from './voting.ts'
+
+type StrictDeps = ProposerDeps & ListingDeps & { reconfigurer: Reconfigurer; layoutWorker: LayoutWorker }
+
+export function isUnavailable(error: unknown): boolean {
+  return codeOf(error) === 'QUORUM_UNAVAILABLE' || codeOf(error) === 'RING_CHANGED'
+}
+
+export class StrictOperations {
+  readonly #deps: StrictDeps
+  readonly #proposer: Proposer
+
+  constructor(deps: StrictDeps) {
+    this.#deps = deps
+    this.#proposer = new Proposer(deps)
+  }
+
+  /** Without a majority: throws QUORUM_UNAVAILABLE under a strict policy, and otherwise answers with `isEnough` false. */
+  async read(key: string, asked: Asked): Promise<Outcome> {
+    const { coordinator, layouts } = this.#deps
+    const { level, signal } = asked
+    const older = await this.#olderMembers(key, asked)
+    if (older.length > 0) return { ...(await coordinator.read(key, asked)), older }
+    try {
+      const chosen = await this.#run(key, undefined, signal)
+      const { value, isPublished, need } = chosen
+      if (!isPublished) await this.#publish(key, chosen, { ...asked, level: undefined })
+      if (level === 'all' || (typeof level === 'number' && level > need))
+        return { ...(await coordinator.read(key, asked)), set: value }
+      return outcomeOf(chosen, value)
+    } catch (error) {
+      if (!isUnavailable(error) || layouts.hasMetNobody) throw error
+      if (layouts.policyOf(key))
+        throw unavailable(`${sentenceOf(error)}. The name has a strict policy; -r one reads a possibly stale value`)
+      return {
+        ...(await coordinator.read(key, { level: undefined, isStrict: false, signal })),
+        isEnough: false,
+        refusal: sentenceOf(error),
+      }
+    }
+  }
+
+  async write(request: WriteRequest, asked: Asked, { onChosen, onOutvoted }: PutOptions): Promise<Outcome> {
+    const { key } = request
+    const older = await this.#olderMembers(key, asked)
+    if (older.length > 0) return { ...(await this.#writeWithoutLayout(request, asked)), older }
+    const change = new Change(this.#deps.rules, request)
+    const chosen = await this.#run(key, change, asked.signal)
+    const { result, isPublished } = chosen
+    if (!(result instanceof RecordsError)) {
+      onChosen?.()
+      if (!chosen.isFinal) return { ...(await this.#publish(key, chosen, asked)), set: result }
+      // The next strict read publishes it otherwise.
+      this.#publish(key, chosen, { ...asked, signal: undefined }).catch(() => {})
+      return outcomeOf(chosen, result)
+    }
+    if (!isPublished) await this.#publish(key, chosen, { ...asked, level: undefined })
+    if (change.possibleVotes > 0) onOutvoted?.()
+    throw result
+  }
+
+  async eraseOutvoted(key: string, signal: AbortSignal | undefined): Promise<void> {
+    await this.#proposer.run(key, undefined, signal, { isUnanimous: true })
+  }
+
+  /** Reads every listed key that has a strict policy strictly. Throws QUORUM_UNAVAILABLE only if the prefix itself has one. */
+  async list(prefix: string, options: ListOptions): Promise<Listed> {
+    const { layouts } = this.#deps
+    const { r, signal } = options
+    const page = await listRecords(this.#deps, prefix, options)
+    const isRequired = r !== 'one' && layouts.policyOf(prefix) !== undefined
+    const asked: Asked = { level: undefined, isStrict: true, signal }
+    if (isRequired) this.#requireComplete(page.unreached)
+    const entries = [...page.entries]
+    let isStale = r === 'one'
+    const guarded = [...entries.entries()].filter(([, { key }]) => layouts.policyOf(key))
+    await eachOf(guarded, strictLimits.concurrency, async ([index, found]) => {
+      entries[index] = { ...found, stale: true }
+      try {
+        if (!isStale) entries[index] = foundOf(found.key, (await this.read(found.key, asked)).set)
+      } catch (error) {
+        if (isRequired || !isUnavailable(error)) throw error
+        isStale = true
+      }
+    })
+    return { ...page, entries: entries.filter(({ winner }) => winner) }
+  }
+
+  /** Returns the members that have not heard of the policy yet. */
+  async setPolicy(prefix: string, isStrict: boolean, signal: AbortSignal | undefined): Promise<PeerId[]> {
+    const unreached = await this.#explained(
+      abortable(this.#deps.reconfigurer.setPolicy(prefix, isStrict, signal), signal),
+      signal,
+    )
+    // Those members may still accept plain writes. A key that was read strictly under the policy is immune to them.
+    try {
+      for (let after = isStrict && unreached.length > 0 ? '' : undefined; after !== undefined; )
+        after = (await this.list(prefix, { after, signal })).next
+    } catch (error) {
+      if (!isUnavailable(error)) throw error
+      throw unavailable(
+        'the policy is set, but too few members answered to protect all existing names; run the command again when more are back',
+      )
+    }
+    return unreached
+  }
+
+  /** A key can be missing from a listing if a majority of its owners did not answer. */
+  #requireComplete(unreached: readonly PeerId[]): void {
+    const { layouts, membership } = this.#deps
+    const { voters } = layouts.current!
+    const missing = voters.filter(
+      ({ peer, capacity }) => capacity > 0 && (unreached.includes(peer) || !membership.member(peer)),
+    )
+    const { owners, need } = blocking(ownersOf(voters, 0))
+    if (missing.length > owners.length - need)
+      throw unavailable(
+        `${missing.length} members did not answer; ${absenceAdvice(
+          this.#deps,
+          missing.map(({ peer }) => peer),
+        )}. These names have a strict policy; -r one lists possibly stale values`,
+      )
+  }
+
+  /** The members that force the earlier protocol on this key. Rejects an impossible level before anything is written. */
+  async #olderMembers(key: string, asked: Asked): Promise<PeerId[]> {
+    const { layoutWorker, layouts, coordinator } = this.#deps
+    coordinator.requireLevel(key, asked)
+    await layoutWorker.catchUp(asked.signal)
+    return layouts.policyOf(key) ? [] : layouts.older()
+  }
+
+  #run(key: string, change: Change | undefined, signal: AbortSignal | undefined): Promise<Chosen> {
+    const running = this.#deps.layouts.current
+      ? this.#proposer.run(key, change, signal)
+      : Promise.reject(this.#unfounded())
+    return this.#explained(running, signal)
+  }
+
+  #unfounded(): RecordsError {
+    const { layouts, membership, labels } = this.#deps
+    const { members } = layouts.isFounder ? electorateOf(membership.view()) : membership.view()
+    const absent = members.flatMap(({ peer }) => (membership.member(peer)?.liveness === 'alive' ? [] : [peer]))
+    const whom = absent.length > 0 ? labels.list(absent) : 'the others'
+    return unavailable(
+      `strict operations start once all members have been online together; start ${whom}, or run 'potluck forget MACHINE' for each that is gone`,
+    )
+  }
+
+  /** Points to recovery when waiting will not help. */
+  async #explained<T>(running: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+    const { reconfigurer, layoutWorker } = this.#deps
+    try {
+      return await running
+    } catch (error) {
+      if (!isUnavailable(error) || !layoutWorker.mayBeLost()) throw error
+      await abortable(reconfigurer.follow(), signal)
+      if (reconfigurer.obstacle !== 'lost') throw error
+      throw new RecordsError(
+        'QUORUM_UNAVAILABLE',
+        "strict operations have lost their majority: too many members were forgotten or lost their data. If they are gone for good, run 'potluck recover --accept-loss'",
+      )
+    }
+  }
+
+  async #publish(key: string, { value, early }: Chosen, asked: Asked): Promise<Outcome> {
+    const { coordinator, log } = this.#deps
+    const wanted: Asked = [undefined, 'one', 1].includes(asked.level) ? { ...asked, among: 'voters' } : asked
+    const { holders, ...outcome } = await coordinator.replicate(key, value, wanted, early)
+    this.#announce(key, outcome.from.owners, holders).catch((error: unknown) =>
+      log.debug(`'${key}' was not announced: ${sentenceOf(error)}`),
+    )
+    return outcome
+  }
+
+  /** Has an owner gossip the value, unless every member stores it anyway. */
+  async #announce(key: string, owners: readonly PeerId[], holders: Promise<PeerId[]>): Promise<void> {
+    const { membership, rings, peers } = this.#deps
+    const members = membership.members().filter(({ state }) => state !== 'left')
+    const partition = partitionOf(key)
+    const mayReachAll = members.every(({ peer, liveness }) => liveness === 'alive' && rings.isOwner(partition, peer))
+    if (mayReachAll && (await holders).length >= members.length) return
+    await peers.ask(owners.includes(membership.self) ? membership.self : owners[0]!, { type: 'announce', key })
+  }
+
+  /** The protocol of earlier releases, which is safe only while the membership does not change. */
+  async #writeWithoutLayout({ key, sign, context, expected }: WriteRequest, asked: Asked): Promise<Outcome> {
+    const { coordinator } = this.#deps
+    if (expected) return await compareAndSet(this.#deps, { key, sign, expected, asked })
+    const present = await coordinator.present(key, asked)
+    return await coordinator.write(await sign(context ?? versionOf(present)), asked)
+  }
+}
+
+function outcomeOf({ voters, need }: Chosen, set: Outcome['set']): Outcome {
+  return { set, acks: voters.length, wanted: need, from: { owners: voters, standIns: [] }, isEnough: true }
+}

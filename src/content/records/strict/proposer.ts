@@ -1,0 +1,275 @@
+// Linearizable reads and writes of one key, after "CASPaxos: Replicated State Machines without logs" (Rystsov, 2018). A
+// proposer learns the value from a majority, computes the next one and has a majority accept it. During a transition it also
+// queries the previous owners, which fences them. Every result, including a version mismatch, is based on a chosen value.
+import { sleep } from '../../../base/clock.ts'
+import { Lru } from '../../../base/lru.ts'
+import type { Random } from '../../../base/random.ts'
+import { TurnsByKey } from '../../../base/turns.ts'
+import { partitionOf } from '../../../core/keyspace.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { times } from '../../../core/times.ts'
+import type { Asked, Coordinator, EarlyCopies } from '../coordinator.ts'
+import { encodeSet } from '../encoding.ts'
+import { RecordsError, shownKey } from '../errors.ts'
+import { strictLimits, strictTimes } from '../limits.ts'
+import type { Request } from '../messages.ts'
+import type { Rings } from '../rings.ts'
+import type { Rules } from '../rules.ts'
+import type { Verifier } from '../verifier.ts'
+import { emptySet, includes, type SiblingSet, weightOf } from '../version.ts'
+import { AcceptRounds } from './accept-round.ts'
+import type { Change, Step } from './change.ts'
+import {
+  type Ballot,
+  blocking,
+  compareBallots,
+  copiesOf,
+  highest,
+  type Layout,
+  ownersOf,
+  stampOf,
+  strictPolicyOf,
+  viewOfVoters,
+} from './layout.ts'
+import { type LayoutStore, uniqueId } from './layout-store.ts'
+import { type Registers, successor, verifiedSet } from './registers.ts'
+import { type Quorum, seemsUp, type Vote, type VoteDeps, vote } from './vote.ts'
+import { absenceAdvice, electorateOf, hasNonVoters, type MachineLabels } from './voting.ts'
+
+export interface ProposerDeps extends VoteDeps {
+  layouts: LayoutStore
+  registers: Registers
+  rings: Rings
+  labels: MachineLabels
+  coordinator: Coordinator
+  verifier: Verifier
+  rules: Rules
+  random: Random
+}
+
+interface Observed {
+  /** The value that the operation applies to. */
+  value: SiblingSet
+  /** What the replicas hold. Under a strict policy this can include plain writes that are not part of the value. */
+  replicated: SiblingSet
+  isChosen: boolean
+  /** True if a majority of the replicas already hold the value. */
+  isPublished: boolean
+  voters: PeerId[]
+}
+
+export interface Chosen extends Step, Pick<Observed, 'isPublished' | 'voters'> {
+  need: number
+  early?: EarlyCopies
+  /** The caller need not wait for the replicas. */
+  isFinal?: boolean
+}
+
+interface Prepared {
+  stamp: string
+  ballot: Ballot
+  value: SiblingSet
+  atMs: number
+}
+
+interface Operation {
+  readonly key: string
+  readonly change: Change | undefined
+  readonly signal: AbortSignal | undefined
+  readonly deadlineMs: number
+  /** Every owner must accept the value, which replaces any vote that has lost. */
+  readonly isUnanimous: boolean
+  round: number
+  /** A ballot of this operation that too many voters rejected for it ever to be chosen, and the value it was based on. */
+  defeated?: Prepared
+}
+
+export class Proposer {
+  readonly #deps: ProposerDeps
+  readonly #turns = new TurnsByKey<string>()
+  readonly #prepared = new Lru<string, Prepared>(strictLimits.preparedBytesMax, ({ value }) => weightOf(value))
+  readonly #accepting: AcceptRounds
+  readonly #id: string
+  #proposals = 0
+
+  constructor(deps: ProposerDeps) {
+    this.#deps = deps
+    this.#accepting = new AcceptRounds(deps)
+    this.#id = uniqueId(deps.random)
+  }
+
+  /** Reads the key, or applies `change`. Needs a layout. Throws QUORUM_UNAVAILABLE, after which a change may still happen. */
+  async run(
+    key: string,
+    change: Change | undefined,
+    signal: AbortSignal | undefined,
+    { isUnanimous = false } = {},
+  ): Promise<Chosen> {
+    const { layouts, clock, random } = this.#deps
+    const operation: Operation = {
+      key,
+      change,
+      signal,
+      deadlineMs: clock.monotonicMs() + strictTimes.operationMs,
+      isUnanimous,
+      round: 0,
+    }
+    if (!change && !isUnanimous) {
+      const layout = layouts.current!
+      const observed = await this.#observe(operation, layout, null)
+      if (observed?.isChosen) return { ...observed, result: observed.value, need: this.#owners(layout, key).need }
+    }
+    return await this.#turns.run(key, async () => {
+      for (let attempt = 0; clock.monotonicMs() < operation.deadlineMs; attempt++) {
+        const waitMs = times.recordBallotWaitMs * Math.min(attempt - 1, limits.recordBallotsMax)
+        if (waitMs > 0) await sleep(clock, waitMs * random.unit(), signal)
+        signal?.throwIfAborted()
+        const chosen = await this.#attempt(operation, layouts.current!)
+        if (chosen) return chosen
+      }
+      const sentence = `the owners of '${shownKey(key)}' did not agree in time, so a write may or may not have happened; read it and try again`
+      throw new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })
+    })
+  }
+
+  /** One ballot. Undefined if it was lost to another proposer or to a new layout. */
+  async #attempt(operation: Operation, layout: Layout): Promise<Chosen | undefined> {
+    const { key, change, signal, isUnanimous } = operation
+    const { registers, clock } = this.#deps
+    // The previous owners keep their votes until the transition ends.
+    if (isUnanimous && layout.previous) return undefined
+    const [stamp, quorum] = [stampOf(layout), this.#owners(layout, key)]
+    const isFinal = change?.returnsChosen(quorum.owners.length) === true && this.#matchesRing(layout)
+    // The writer of a commit has just reached a majority, so its ballot need not be recent.
+    const prepared = this.#takePrepared(layout, key, isFinal ? Number.POSITIVE_INFINITY : strictTimes.preparedMs)
+    if (!prepared) operation.round = Math.max(operation.round, registers.promisedRound(layout, key)) + 2
+    const ballot: Ballot = prepared?.ballot ?? [layout.number, operation.round, `${this.#id}${this.#proposals++}`]
+    const observed = prepared
+      ? { value: prepared.value, replicated: emptySet, isChosen: false, isPublished: false, voters: [] }
+      : await this.#observe(operation, layout, ballot)
+    if (!observed) return undefined
+    const { value, replicated } = observed
+    const step = change ? await change.apply(value, replicated, layout.lineage) : { value, result: value }
+    // An earlier proposal of this change could still be chosen, unless a higher ballot is.
+    if (observed.isChosen && !change?.wasProposed && !isUnanimous) return { ...observed, ...step, need: quorum.need }
+    const request: Request = {
+      type: 'propose',
+      stamp,
+      key,
+      ballot,
+      set: encodeSet(step.value),
+      isUnprepared: !!prepared,
+      decidesIn: undefined,
+    }
+    const asked = isUnanimous ? { ...quorum, need: quorum.owners.length } : isFinal ? this.#withoutDead(quorum) : quorum
+    const countVotes = (count: number): void => {
+      if (change && !(step.result instanceof RecordsError)) change.possibleVotes += count
+    }
+    countVotes(asked.owners.length)
+    const accepted = await this.#accepting.run(asked, request, { signal, isFinal, onRejected: () => countVotes(-1) })
+    if (prepared && accepted.rejections.length > quorum.owners.length - quorum.need) operation.defeated = prepared
+    if (!this.#isWon(operation, layout, accepted)) return undefined
+    this.#prepared.set(key, { stamp, ballot: successor(ballot), value: step.value, atMs: clock.monotonicMs() })
+    const isPublished = observed.isPublished && step.value === value
+    return {
+      ...step,
+      isPublished,
+      voters: [...accepted.answers.keys()],
+      need: quorum.need,
+      early: accepted.early,
+      isFinal,
+    }
+  }
+
+  /** A dead voter cannot reject a proposal, so a write that was sent to it and lost could not be refused before it returns. */
+  #withoutDead(quorum: Quorum): Quorum {
+    const owners = quorum.owners.filter((peer) => seemsUp(this.#deps.membership, peer))
+    return owners.length >= quorum.need ? { ...quorum, owners } : quorum
+  }
+
+  #takePrepared(layout: Layout, key: string, ageMostMs: number): Prepared | undefined {
+    const { clock, membership } = this.#deps
+    const prepared = this.#prepared.get(key)
+    this.#prepared.delete(key)
+    if (prepared?.stamp !== stampOf(layout) || clock.monotonicMs() - prepared.atMs > ageMostMs) return undefined
+    const areAllUp = this.#owners(layout, key).owners.every((peer) => seemsUp(membership, peer))
+    return areAllUp && this.#matchesRing(layout) ? prepared : undefined
+  }
+
+  /** The prepare round; without a ballot it only reads. */
+  async #observe(operation: Operation, layout: Layout, ballot: Ballot | null): Promise<Observed | undefined> {
+    const { membership, rules, verifier } = this.#deps
+    const { key, signal, defeated } = operation
+    const quorum = this.#owners(layout, key)
+    const { previous } = layout
+    const quorums = previous
+      ? [quorum, { ...blocking(ownersOf(previous, partitionOf(key))), voters: previous }]
+      : [quorum]
+    const stamp = stampOf(layout)
+    const queried = await vote(this.#deps, quorums, { type: 'query', stamp, key, ballot }, 'register', signal)
+    if (!this.#isWon(operation, layout, queried)) return undefined
+    const answers = [...queried.answers.values()]
+    const latest = highest(answers.map(({ accepted }) => accepted))
+    const isLatest = (other: Ballot | undefined): boolean =>
+      !!latest && !!other && compareBallots(other, latest[0]) === 0
+    const stored = latest ? verifiedSet(verifier, key, latest[1]) : emptySet
+    const registered = defeated?.stamp === stamp && isLatest(defeated.ballot) ? defeated.value : stored
+    const replicas = answers.map(({ set }) => (set ? verifiedSet(verifier, key, set) : emptySet))
+    let replicated = replicas.reduce((a, b) => rules.merge(a, b))
+    const since = strictPolicyOf(layout.policies, key)?.since
+    const ignoresPlain = latest !== undefined && since !== undefined && latest[0][0] >= since
+    // After a recovery, a member without a vote may be the only one that has the last value.
+    const mayBeElsewhere = !latest && hasNonVoters(membership.view())
+    if (!ignoresPlain && (mayBeElsewhere || !this.#matchesRing(layout) || answers.some(({ isPartial }) => isPartial)))
+      replicated = rules.merge(replicated, await this.#readReplicas(operation, latest !== undefined))
+    const value = ignoresPlain || includes(registered, replicated) ? registered : rules.merge(registered, replicated)
+    const voters = quorum.owners.filter((peer) => queried.answers.has(peer))
+    const agreeing = voters.filter((peer) => isLatest(queried.answers.get(peer)?.accepted?.[0]))
+    // A transition can copy a value to a majority although it was never chosen. Copies have an earlier layout or round 0.
+    const isAgreed = !latest || (latest[0][0] === layout.number && latest[0][1] > 0 && agreeing.length >= quorum.need)
+    const isPublished = replicas.every((set) => includes(set, value))
+    return { value, replicated, isChosen: isAgreed && value === stored, isPublished, voters }
+  }
+
+  /** Plain writes follow the ring, so the voters do not hold them while ring and layout differ. */
+  async #readReplicas({ key, signal, change }: Operation, hasRegister: boolean): Promise<SiblingSet> {
+    const { coordinator, membership } = this.#deps
+    try {
+      const asked: Asked = hasNonVoters(membership.view())
+        ? { level: undefined, isStrict: false, among: 'awake', signal }
+        : { level: 'quorum', isStrict: false, signal }
+      return (await coordinator.read(key, asked, change ? 'write' : 'read')).set
+    } catch (error) {
+      if (!hasRegister || signal?.aborted) throw error
+      return emptySet
+    }
+  }
+
+  #matchesRing({ voters, previous }: Layout): boolean {
+    const { rings } = this.#deps
+    const isSame = viewOfVoters(voters).epoch === electorateOf(rings.view).epoch && copiesOf(voters) === rings.copies
+    return isSame && !previous && rings.earlier.length === 0
+  }
+
+  #owners({ voters }: Layout, key: string): Quorum {
+    const owners = ownersOf(voters, partitionOf(key))
+    return { owners, need: this.#deps.rules.votesNeeded(owners.length), voters }
+  }
+
+  /** False if another ballot is worth trying. Throws QUORUM_UNAVAILABLE if too few voters answered. */
+  #isWon(operation: Operation, layout: Layout, { missed, rejections, answers }: Vote<'done' | 'register'>): boolean {
+    if (!missed) return true
+    operation.round = Math.max(operation.round, ...rejections) + strictLimits.roundsSkipped
+    if (rejections.length > 0 || this.#deps.layouts.stamp !== stampOf(layout)) return false
+    const counts = `wants ${missed.need} of ${missed.owners.length} owners and ${missed.votes} answered`
+    const doubt = operation.change?.wasProposed ? ' (it may still take effect)' : ''
+    const mayBePlain = operation.change?.isConditional === false && !strictPolicyOf(layout.policies, operation.key)
+    const advice = absenceAdvice(
+      this.#deps,
+      missed.owners.filter((peer) => !answers.has(peer)),
+    )
+    const sentence = `this ${operation.change ? 'write' : 'read'} ${counts}${doubt}; ${advice}${mayBePlain ? '. It also works without --strict' : ''}`
+    throw new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })
+  }
+}

@@ -1,0 +1,262 @@
+// Choosing the next layout: founding the first, following the member list, setting policies and recovering. Each choice is one
+// Paxos instance among the current voters, so any member may attempt it at any time. Recovery alone bypasses the vote.
+
+import { sleep } from '../../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { eachOf } from '../../../base/parallel.ts'
+import type { Random } from '../../../base/random.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { RecordsError } from '../errors.ts'
+import { strictLimits, strictTimes } from '../limits.ts'
+import type { Answer, Request } from '../messages.ts'
+import type { Rings } from '../rings.ts'
+import type { Recovery } from '../types.ts'
+import {
+  type Ballot,
+  canReach,
+  copiesOf,
+  deciders,
+  fingerprint,
+  highest,
+  type Layout,
+  majority,
+  movesOf,
+  newLineage,
+  stampOf,
+  type Voter,
+  type Voters,
+  withPolicy,
+} from './layout.ts'
+import { isMember, type LayoutStore, uniqueId } from './layout-store.ts'
+import { type SalvageDeps, salvageVotes } from './salvage.ts'
+import { seemsUp, type VoteDeps, vote } from './vote.ts'
+import { absenceAdvice, electorateOf, hasNonVoters, type MachineLabels } from './voting.ts'
+
+export interface ReconfigureDeps extends VoteDeps, SalvageDeps {
+  layouts: LayoutStore
+  rings: Rings
+  labels: MachineLabels
+  random: Random
+}
+
+/** Why the layout cannot follow the member list: too many voters are unreachable, or are lost for good. */
+export type Obstacle = 'unreachable' | 'lost'
+
+interface Survey {
+  layout: Layout | undefined
+  /** The voters that the member list calls for, as far as their IDs are known. */
+  target: Voters
+  older: PeerId[]
+  /** Members that are to vote and did not answer. */
+  silent: PeerId[]
+  /** All members that answered. */
+  present: PeerId[]
+  answered: (voter: Voter) => boolean
+  exists: (voter: Voter) => boolean
+}
+
+export class Reconfigurer {
+  readonly #deps: ReconfigureDeps
+  #round = 0
+  #running: Promise<void> | undefined
+  /** As of the last attempt. */
+  obstacle: Obstacle | undefined
+
+  constructor(deps: ReconfigureDeps) {
+    this.#deps = deps
+  }
+
+  /** Brings the layout as close to the member list as the reachable voters allow. Concurrent calls share one attempt. */
+  follow(): Promise<void> {
+    this.#running ??= this.#follow().finally(() => {
+      this.#running = undefined
+    })
+    return this.#running
+  }
+
+  /** Returns the members that have not heard of the policy yet. Throws MEMBERS_OUTDATED, KEY_INVALID, QUORUM_UNAVAILABLE. */
+  async setPolicy(prefix: string, isStrict: boolean, signal: AbortSignal | undefined): Promise<PeerId[]> {
+    const { layouts, clock, random } = this.#deps
+    const deadlineMs = clock.monotonicMs() + strictTimes.operationMs
+    await this.follow()
+    do {
+      signal?.throwIfAborted()
+      const { layout, older, silent, answered } = await this.#survey()
+      if (isStrict && older.length > 0)
+        throw new RecordsError(
+          'MEMBERS_OUTDATED',
+          `policies need all members upgraded; upgrade or forget ${older.join(', ')}`,
+        )
+      const unknown = silent.filter((peer) => !layout?.voters.some((voter) => voter.peer === peer))
+      if (isStrict && unknown.length > 0)
+        throw unavailable(
+          `policies need all members upgraded, and ${unknown.join(', ')} could not be checked; start or forget them`,
+        )
+      if (!layout && !isStrict && older.length > 0) return []
+      if (!layout || !canReach({ ...layout, previous: null }, layout.voters, answered)) break
+      const policies = withPolicy(layout, prefix, isStrict)
+      if (policies.length > strictLimits.policiesMax)
+        throw new RecordsError('KEY_INVALID', `a cluster can have at most ${strictLimits.policiesMax} policies`)
+      await this.#choose(layout, { ...layout, number: layout.number + 1, policies })
+      if (layouts.current !== layout && JSON.stringify(layouts.current?.policies) === JSON.stringify(policies))
+        return await this.#announce()
+      await sleep(clock, strictTimes.staggerMs * random.unit(), signal)
+    } while (clock.monotonicMs() < deadlineMs)
+    const { silent } = await this.#survey()
+    throw unavailable(`changing a policy needs a majority of the members; ${absenceAdvice(this.#deps, silent)}`)
+  }
+
+  /** Starts a new lineage among the remaining members if a majority is lost. Throws QUORUM_UNAVAILABLE. */
+  async recover(acceptLoss: boolean, votedKeys: () => Promise<string[]>): Promise<Recovery> {
+    const { layouts, membership, labels } = this.#deps
+    await this.follow()
+    const survey = await this.#survey()
+    const { layout, exists, answered } = survey
+    const obstacle = this.#obstacleOf(survey)
+    if (!obstacle) return { needed: false, recovered: false, lost: [] }
+    // A member that missed the recovery could go on voting in the old lineage.
+    const former = [...(layout?.voters ?? []), ...(layout?.previous ?? [])]
+    const unheard = former.filter((voter) => exists(voter) && !answered(voter)).map(({ peer }) => peer)
+    const silent = membership
+      .view()
+      .members.filter(({ peer, capacity }) => capacity > 0 && [...survey.silent, ...unheard].includes(peer))
+    if (silent.length > 0) {
+      const alone = silent.every(({ sleeps }) => sleeps) && !hasNonVoters(membership.view())
+      throw unavailable(
+        `${labels.list(silent.map(({ peer }) => peer))} did not answer; start them, or run 'potluck forget' for each one that is lost${alone ? ". After 'potluck config presence always', this machine can recover without them" : ''}`,
+      )
+    }
+    if (obstacle !== 'lost') throw unavailable('too few members are reachable; try again when more are back')
+    const lost = [...new Set(former.filter((voter) => !exists(voter)).map(({ peer }) => peer))]
+    if (!acceptLoss) return { needed: true, recovered: false, lost }
+    if (layout) await salvageVotes(this.#deps, { layout, survivors: survey.present, keys: await votedKeys() })
+    await layouts.adopt(this.#newLineage(survey))
+    await this.#announce()
+    this.obstacle = undefined
+    return { needed: true, recovered: true, lost }
+  }
+
+  async #follow(): Promise<void> {
+    const { layouts } = this.#deps
+    for (let pass = 0; pass < strictLimits.changesPerPassMax; pass++) {
+      const survey = await this.#survey()
+      this.obstacle = this.#obstacleOf(survey)
+      await this.#advance(survey)
+      if (layouts.current === survey.layout) return
+    }
+  }
+
+  #obstacleOf({ layout, target, older, silent, answered, exists }: Survey): Obstacle | undefined {
+    const { layouts } = this.#deps
+    if (!layout && older.length > 0) return undefined
+    if (copiesOf(target) === 0 || layouts.hasMetNobody) return 'unreachable'
+    if (!layout) return layouts.isOutnumbered ? 'lost' : silent.length > 0 ? 'unreachable' : undefined
+    if (!canReach(layout, target, exists)) return 'lost'
+    return canReach(layout, target, answered) ? undefined : 'unreachable'
+  }
+
+  async #advance(survey: Survey): Promise<void> {
+    const { layouts, membership } = this.#deps
+    const { layout, target, older } = survey
+    if (!layout)
+      return this.obstacle || older.length > 0 ? undefined : await this.#choose(undefined, this.#newLineage(survey))
+    const next = { ...layout, number: layout.number + 1, older }
+    // The restored home of a cluster of one has nobody to disagree with.
+    if (this.obstacle === 'lost' && membership.claims().length === 1 && layout.voters.length === 1 && !layout.previous)
+      return await layouts.adopt(this.#newLineage(survey))
+    if (layout.previous && (await this.#isFilled(layout, layout.previous)))
+      return await this.#choose(layout, { ...next, previous: null })
+    if (!layout.previous && !this.obstacle && fingerprint(target) !== fingerprint(layout.voters))
+      return await this.#choose(layout, { ...next, voters: target, previous: layout.voters })
+    if (older.join() !== layout.older.join()) await this.#choose(layout, next)
+  }
+
+  #newLineage({ layout, target, older }: Survey): Layout {
+    const { clock, random } = this.#deps
+    const lineage = newLineage(layout, clock.nowMs(), uniqueId(random))
+    return {
+      lineage,
+      number: (layout?.number ?? 0) + 1,
+      voters: target,
+      previous: null,
+      older,
+      policies: layout?.policies ?? [],
+    }
+  }
+
+  /** True once a majority of the new owners of every partition has copied its registers. */
+  async #isFilled(layout: Layout, previous: Voters): Promise<boolean> {
+    const quorums = movesOf(previous, layout.voters).map(({ to }) => majority(to))
+    return !(await vote(this.#deps, quorums, { type: 'fill', stamp: stampOf(layout) }, 'done')).missed
+  }
+
+  /** One ballot. The layout that is chosen, if any, may be another member's proposal. */
+  async #choose(current: Layout | undefined, proposal: Layout): Promise<void> {
+    const { layouts, membership, random } = this.#deps
+    // Member lists can differ before the first layout, so founding is unanimous: any two lists that overlap then agree. The
+    // cluster's first machine is on every list, and so need not wait for members without a vote.
+    const view = membership.view()
+    const founders = (hasNonVoters(view) && !layouts.isFounder ? view.members : proposal.voters).map(({ peer }) => peer)
+    const quorums = [current ? deciders(current.voters) : { owners: founders, need: founders.length }]
+    const ballot: Ballot = [proposal.number, ++this.#round, uniqueId(random)]
+    const request: Request = { type: 'elect', stamp: stampOf(current), ballot, next: null }
+    const prepared = await vote(this.#deps, quorums, request, 'elected')
+    this.#round = Math.max(this.#round, ...prepared.rejections)
+    if (prepared.missed) return
+    const next = highest([...prepared.answers.values()].map(({ accepted }) => accepted))?.[1] ?? proposal
+    if ((await vote(this.#deps, quorums, { ...request, next }, 'elected')).missed) return
+    await layouts.adopt(next)
+    void this.#announce()
+  }
+
+  /** Sends the layout to all members, and returns those that did not confirm it. They learn it with their next request. */
+  async #announce(): Promise<PeerId[]> {
+    const { layouts, membership } = this.#deps
+    const answers = await this.#askAll({ type: 'adopt', layout: layouts.current! })
+    return membership.view().members.flatMap(({ peer }) => (answers.has(peer) ? [] : [peer]))
+  }
+
+  async #survey(): Promise<Survey> {
+    const { layouts, membership } = this.#deps
+    const statuses = new Map<PeerId, Answer & { type: 'status' }>()
+    for (const [peer, answer] of await this.#askAll({ type: 'status' }))
+      if (answer.type === 'status') statuses.set(peer, answer)
+    const layout = layouts.current
+    // Without a layout, only other members can tell which release an unreachable member runs.
+    const reported = layout ? [] : [...statuses.values()].flatMap(({ older }) => older)
+    for (const peer of reported) if (!statuses.has(peer) && !seemsUp(membership, peer)) layouts.noteRelease(peer, true)
+    const older = layouts.older().filter((peer) => !statuses.has(peer))
+    const members = electorateOf(membership.view()).members.filter(({ peer }) => !older.includes(peer))
+    const target = members.flatMap(({ sleeps: _, ...member }): Voter[] => {
+      const known = statuses.get(member.peer) ?? layout?.voters.find(({ peer }) => peer === member.peer)
+      return known ? [{ ...member, id: known.id, copies: known.copies }] : []
+    })
+    const answered = ({ peer, id }: Voter): boolean => statuses.get(peer)?.id === id
+    const exists = (voter: Voter): boolean =>
+      statuses.has(voter.peer) ? answered(voter) : isMember(membership, voter.peer)
+    const silent = members.flatMap(({ peer }) => (statuses.has(peer) ? [] : [peer]))
+    return { layout, target, older, silent, present: [...statuses.keys()], answered, exists }
+  }
+
+  async #askAll(request: Request): Promise<Map<PeerId, Answer>> {
+    const { membership, peers, log } = this.#deps
+    const answers = new Map<PeerId, Answer>()
+    const reachable = membership.members().filter(({ peer }) => seemsUp(membership, peer))
+    await eachOf(reachable, strictLimits.concurrency, async ({ peer }) => {
+      try {
+        const ask = (): Promise<Answer> => peers.ask(peer, request, { timeoutMs: strictTimes.surveyMs })
+        answers.set(
+          peer,
+          await ask().catch((error: unknown) => (codeOf(error) === 'RING_CHANGED' ? ask() : Promise.reject(error))),
+        )
+      } catch (error) {
+        log.debug(`${peer} did not answer '${request.type}': ${sentenceOf(error)}`)
+      }
+    })
+    return answers
+  }
+}
+
+export function unavailable(sentence: string): RecordsError {
+  return new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })
+}

@@ -1,0 +1,223 @@
+// A voter's side of strict operations: one CASPaxos register per key, whose value is the key's whole set of siblings. Registers
+// are stored apart from the replica, which only ever receives chosen values.
+import { TurnsByKey } from '../../../base/turns.ts'
+import { partitionOf } from '../../../core/keyspace.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Membership, Table, TableOperation } from '../../../core/ports.ts'
+import { message, row, type TypeOf } from '../../../core/shapes.ts'
+import type { Coverage } from '../coverage.ts'
+import { decodeSet } from '../encoding.ts'
+import { type AcceptedSet, type Answer, acceptedSet, bounds, type Request } from '../messages.ts'
+import type { Replica } from '../replica.ts'
+import type { Rings } from '../rings.ts'
+import { kinds, partsOfRow, rowOf, rowsOf } from '../rows.ts'
+import type { Verifier } from '../verifier.ts'
+import { emptySet, includes, type SiblingSet } from '../version.ts'
+import { strictWrites } from './change.ts'
+import {
+  type Ballot,
+  ballot,
+  compareBallots,
+  isVoter,
+  type Layout,
+  lineage,
+  noBallot,
+  ownersOf,
+  type Voters,
+} from './layout.ts'
+import { type LayoutStore, notVoter } from './layout-store.ts'
+
+const register = row('register', { lineage, promised: ballot, accepted: acceptedSet })
+type Register = TypeOf<typeof register>
+const rows = message(register, bounds)
+const rowOfKey = (key: string): string => rowOf(kinds.register, partitionOf(key), key)
+const putOf = (key: string, value: Register): TableOperation => ({ put: rowOfKey(key), value: rows.encode(value) })
+
+interface RegistersDeps {
+  membership: Membership
+  table: Table
+  layouts: LayoutStore
+  replica: Replica
+  rings: Rings
+  coverage: Coverage
+  verifier: Verifier
+}
+
+/** Accepting a ballot also promises this one, which saves its proposer the next prepare round. */
+export function successor([layout, round, proposal]: Ballot): Ballot {
+  return [layout, round + 1, proposal]
+}
+
+/** Decodes a set and checks its signatures. Throws RECORD_INVALID. */
+export function verifiedSet(verifier: Verifier, key: string, bytes: Uint8Array): SiblingSet {
+  const set = decodeSet(key, bytes)
+  for (const { write } of set.siblings) verifier.check(write)
+  return set
+}
+
+export class Registers {
+  readonly #deps: RegistersDeps
+  readonly #turns = new TurnsByKey<string>()
+
+  constructor(deps: RegistersDeps) {
+    this.#deps = deps
+  }
+
+  get isEmpty(): boolean {
+    return Iterator.from(rowsOf(this.#deps.table, kinds.register)).every(() => false)
+  }
+
+  hasValue(key: string): boolean {
+    const layout = this.#deps.layouts.current
+    return layout !== undefined && this.#load(layout, key).accepted !== null
+  }
+
+  /**
+   * True if this replica has every acknowledged write of a key. That holds for each of two voters, since a write needs both, once
+   * the replica has caught up with what was chosen before they became the voters.
+   */
+  hasAllAcknowledged(key: string): boolean {
+    const { layouts, replica, verifier } = this.#deps
+    const layout = layouts.current
+    if (!layout || layout.previous || layouts.hasVotedForNext || layouts.older().length > 0) return false
+    const voters = layout.voters.filter(({ capacity }) => capacity > 0)
+    if (voters.length !== 2 || voters.some(({ copies }) => copies < 2)) return false
+    if (!this.#votes(layout.voters, partitionOf(key))) return false
+    const { accepted } = this.#load(layout, key)
+    if (!accepted) return true
+    const [proposed, stored] = [verifiedSet(verifier, key, accepted[1]), replica.read(key)?.set ?? emptySet]
+    if (includes(stored, proposed)) return true
+    // One write may have been interrupted when the other voter went away. It was not acknowledged, since the replica lacks it.
+    const [number, round] = accepted[0]
+    return (
+      number === layout.number &&
+      round > 0 &&
+      strictWrites(proposed, layout.lineage) <= strictWrites(stored, layout.lineage) + 1
+    )
+  }
+
+  /** The value that this member has accepted last, if it votes on the key. */
+  voteOn(key: string): SiblingSet {
+    const layout = this.#deps.layouts.current
+    const accepted = layout && this.#votes(layout.voters, partitionOf(key)) && this.#load(layout, key).accepted
+    return accepted ? decodeSet(key, accepted[1]) : emptySet
+  }
+
+  promisedRound(layout: Layout, key: string): number {
+    return this.#load(layout, key).promised[1]
+  }
+
+  /** Reports the register and the replica's record, after promising `ballot` if one is given. */
+  query({ stamp, key, ballot }: Request & { type: 'query' }): Promise<Answer> {
+    const { layouts, replica, coverage } = this.#deps
+    return this.#turns.run(key, async () => {
+      const layout = layouts.require(stamp)
+      const register = this.#load(layout, key)
+      if (ballot && compareBallots(ballot, register.promised) < 0)
+        return { type: 'rejected', round: register.promised[1] }
+      if (ballot) await this.#save(key, { ...register, promised: ballot })
+      const isPartial = !coverage.has(partitionOf(key))
+      return {
+        type: 'register',
+        id: layouts.id,
+        accepted: register.accepted,
+        set: replica.bytesOf(key) ?? null,
+        isPartial,
+      }
+    })
+  }
+
+  accept({ stamp, key, ballot, set, isUnprepared, decidesIn }: Request & { type: 'propose' }): Promise<Answer> {
+    const { layouts, replica, verifier, rings } = this.#deps
+    return this.#turns.run(key, async () => {
+      const layout = layouts.require(stamp)
+      if (!this.#votes(layout.voters, partitionOf(key))) throw notVoter()
+      const { promised } = this.#load(layout, key)
+      const proposed = verifiedSet(verifier, key, set)
+      // A proposer that skipped the prepare round has not seen plain writes made since its last ballot.
+      const isOutdated = isUnprepared && !includes(proposed, replica.read(key)?.set ?? emptySet)
+      if (isOutdated || compareBallots(ballot, promised) < 0) return { type: 'rejected', round: promised[1] }
+      const next: Register = { lineage: layout.lineage, promised: successor(ballot), accepted: [ballot, set] }
+      const isStored = decidesIn === rings.epoch && rings.isOwner(partitionOf(key)) && proposed.siblings.length > 0
+      await (isStored ? replica.mergeChosen(key, proposed, putOf(key, next)) : this.#save(key, next))
+      return isStored ? { type: 'chosen' } : { type: 'done', isDone: true }
+    })
+  }
+
+  /** One page of the accepted values that `peer` takes over in the current transition. */
+  async page({ stamp, after }: Request & { type: 'registers' }, peer: PeerId): Promise<Answer> {
+    const { layouts, table, membership } = this.#deps
+    layouts.require(stamp)
+    // A vote under the previous layout may still be on its way to the disk, and it counts.
+    await Promise.all([...this.#turns.keys()].map((key) => this.#turns.run(key, async () => {})))
+    const layout = layouts.require(stamp)
+    const { previous, voters } = layout
+    if (!previous || !isVoter(previous, membership.self, layouts.id)) throw notVoter()
+    const unchanged = new Set(voters.filter(({ peer, id }) => isVoter(previous, peer, id)).map(({ peer }) => peer))
+    const entries: [string, AcceptedSet][] = []
+    let sizeBytes = 0
+    const from = after === '' ? `${kinds.register}/` : `${rowOfKey(after)}\0`
+    for (const [row, bytes] of table.range({ from, to: `${kinds.register}0` })) {
+      const { partition, key } = partsOfRow(row)
+      const [before, now] = [ownersOf(previous, partition), ownersOf(voters, partition)]
+      const stays = before.length === now.length && before.every((owner) => unchanged.has(owner) && now.includes(owner))
+      const accepted = now.includes(peer) && !stays ? this.#load(layout, key).accepted : null
+      if (!accepted) continue
+      sizeBytes += bytes.byteLength + Buffer.byteLength(key)
+      const isFull = entries.length === limits.recordsPerMessage || sizeBytes > limits.recordBytesPerMessage
+      if (isFull && entries.length > 0) return { type: 'registers', entries, more: true }
+      entries.push([key, accepted])
+    }
+    return { type: 'registers', entries, more: false }
+  }
+
+  /** Stores a value that a previous owner had accepted, unless a higher ballot is here. */
+  takeOver(stamp: string, key: string, accepted: AcceptedSet): Promise<void> {
+    return this.#turns.run(key, async () => {
+      const layout = this.#deps.layouts.require(stamp)
+      const register = this.#load(layout, key)
+      if (!accepted) return
+      // A copy must not pass for a vote in this layout. It ranks below those votes, and above all earlier ones.
+      const rank: Ballot = accepted[0][0] < layout.number ? accepted[0] : [layout.number, 0, '']
+      if (compareBallots(rank, register.accepted?.[0] ?? noBallot) <= 0) return
+      verifiedSet(this.#deps.verifier, key, accepted[1])
+      await this.#save(key, { ...register, accepted: [rank, accepted[1]] })
+    })
+  }
+
+  /** Deletes the registers that this member no longer votes on. */
+  async prune(): Promise<void> {
+    const { layouts, table } = this.#deps
+    const isObsolete = (partition: number): boolean => {
+      const layout = layouts.current
+      return layout !== undefined && !layout.previous && !this.#votes(layout.voters, partition)
+    }
+    const deletions: Promise<void>[] = []
+    for (const [row] of rowsOf(table, kinds.register)) {
+      const { partition, key } = partsOfRow(row)
+      if (!isObsolete(partition)) continue
+      deletions.push(
+        this.#turns.run(key, async () => (isObsolete(partition) ? table.write([{ delete: row }]) : undefined)),
+      )
+      if (deletions.length === limits.recordsPerMessage) await Promise.all(deletions.splice(0))
+    }
+    await Promise.all(deletions)
+  }
+
+  #votes(voters: Voters, partition: number): boolean {
+    const { membership, layouts } = this.#deps
+    return isVoter(voters, membership.self, layouts.id) && ownersOf(voters, partition).includes(membership.self)
+  }
+
+  /** A new lineage starts from the replicas, so registers of other lineages count as empty. */
+  #load({ lineage }: Layout, key: string): Register {
+    const bytes = this.#deps.table.get(rowOfKey(key))
+    const saved = bytes && rows.decode(bytes)
+    return saved?.lineage === lineage ? saved : { lineage, promised: noBallot, accepted: null }
+  }
+
+  #save(key: string, register: Register): Promise<void> {
+    return this.#deps.table.write([putOf(key, register)])
+  }
+}

@@ -1,0 +1,75 @@
+// The data movement of a transition. A new owner copies the registers of its partitions from enough previous owners to meet
+// every majority of them. They answer only under the new layout, so nothing can be chosen under the old one afterwards.
+import { sentenceOf } from '../../../base/errors.ts'
+import { eachOf } from '../../../base/parallel.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { invalid } from '../errors.ts'
+import { strictLimits } from '../limits.ts'
+import { expect } from '../sync.ts'
+import { blocking, isMet, isVoter, movesOf } from './layout.ts'
+import { type LayoutStore, notVoter } from './layout-store.ts'
+import type { Registers } from './registers.ts'
+import { seemsUp, type VoteDeps } from './vote.ts'
+
+type TransferDeps = VoteDeps & { layouts: LayoutStore; registers: Registers }
+
+interface Progress {
+  stamp: string
+  copied: Set<PeerId>
+  running?: Promise<boolean> | undefined
+}
+
+export class Transfer {
+  readonly #deps: TransferDeps
+  #progress: Progress = { stamp: '', copied: new Set() }
+
+  constructor(deps: TransferDeps) {
+    this.#deps = deps
+  }
+
+  /** True once this member has all registers that it takes over. A later call continues where this one stopped. */
+  fill(stamp: string): Promise<boolean> {
+    if (this.#progress.stamp !== stamp) this.#progress = { stamp, copied: new Set() }
+    const progress = this.#progress
+    progress.running ??= this.#fill(progress).finally(() => {
+      progress.running = undefined
+    })
+    return progress.running
+  }
+
+  async #fill({ stamp, copied }: Progress): Promise<boolean> {
+    const { layouts, membership, log } = this.#deps
+    const { previous, voters } = layouts.require(stamp)
+    if (!previous || !isVoter(voters, membership.self, layouts.id)) throw notVoter()
+    const moves = movesOf(previous, voters).filter(({ to }) => to.includes(membership.self))
+    const isFilled = (): boolean => moves.every(({ from }) => isMet(blocking(from), (peer) => copied.has(peer)))
+    if (isFilled()) return true
+    const sources = [...new Set(moves.flatMap(({ from }) => from))].filter(
+      (peer) => !copied.has(peer) && seemsUp(membership, peer),
+    )
+    const enough = Promise.withResolvers<void>()
+    const all = eachOf(sources, strictLimits.concurrency, async (peer) => {
+      try {
+        await this.#copy(stamp, peer)
+        copied.add(peer)
+        if (isFilled()) enough.resolve()
+      } catch (error) {
+        log.debug(`could not copy the registers of ${peer}: ${sentenceOf(error)}`)
+      }
+    })
+    await Promise.race([all, enough.promise])
+    return isFilled()
+  }
+
+  async #copy(stamp: string, peer: PeerId): Promise<void> {
+    const { peers, registers } = this.#deps
+    for (let after = ''; ; ) {
+      const { entries, more } = expect(await peers.ask(peer, { type: 'registers', stamp, after }), 'registers')
+      await Promise.all(entries.map(([key, accepted]) => registers.takeOver(stamp, key, accepted)))
+      if (!more) return
+      const last = entries.at(-1)?.[0] ?? after
+      if (last === after) throw invalid('a page of registers that does not advance')
+      after = last
+    }
+  }
+}

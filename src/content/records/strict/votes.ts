@@ -1,0 +1,58 @@
+// Implements `Votes`, which documents the methods: what commits, `wait` and the status need to know about the voters.
+
+import { partitionOf } from '../../../core/keyspace.ts'
+import type { Membership } from '../../../core/ports.ts'
+import type { Replica } from '../replica.ts'
+import { foundOf } from '../results.ts'
+import type { Votes } from '../types.ts'
+import { emptySet } from '../version.ts'
+import { strictStoreOf } from './change.ts'
+import { isMet, majority, ownersOf } from './layout.ts'
+import type { LayoutStore } from './layout-store.ts'
+import type { LayoutWorker } from './layout-worker.ts'
+import type { StrictOperations } from './operations.ts'
+import type { Registers } from './registers.ts'
+import { withVote } from './salvage.ts'
+import { absenceAdvice, electorateOf, hasNonVoters, type MachineLabels } from './voting.ts'
+
+interface VotesDeps {
+  membership: Membership
+  layouts: LayoutStore
+  layoutWorker: LayoutWorker
+  registers: Registers
+  replica: Replica
+  labels: MachineLabels
+  strict: StrictOperations
+}
+
+export function votesOf(deps: VotesDeps): Votes {
+  const { membership, layouts, layoutWorker, registers, replica, labels } = deps
+  return {
+    status: () => layoutWorker.voting(),
+    restrictedTo() {
+      const view = membership.view()
+      if (!hasNonVoters(view)) return undefined
+      const voters = layouts.current?.voters ?? electorateOf(view).members
+      return voters.flatMap(({ peer, capacity }) => (capacity > 0 ? [peer] : []))
+    },
+    hasMajority(key) {
+      const layout = layouts.current
+      const quorum = layout && majority(ownersOf(layout.voters, partitionOf(key)))
+      return (
+        !quorum || isMet(quorum, (peer) => peer === membership.self || membership.member(peer)?.liveness === 'alive')
+      )
+    },
+    readAlone: (key) => ({
+      ...foundOf(key, replica.read(key)?.set ?? emptySet),
+      hasAllAcknowledged: registers.hasAllAcknowledged(key),
+    }),
+    readVoted: (key) =>
+      foundOf(key, withVote(replica.read(key)?.set ?? emptySet, registers.voteOn(key), strictStoreOf(''))),
+    eraseOutvoted: (key, { signal }) => deps.strict.eraseOutvoted(key, signal),
+    followPresence: ({ signal }) => layoutWorker.followPresence(signal),
+    advise: (absent) => absenceAdvice(deps, absent),
+    useNames(names) {
+      labels.names = names
+    },
+  }
+}

@@ -1,0 +1,111 @@
+// Who votes, whether enough of them are here, and what ends a refusal. A member that sleeps is left out of the layout for as
+// long as another member gives space and stays on. Pure.
+import { shellWord } from '../../../base/shell-word.ts'
+import { type Member, sleepersOf, type View, votersOf } from '../../../core/member.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Membership } from '../../../core/ports.ts'
+import { ringOf, viewOf } from '../../placement/ring.ts'
+
+const electorates = new WeakMap<View, View>()
+
+/** The members that the layout is to consist of. It is the same object if that is all of them. */
+export function electorateOf(view: View): View {
+  if (!electorates.has(view)) {
+    const voters = votersOf(view.members)
+    electorates.set(view, voters.length === view.members.length ? view : viewOf(voters))
+  }
+  return electorates.get(view)!
+}
+
+export function hasNonVoters(view: View): boolean {
+  return electorateOf(view) !== view
+}
+
+/** True for a member without a vote that is away. Every key has another owner then. */
+export function isAsleep(membership: Pick<Membership, 'member' | 'view'>, peer: PeerId): boolean {
+  const view = membership.view()
+  return hasNonVoters(view) && sleepersOf(view).has(peer) && membership.member(peer)?.liveness === 'dead'
+}
+
+/** The members that store a partition. Each voter that decides about a key also stores it, so that it needs no sleeper to read it. */
+export function recordOwners(view: View, partition: number, copies: number): readonly PeerId[] {
+  return recordOwnersIn(view, copies)(partition)
+}
+
+/** The same for a loop over all partitions, in which looking up the rings each time would cost more than the rest. */
+export function recordOwnersIn(view: View, copies: number): (partition: number) => readonly PeerId[] {
+  const [ring, voters] = [ringOf(view), hasNonVoters(view) && ringOf(electorateOf(view))]
+  return (partition) => {
+    const owners = ring.owners(partition, copies)
+    return voters ? owners.concat(voters.owners(partition, copies).filter((peer) => !owners.includes(peer))) : owners
+  }
+}
+
+/** What messages call machines. */
+export class MachineLabels {
+  names: ReadonlyMap<PeerId, string> = new Map()
+
+  /** The peer ID if the name is unknown, or is also another machine's. */
+  of(peer: PeerId): string {
+    const name = this.names.get(peer)
+    return name === undefined ||
+      this.names
+        .values()
+        .filter((other) => other === name)
+        .toArray().length > 1
+      ? peer
+      : name
+  }
+
+  list(peers: readonly PeerId[]): string {
+    const rest = peers.length - namedMax
+    return (
+      peers
+        .slice(0, namedMax)
+        .map((peer) => this.of(peer))
+        .join(', ') + (rest > 0 ? ` and ${rest} more` : '')
+    )
+  }
+}
+
+const namedMax = 8
+
+export interface AdviceDeps {
+  membership: Pick<Membership, 'member' | 'view'>
+  labels: MachineLabels
+}
+
+const recoverCommand = 'potluck recover --accept-loss'
+
+/** For a majority that is lost for good. */
+export function recoveryAdvice(view: View): string {
+  const first = doAllSleep(view.members)
+    ? "start all machines, or run 'potluck config presence always' on one; then "
+    : ''
+  return `${first}run '${recoverCommand}' ('potluck recover' says what may be lost)`
+}
+
+function doAllSleep(members: View['members']): boolean {
+  return members.length > 1 && members.every(({ sleeps, capacity }) => sleeps || capacity === 0)
+}
+
+/** Names the machines that a refused operation needs, and the commands that let it succeed. */
+export function absenceAdvice({ membership, labels }: AdviceDeps, peers: readonly PeerId[]): string {
+  const absent = peers.flatMap((peer) => membership.member(peer) ?? []).filter(({ state }) => state !== 'left')
+  if (absent.length === 0) return "try again in a moment; 'potluck recover' says whether a majority is lost"
+  const names = labels.list(absent.map(({ peer }) => peer))
+  const [only] = absent.length === 1 ? absent : []
+  const forget = only
+    ? `it is gone for good, run 'potluck forget ${shellWord(labels.of(only.peer))}'`
+    : "they are gone for good, run 'potluck forget MACHINE' for each"
+  return `start ${names}, or if ${forget} and then '${recoverCommand}'${presenceAdvice(membership.view(), absent)}`
+}
+
+function presenceAdvice(view: View, absent: readonly Member[]): string {
+  if (absent.some(({ presence }) => presence === undefined))
+    return ". Writes do not wait for a machine on which 'potluck config presence sometimes' was run"
+  if (doAllSleep(view.members))
+    return ". All machines vote until one that stays on has 'potluck config presence always'"
+  const rest = view.members.filter(({ peer }) => !absent.some((one) => one.peer === peer))
+  return doAllSleep(rest) ? ". A machine that is to take over alone needs 'potluck config presence always' first" : ''
+}

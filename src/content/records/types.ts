@@ -1,0 +1,245 @@
+// What a caller of records says and hears: how many answers to wait for, which version was seen, what was found and who
+// said so. Shapes only; nothing here decides or does anything.
+import type { Abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import type { Random } from '../../base/random.ts'
+import type { ActivityDeps } from '../../core/activities.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { AnswerCall, Broadcast, Calls, Membership, Signer, Table } from '../../core/ports.ts'
+import type { Rules } from './rules.ts'
+
+/** Whether the author of a write had the right to it. A removal has no value. */
+export type Permits = (write: { key: string; value: Uint8Array | undefined; author: PeerId; atMs: number }) => boolean
+
+export interface RecordsDeps extends ActivityDeps {
+  /** Default: every member may write every key. */
+  permits?: Permits
+  membership: Membership
+  table: Table
+  /** For state that must not follow this peer into another cluster. Default: `table`. */
+  clusterTable?: Table
+  signer: Signer
+  broadcast: Broadcast
+  clock: Clock
+  random: Random
+  log: Log
+  openCalls(options: { protocol: string; answer: AnswerCall }): Promise<Calls>
+  /** The rules that decide what is kept. Only a test of the tests replaces one. */
+  rules?: Rules
+}
+
+export interface RecordsOptions {
+  /** N: owners of each key, or as many as hold anything. */
+  copies: number
+  /** True if this peer was invited by others: until it has heard of them it does not know who owns what. */
+  isInvited: boolean
+  /** Nobody uses strict operations, so no voters are elected. */
+  isAvailableOnly?: boolean
+}
+
+/** How many answers a call waits for; `quorum` is more than half of the owners. */
+export type Level = 'one' | 'quorum' | 'all' | number
+
+export interface GetOptions extends Abortable {
+  /** Waits for this many or throws QUORUM_UNAVAILABLE. Without it: a quorum of what can be reached. */
+  r?: Level
+  /** A linearizable read. Without a majority: what there is, marked `stale`. */
+  strict?: boolean
+  /** A plain read that counts no stand-ins and needs no layout. With too few owners it is marked `stale`. */
+  ownersOnly?: boolean
+  /** With `r: 'quorum'`: if some members have no vote, a majority of the key's voters is needed instead. */
+  amongVoters?: boolean
+}
+
+export interface RemoveOptions extends Abortable {
+  /** Waits for this many durable copies or throws QUORUM_UNAVAILABLE. Without it: aim at a quorum, succeed with one. */
+  w?: Level
+  /** A linearizable write, which needs a majority of the owners. */
+  strict?: boolean
+  /** The version that this write replaces, as `get` or `put` gave it. Without it: what a read finds now. */
+  context?: string
+  /** Compare and set: write only if this is the present version (`none`: only if there is no value). Strict. */
+  ifVersion?: string
+  /** A strict write throws NAME_NOT_FOUND if the key has no value. */
+  mustExist?: boolean
+  /** May be called when a strict write can no longer be undone, while it is still being copied to the replicas. */
+  onChosen?: (() => void) | undefined
+  /** For a key that is read strictly: with three or more voters, the write returns before it is copied to the replicas. */
+  mayReturnChosen?: boolean | undefined
+  /** Called before a refusal if a minority of the voters may still have this write as their vote. */
+  onOutvoted?: (() => void) | undefined
+}
+
+export interface RecoverOptions extends Abortable {
+  acceptLoss?: boolean | undefined
+  /** The keys that are written with `mayReturnChosen`. Their values are also taken from the survivors' votes. */
+  votedKeys?: () => Promise<string[]>
+}
+
+export type PutOptions = RemoveOptions
+
+/** One of the concurrent values of a key. */
+export interface ShownSibling {
+  /** Undefined: this write removed the key. */
+  value: Uint8Array | undefined
+  author: PeerId
+  /** Names the write; random. */
+  writeId: string
+  /** Wall time of the author. For people; decides nothing that is kept. */
+  atMs: number
+}
+
+/** Who answered: owners of the key, and members that stood in for owners. */
+export interface Sources {
+  owners: PeerId[]
+  standIns: PeerId[]
+}
+
+export interface Found {
+  key: string
+  /** Concurrent values and tombstones, the winner first; empty when nothing is known of the key. */
+  siblings: ShownSibling[]
+  /** The sibling to show: the same at everyone who has the same siblings. Undefined when there is no value. */
+  winner?: ShownSibling | undefined
+  /** The version, opaque: for `context` and `ifVersion`. `none` when nothing is known of the key. */
+  context: string
+  /** True when fewer owners answered than a quorum: there may be something newer. */
+  stale?: boolean
+}
+
+export interface GetResult extends Found {
+  /** Answers that counted, and how many were wanted. */
+  acks: number
+  wanted: number
+  from: Sources
+  /** Members of earlier releases, because of which a strict operation is safe only while the membership does not change. */
+  older?: PeerId[]
+  /** For a strict read that is `stale`: which machines are missing, and what to do. */
+  refusal?: string
+}
+
+export interface PutResult extends Pick<GetResult, 'older'> {
+  key: string
+  /** The version after this write, for `context` and `ifVersion`. */
+  version: string
+  /** All siblings after this write; more than one is a conflict. */
+  siblings: ShownSibling[]
+  /** Durable copies, and how many were wanted. */
+  acks: number
+  wanted: number
+  from: Sources
+}
+
+export interface StaleOptions extends Abortable {
+  /** Under a strict policy: answer without a majority. */
+  r?: 'one' | undefined
+}
+
+export interface Recovery {
+  /** True if strict operations had lost a majority for good. */
+  needed: boolean
+  recovered: boolean
+  /** Voters that were forgotten, have left or have lost their data. */
+  lost: PeerId[]
+}
+
+export interface Voting {
+  /** `waiting`: some or all strict operations and commits fail until absent voters are back. `lost`: until a recovery. */
+  state: 'available' | 'waiting' | 'lost'
+  voters: PeerId[]
+  /** Voters that are away, or are no longer members. */
+  absent: PeerId[]
+  /** False if this member knows that nobody has used strict operations or commits. */
+  isInUse: boolean
+  /** Unless available: the machines and commands that end it. */
+  advice?: string
+}
+
+/** The voters of strict operations, as this member knows them. Only `followPresence` asks anybody. */
+export interface Votes {
+  status(): Voting
+  /** The voters, if some members have no vote because they sleep. */
+  restrictedTo(): readonly PeerId[] | undefined
+  /** False if a strict operation on this key would probably fail. */
+  hasMajority(key: string): boolean
+  /** This replica's record. `hasAllAcknowledged`: it is one of two voters, and lacks no acknowledged strict write. */
+  readAlone(key: string): Found & { hasAllAcknowledged: boolean }
+  /** This replica's record with this member's last vote, as a recovery on it alone would find it. */
+  readVoted(key: string): Found
+  /** Replaces the votes for writes that have lost, so that no recovery applies one. Throws QUORUM_UNAVAILABLE unless all owners answer. */
+  eraseOutvoted(key: string, options: Abortable): Promise<void>
+  /** Moves the vote after a change of presence. Returns the members that this waits for, perhaps none; undefined when it is over. */
+  followPresence(options: Abortable): Promise<PeerId[] | undefined>
+  /** Names these absent machines, and the commands that end the wait for them. */
+  advise(absent: readonly PeerId[]): string
+  /** Refusals call machines by these names from now on. */
+  useNames(names: ReadonlyMap<PeerId, string>): void
+}
+
+export interface ListOptions extends StaleOptions {
+  /** Keys after this one. */
+  after?: string
+  /** Entries in the answer, at most `limits.recordsListed`. */
+  limit?: number
+  /** Also report which members have sent each key. */
+  withCopies?: boolean
+}
+
+export interface RecordCopy {
+  peer: PeerId
+  /** It has every write of the merged version. */
+  isCurrent: boolean
+}
+
+export interface Listed {
+  /** By key, with `withCopies`. */
+  copies?: Map<string, RecordCopy[]>
+  /** In key order; keys without a value (removed ones) are left out. */
+  entries: Found[]
+  /** Give this as `after` for more; undefined at the end. */
+  next?: string | undefined
+  /** Members that hold partitions and did not answer: entries may be missing. */
+  unreached: PeerId[]
+}
+
+/** A version that has been replaced. */
+export interface PastWrite {
+  /** Undefined for a removal, and for a value too large to keep. */
+  value: Uint8Array | undefined
+  removed: boolean
+  author: PeerId
+  writeId: string
+  atMs: number
+}
+
+/** What this replica has of a key, for checkers. */
+export interface LocalRecord {
+  key: string
+  /** True if this peer keeps it for others, as a stand-in. */
+  standIn: boolean
+  siblings: ShownSibling[]
+  context: string
+}
+
+export interface RecordsStatus {
+  /** Id of this store: new when its table was empty. */
+  store: string
+  /** Keys that this peer holds as an owner, and as a stand-in. */
+  keys: number
+  keysStoodIn: number
+  hints: number
+  /** Partitions that this peer still holds and no longer owns. */
+  partitionsToHandOver: number
+  /** Rings whose hand-off has not ended yet. */
+  ringsUnsettled: number
+  /** This peer was invited, and has not heard of any other member yet. */
+  hasMetNobody: boolean
+}
+
+export interface ListedVersions extends Listed {
+  /** A key that is not listed does not exist. */
+  isComplete: boolean
+  /** A member that seems to be here did not answer. */
+  isWorthRepeating: boolean
+}

@@ -1,0 +1,123 @@
+// A home whose catalog was lost still has the files of its large blocks, and their names hold the multihashes: each is
+// hashed and, if it is what its name says, taken into the new catalog. Small blocks and pins were in the catalog and are
+// gone; the log says so.
+import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
+import { codeOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import { Block, codecs, matches } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import { type BlockFiles, type FileName, isClone, type Place } from './block-files.ts'
+import type { Catalog } from './catalog.ts'
+import { decodePack } from './disks/packs.ts'
+import { isPack } from './file-ids.ts'
+
+export interface StorePlace {
+  directory: string
+  /** It must have a catalog already. */
+  wasUsed?: boolean
+}
+
+/** `isLost`: the catalog is known to be lost, even if no file shows it. */
+export async function adoptFiles(
+  { catalog, files, log }: { catalog: Catalog; files: BlockFiles; log: Log },
+  { isLost }: { isLost: boolean },
+): Promise<void> {
+  // The flag is stored with the first adopted block, so that a crash cannot leave blocks unprotected.
+  const wasRecovered = catalog.isRecovered
+  catalog.isRecovered = true
+  let adopted = 0
+  for await (const names of files.list()) {
+    for (const name of names) if (await adopt(catalog, files, name)) adopted++
+  }
+  if (adopted === 0 && !isLost) {
+    catalog.isRecovered = wasRecovered
+    return
+  }
+  await catalog.change(() => {})
+  log.warn(
+    `the catalog was empty: ${adopted} blocks were found again by their files; pins and small blocks are lost, add or fetch them again before 'potluck gc'`,
+  )
+}
+
+/**
+ * Lists the blocks of a file that are whole, and of which there is no other copy. False if there are none, so that it may go; what the
+ * disk cannot read now it may read another day.
+ */
+export async function adopt(catalog: Catalog, files: BlockFiles, name: FileName): Promise<boolean> {
+  if (isPack(name.fileId)) return await adoptPack(catalog, files, name)
+  if (isClone(name)) return await adoptClone(catalog, files, name)
+  const { key, fileId } = name
+  const bytes = await readable(files, name)
+  if (bytes === 'unreadable') return true
+  if (!bytes || !isWhole(key, bytes) || catalog.entry(key)) return false
+  // Its writer may have been killed before it synced the file.
+  await files.syncShards([name])
+  const { generation } = catalog
+  await catalog.change(() =>
+    catalog.set(key, { kind: 'file', fileId, sizeBytes: bytes.byteLength, generation, since: 0 }),
+  )
+  return true
+}
+
+async function adoptPack(catalog: Catalog, files: BlockFiles, name: FileName): Promise<boolean> {
+  const { fileId } = name
+  const pack = await readable(files, name)
+  if (pack === 'unreadable') return true
+  const all = pack ? decodePack(pack) : []
+  const found = all.filter(({ key, bytes }) => !catalog.entry(key) && isWhole(key, bytes))
+  if (found.length === 0) return false
+  await files.syncShards([name])
+  const { generation } = catalog
+  await catalog.change(() => {
+    for (const { key, offset, sizeBytes } of found)
+      catalog.set(key, { kind: 'cloned', fileId, offset, sizeBytes, generation, since: 0 })
+    if (found.length < all.length) catalog.clones.note({ fileId, isUnneeded: true, isLost: false })
+  })
+  return true
+}
+
+/** Nothing says which blocks lay in a clone: it is cut as files are that are added. */
+async function adoptClone(catalog: Catalog, files: BlockFiles, name: FileName): Promise<boolean> {
+  const { fileId } = name
+  const found: { key: Uint8Array; offset: number; sizeBytes: number }[] = []
+  const wholeBytes = (await files.sizeOf(name)) ?? 0
+  let isUnreadable = wholeBytes > 0
+  for (let offset = 0; offset < wholeBytes; offset += limits.clonedBlockBytes) {
+    const bytes = await readable(files, name, { offset, sizeBytes: limits.clonedBlockBytes })
+    if (bytes === 'unreadable') continue
+    isUnreadable = false
+    if (!bytes?.byteLength) break
+    const key = Block.of(codecs.raw, bytes).cid.multihash.bytes
+    if (!catalog.entry(key)) found.push({ key, offset, sizeBytes: bytes.byteLength })
+  }
+  const { generation } = catalog
+  if (found.length > 0)
+    await catalog.change(() => {
+      for (const { key, ...place } of found)
+        catalog.set(key, { kind: 'cloned', fileId, ...place, generation, since: 0 })
+    })
+  return found.length > 0 || isUnreadable
+}
+
+/** Nothing else has to wait for what lies in a bad sector. */
+async function readable(
+  files: BlockFiles,
+  name: FileName,
+  place?: Place,
+): Promise<Uint8Array | undefined | 'unreadable'> {
+  try {
+    return await files.read(name, place)
+  } catch (error) {
+    if (codeOf(error) !== 'EIO') throw error
+    return 'unreadable'
+  }
+}
+
+function isWhole(key: Uint8Array, bytes: Uint8Array): boolean {
+  try {
+    return matches(CID.createV1(codecs.raw, Digest.decode(key)), bytes)
+  } catch {
+    return false
+  }
+}

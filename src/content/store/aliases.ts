@@ -1,0 +1,93 @@
+// Which sealed blocks this machine can make from plaintext that it stores. A reader of a private folder keeps only the plaintext,
+// under hidden names, and encrypts it when another machine asks. Each alias was checked against the ciphertext when it was added.
+// Garbage collection follows aliases, so a manifest keeps the plaintext of the blocks that it lists.
+import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
+import type { Abortable } from '../../base/abort.ts'
+import { codecs, isSealed } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import type { Table, TableOperation } from '../../core/ports.ts'
+import { sealedCid } from '../../core/sealed.ts'
+
+export interface Alias {
+  /** A raw CID. */
+  hidden: CID
+  keyId: string
+}
+
+const keyIdBytes = 12
+
+export class Aliases {
+  readonly #table: Table
+  readonly #pause: () => Promise<void>
+  /** Added, and not durable yet. */
+  readonly #waiting = new Map<string, Alias>()
+  #writing: Promise<void> | undefined
+
+  constructor(table: Table, pause: () => Promise<void>) {
+    this.#pause = pause
+    this.#table = table
+  }
+
+  get(sealed: CID): Alias | undefined {
+    if (!isSealed(sealed) || sealed.code !== codecs.raw) return undefined
+    const row = rowOf(sealed)
+    const value = this.#waiting.has(row) ? undefined : this.#table.get(row)
+    return value ? decode(value) : this.#waiting.get(row)
+  }
+
+  /** Visible at once. */
+  add(sealed: CID, alias: Alias): void {
+    if (this.get(sealed)?.hidden.equals(alias.hidden)) return
+    this.#waiting.set(rowOf(sealed), alias)
+    // A flush copies the keys that wait, so one for every alias of a backlog would be quadratic.
+    if (this.#waiting.size >= limits.tableBatchMax && !this.#writing) this.flush().catch(() => {})
+  }
+
+  /** They are durable with the next commit, and so before any root that needs them. */
+  async flush(): Promise<void> {
+    const rows = [...this.#waiting.keys()]
+    while (rows.some((row) => this.#waiting.has(row))) {
+      this.#writing ??= this.#write().finally(() => {
+        this.#writing = undefined
+      })
+      await this.#writing
+    }
+  }
+
+  /** The sealed blocks that match. Other work goes on between batches. */
+  async where(matches: (sealed: CID) => boolean, { signal }: Abortable): Promise<CID[]> {
+    const found: CID[] = []
+    for (let from = ''; ; ) {
+      const rows = Array.from(this.#table.range({ from, limit: limits.tableBatchMax }), ([row]) => row)
+      if (rows.length === 0) return found
+      found.push(...rows.map((row) => sealedCid(Buffer.from(row, 'base64url'))).filter(matches))
+      from = `${rows.at(-1)}!`
+      await this.#pause()
+      signal?.throwIfAborted()
+    }
+  }
+
+  async remove(sealed: readonly CID[]): Promise<void> {
+    await this.#table.write(sealed.map((cid) => ({ delete: rowOf(cid) })))
+  }
+
+  async #write(): Promise<void> {
+    const some = [...this.#waiting.entries().take(limits.tableBatchMax)]
+    const put = ([row, { hidden, keyId }]: [string, Alias]): TableOperation => ({
+      put: row,
+      value: Buffer.concat([Buffer.from(keyId, 'base64url'), hidden.multihash.bytes]),
+    })
+    await this.#table.write(some.map(put), { isDeferred: true })
+    for (const [row] of some) this.#waiting.delete(row)
+  }
+}
+
+function rowOf({ multihash }: CID): string {
+  return Buffer.from(multihash.digest).toString('base64url')
+}
+
+function decode(value: Uint8Array): Alias {
+  const hidden = CID.createV1(codecs.raw, Digest.decode(new Uint8Array(value.subarray(keyIdBytes))))
+  return { hidden, keyId: Buffer.from(value.subarray(0, keyIdBytes)).toString('base64url') }
+}

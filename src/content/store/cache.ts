@@ -1,0 +1,81 @@
+// Bounds the space taken by content that is only read. Such blocks are stored until the cache is full, and pass through without
+// being stored after that. The next garbage collection empties the cache: no lease protects these blocks, so one long read holds
+// back nothing. There is no other eviction, because only a collection knows whether a root has come to need a cached block.
+// What mounts read has its own bound, and outlasts collections (recent-blocks.ts).
+import type { Abortable } from '../../base/abort.ts'
+import { codeOf } from '../../base/errors.ts'
+import type { Block } from '../../core/block.ts'
+import type { BlockWriter, LeaseOptions } from '../../core/ports.ts'
+import type { Catalog } from './catalog.ts'
+import { storeLimits } from './limits.ts'
+import { RecentBlocks, type RecentBlocksDeps } from './recent-blocks.ts'
+
+export class Cache {
+  readonly recent: RecentBlocks
+  readonly #counts: Catalog['counts']
+  bytesMax: number = storeLimits.cacheBytesMax
+  /** True if a block has been turned away since the last collection. */
+  isFull = false
+
+  constructor(deps: RecentBlocksDeps) {
+    this.#counts = deps.catalog.counts
+    this.recent = new RecentBlocks(deps)
+  }
+
+  /** Cached since the last collection. */
+  get bytes(): number {
+    return this.#counts.cachedBytes
+  }
+
+  /** Wraps the writer of a cache lease. A full disk ends the caching, and not the read. */
+  writer(inner: BlockWriter, { isLasting }: LeaseOptions): BlockWriter {
+    const recent = isLasting ? this.recent : undefined
+    let isDiskFull = false
+    let uncommittedBytes = 0
+    const unlessFull = (error: unknown): false => {
+      if (codeOf(error) !== 'STORE_FULL') throw error
+      isDiskFull = true
+      return false
+    }
+    const touch: BlockWriter['touch'] = (cid) => {
+      try {
+        recent?.touch(cid)
+        return inner.touch(cid)
+      } catch (error) {
+        return unlessFull(error)
+      }
+    }
+    return {
+      touch,
+      lend: (sizeBytes) => inner.lend?.(sizeBytes),
+      put: async (block: Block, options?: Abortable) => {
+        if (touch(block.cid) || isDiskFull) return
+        const isAdmitted = recent ? await recent.admit(block.cid, block.bytes.byteLength) : this.#admit(block)
+        if (!isAdmitted) return
+        await inner.put(block, options).catch(unlessFull)
+        uncommittedBytes += block.bytes.byteLength
+        // Eviction cannot delete a block that the catalog does not list yet.
+        if (!recent || uncommittedBytes < recent.bytesMax * (1 - storeLimits.evictFromPart)) return
+        uncommittedBytes = 0
+        await inner.flush(options).catch(unlessFull)
+      },
+      putReference: (block, reference, options) => inner.putReference(block, reference, options),
+      flush: async (options) => void (await Promise.all([recent?.save(), inner.flush(options).catch(unlessFull)])),
+      [Symbol.asyncDispose]: () => inner[Symbol.asyncDispose](),
+    }
+  }
+
+  // Counted before the commit that stores the block, which makes the count durable.
+  #admit({ bytes }: Block): boolean {
+    const costBytes = bytes.byteLength + storeLimits.entryBytes
+    const fits = this.bytes + costBytes <= this.bytesMax
+    if (fits) this.#counts.cachedBytes += costBytes
+    else if (this.bytes > 0) this.isFull = true
+    return fits
+  }
+}
+
+/** The bound for a store with this capacity, on a disk with this much space for the cache. Pure. */
+export function cacheBound(capacity: number, availableBytes: number): number {
+  return Math.min(storeLimits.cacheBytesMax, capacity / 10, availableBytes / 4)
+}

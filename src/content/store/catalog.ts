@@ -1,0 +1,416 @@
+// The catalog: one database that says which blocks exist, where their bytes are, and what is pinned. A block exists
+// when the catalog says so, and the catalog says so only after its bytes are on the disk. Every change goes through
+// `change`, which runs alone in a transaction and resolves when the result is durable. Rows and roots can be deferred instead.
+
+import { mkdir, stat } from 'node:fs/promises'
+import { join } from 'node:path'
+import { open } from 'lmdb'
+import { textOf } from '../../base/bytes.ts'
+import { readVarint, varintBytes } from '../../base/frames.ts'
+import { asOne } from '../../base/exit.ts'
+import { platform } from '../../base/platform.ts'
+import { limits } from '../../core/limits.ts'
+import { headProblem } from './catalog-head.ts'
+import { Clones } from './clones.ts'
+import { commitFlusher } from './commit-flush.ts'
+import { CommitQueue, type Transactions } from './commit-queue.ts'
+import { withoutCommitTraces } from './commit-traces.ts'
+import { DeferringMap } from './deferring-map.ts'
+import { decodeEntry, type Entry, encodeEntry, ownBytesOf } from './entry.ts'
+import { catalogDamaged, openError, StoreError, writeError } from './errors.ts'
+import { diskTags, homeTag, tagOf } from './file-ids.ts'
+import { DiskHomeWatch, type HomeWatch, noHome } from './home-watch.ts'
+import { InlineBlocks, versionWithSlots } from './inline-blocks.ts'
+import { storeLimits } from './limits.ts'
+import { Locations } from './locations.ts'
+import { prepareLockFile } from './lock-file.ts'
+import { binaryKeys, textKeys } from './memory-map.ts'
+import type { OrderedMap } from './ordered-map.ts'
+import { ReadableMap } from './readable-map.ts'
+
+export interface Counts {
+  blocks: number
+  inlineBytes: number
+  fileBytes: number
+  referencedBytes: number
+  /** Of all these, what is held for the cluster. */
+  heldBytes: number
+  /** What was held for the cluster and has been lost, ever. */
+  lostBytes: number
+  /** Bytes stored since the last collection, and those that only leases kept from it. */
+  uncollectedBytes: number
+  /** The part of those that was only read (cache.ts). */
+  cachedBytes: number
+}
+
+/** A block as the catalog lists it. */
+export interface Listed {
+  key: Uint8Array
+  entry: Entry
+}
+
+const countOf = { inline: 'inlineBytes', file: 'fileBytes', cloned: 'fileBytes', reference: 'referencedBytes' } as const
+const countNames = [
+  'blocks',
+  'inlineBytes',
+  'fileBytes',
+  'referencedBytes',
+  'heldBytes',
+  'lostBytes',
+  'uncollectedBytes',
+  'cachedBytes',
+] as const
+/** Version 2 added clones; version 3 added metadata-only roots, loss records and locations. Earlier versions open in place. */
+const formatVersion = 3
+/** Written only once a disk is added, so that earlier releases refuse such a home and open every other. */
+const versionWithDisks = 4
+const [registryRow, diskPrefix] = ['disks/registry', 'disk:']
+
+function countsOf(count: (name: keyof Counts) => number): Counts {
+  return Object.fromEntries(countNames.map((name) => [name, count(name)])) as Record<keyof Counts, number>
+}
+
+/** As much of lmdb as the catalog uses, so that it also runs over a disk in memory. */
+export interface Environment extends Transactions {
+  openDB<Value, Key extends Uint8Array | string>(options: {
+    name: string
+    encoding?: 'binary'
+    keyEncoding?: 'binary'
+  }): OrderedMap<Value, Key>
+  /** Resolves when all transactions that have resolved are durable. */
+  readonly flushed: Promise<unknown>
+  close(): Promise<void>
+}
+
+export class Catalog implements AsyncDisposable {
+  readonly directory: string
+  readonly home: HomeWatch
+  readonly pins: DeferringMap<Uint8Array>
+  readonly tables: DeferringMap<string>
+  readonly inline: InlineBlocks
+  readonly clones: Clones
+  readonly locations: Locations
+  /** The tags of disks that cannot be read now. Their blocks stay listed, but `has` and `entry` do not show them. */
+  readonly absentDisks = new Set<string>()
+  /** By tag, the bytes of the blocks on each added disk. */
+  readonly #diskBytes = new Map<string, number>()
+  /** Called after each deferred change, so that `drain` can follow if no commit does. */
+  onDeferred = (): void => {}
+  readonly #root: Environment
+  readonly #queue: CommitQueue
+  readonly #flush: (() => Promise<void>) | undefined
+  readonly #index: OrderedMap
+  /** For each lost block, the generation in which it was lost. */
+  readonly #losses: OrderedMap
+  readonly #meta: OrderedMap<number, string>
+  readonly #held = new Map<string, number>()
+  /** Whether the current format version is known to be durable. */
+  #isCurrent: boolean
+  /** True from the loss of a catalog until the next collection that the user orders. */
+  isRecovered: boolean
+  /** Grows with every collection and every loss. */
+  generation: number
+  readonly counts: Counts
+  /** False until a collection has found out what is held: an older program has written here, which does not say so. */
+  knowsHeld: boolean
+  /** What entries of earlier generations say of being held is void. */
+  #heldSince: number
+
+  /** `directory` is where errors say that it lies. Throws HOME_TOO_NEW. */
+  constructor(root: Environment, directory: string, home: HomeWatch = noHome, flush?: () => Promise<void>) {
+    const binary = { encoding: 'binary', keyEncoding: 'binary' } as const
+    this.directory = directory
+    this.home = home
+    this.#root = root
+    this.#queue = new CommitQueue(root)
+    this.#flush = flush
+    this.#meta = root.openDB<number, string>({ name: 'meta' })
+    const version = this.#meta.get('version') ?? 1
+    if (version > versionWithSlots)
+      throw new StoreError(
+        'HOME_TOO_NEW',
+        `${directory} was written by a newer potluck; use that one, or a newer one still`,
+      )
+    this.#isCurrent = version >= formatVersion
+    for (const tag of version >= versionWithDisks ? diskTags : [])
+      if (this.#meta.get(diskPrefix + tag)) this.#diskBytes.set(tag, this.#meta.get(diskPrefix + tag)!)
+    const map = (name: string) => new ReadableMap(root.openDB<Uint8Array, Uint8Array>({ name, ...binary }), directory)
+    this.#index = map('index')
+    this.inline = new InlineBlocks(map('inline'), this.#meta, () => this.counts.blocks)
+    this.pins = new DeferringMap(map('pins'), binaryKeys, this.#queue)
+    this.clones = new Clones(map('clones'))
+    this.locations = new Locations(map('locations'))
+    this.#losses = map('losses')
+    const tables = new ReadableMap(root.openDB<Uint8Array, string>({ name: 'tables', encoding: 'binary' }), directory)
+    this.tables = new DeferringMap(tables, textKeys, this.#queue)
+    this.isRecovered = this.#meta.get('recovered') === 1
+    this.generation = this.#meta.get('generation') ?? 1
+    this.counts = countsOf((name) => this.#meta.get(name) ?? 0)
+    this.#heldSince = this.#meta.get('heldSince') ?? 0
+    const { blocks } = this.counts
+    this.knowsHeld = blocks === 0 || this.#meta.get('heldOf') === blocks
+    if (this.knowsHeld) return
+    this.#heldSince = ++this.generation
+    this.counts.heldBytes = 0
+  }
+
+  static async exists(directory: string): Promise<boolean> {
+    return Boolean((await stat(join(directory, 'catalog', 'data.mdb')).catch(() => undefined))?.size)
+  }
+
+  static async open(directory: string): Promise<Catalog> {
+    const path = join(directory, 'catalog')
+    requireSupported(directory)
+    try {
+      await mkdir(path, { recursive: true, mode: 0o700 })
+      const problem = await headProblem(join(path, 'data.mdb'))
+      if (problem) throw catalogDamaged(path, problem)
+      await prepareLockFile(path).catch((error) => {
+        throw writeError(error, path)
+      })
+      // What a failed commit does to lmdb's batches by turn and to its overlapping syncs: promises are rejected that
+      // nobody can catch, and others never settle. Without both, one promise says whether a change is durable.
+      const root = open({
+        path,
+        maxDbs: 12,
+        eventTurnBatching: false,
+        overlappingSync: false,
+        mapSize: limits.catalogMappedBytes,
+      })
+      const lastTransaction = () => (root.getStats() as { lastTxnId: number }).lastTxnId
+      const flush = platform.commitNeedsFlush ? commitFlusher(join(path, 'data.mdb')) : undefined
+      return new Catalog(root, path, new DiskHomeWatch(directory, lastTransaction), flush)
+    } catch (error) {
+      throw openError(error, path)
+    }
+  }
+
+  has(key: Uint8Array): boolean {
+    return this.absentDisks.size === 0 ? this.#index.doesExist(key) : this.entry(key) !== undefined
+  }
+
+  entry(key: Uint8Array): Entry | undefined {
+    const entry = this.listed(key)
+    return entry && !this.isAbsent(entry) ? entry : undefined
+  }
+
+  isAbsent(entry: Entry): boolean {
+    return this.absentDisks.size > 0 && 'fileId' in entry && this.absentDisks.has(tagOf(entry.fileId))
+  }
+
+  /** The bytes of the blocks in the files of a disk. */
+  bytesOn(tag: string): number {
+    if (tag !== homeTag) return this.#diskBytes.get(tag) ?? 0
+    return this.#diskBytes.values().reduce((rest, bytes) => rest - bytes, this.counts.fileBytes)
+  }
+
+  get diskRegistry(): string | undefined {
+    const value = this.tables.get(registryRow)
+    return value && Buffer.from(value).toString()
+  }
+
+  async putDiskRegistry(text: string, { hasDisks }: { hasDisks: boolean }): Promise<void> {
+    await this.change(() => {
+      if (hasDisks) this.#raiseVersion(versionWithDisks)
+      this.tables.put(registryRow, Buffer.from(text))
+    })
+  }
+
+  /** The entry, also if its disk is absent. */
+  listed(key: Uint8Array): Entry | undefined {
+    const bytes = this.#index.get(key)
+    return bytes && decodeEntry(bytes)
+  }
+
+  /** Keys and entries in key order, from after `from` on; at most `limit`. */
+  entries(from: Uint8Array | undefined, limit: number): Listed[] {
+    const range = this.#index.getRange({ ...(from && { start: from, exclusiveStart: true }), limit })
+    return Array.from(range, ({ key, value }) => ({ key: new Uint8Array(key), entry: decodeEntry(value) }))
+  }
+
+  /** Runs `work` in a transaction of its own; resolves when its changes are durable. Throws STORE_FULL, STORE_FAILED, HOME_GONE. */
+  async change<T>(work: () => T): Promise<T> {
+    const gained = countsOf(() => 0)
+    const gainedOn = new Map<string, number>()
+    const transaction = () => {
+      const [before, beforeOn] = [{ ...this.counts }, new Map(this.#diskBytes)]
+      // First, because LMDB keeps the changes of work that throws.
+      if (!this.#isCurrent) this.#raiseVersion(formatVersion)
+      const done = work()
+      for (const name of countNames) gained[name] = this.counts[name] - before[name]
+      for (const [tag, bytes] of this.#diskBytes) gainedOn.set(tag, bytes - (beforeOn.get(tag) ?? 0))
+      this.#putMeta()
+      return done
+    }
+    const undo = () => {
+      for (const name of countNames) this.counts[name] -= gained[name]
+      for (const [tag, bytes] of gainedOn) this.#diskBytes.set(tag, this.bytesOn(tag) - bytes)
+    }
+    const result = await this.#commit(() => this.#queue.commit(transaction, { reads: true }), undo)
+    this.#isCurrent = true
+    return result
+  }
+
+  /** Lets other work run during a long scan. An empty transaction writes nothing, and is deterministic in a simulation. */
+  async pause(): Promise<void> {
+    await this.#root.transaction(() => {})
+  }
+
+  /** The same for work that only puts and removes rows of tables. The thread that writes need not wait for this one then. */
+  async changeTables(work: () => void): Promise<void> {
+    if (!this.#isCurrent) return await this.change(work)
+    await this.#commit(() => this.#queue.commit(work, { reads: false }))
+  }
+
+  /** For work that only puts and removes this many rows or roots. They are visible at once, and durable with the next commit. */
+  async defer(work: () => void, count: number): Promise<void> {
+    if (!this.#isCurrent || this.#queue.length + count > storeLimits.deferredMax) return await this.change(work)
+    this.pins.defers = this.tables.defers = true
+    try {
+      work()
+    } finally {
+      this.pins.defers = this.tables.defers = false
+    }
+    this.onDeferred()
+  }
+
+  /** Commits the deferred changes. If that fails, they wait for the next commit. */
+  async drain(): Promise<void> {
+    if (this.#queue.length > 0) await this.changeTables(() => {}).catch(() => {})
+  }
+
+  async #commit<T>(transaction: () => Promise<T>, onFailure?: () => void): Promise<T> {
+    using _quiet = withoutCommitTraces()
+    let isCommitted = false
+    try {
+      const done = await asOne(transaction)
+      isCommitted = true
+      if (this.#flush) await this.#flush().finally(() => this.home.requireCatalog())
+      // Durable, but perhaps in a file that nobody will find again.
+      this.home.requireCatalog()
+      return done
+    } catch (error) {
+      if (!isCommitted) onFailure?.()
+      throw writeError(await reasonOf(error), this.directory)
+    }
+  }
+
+  #raiseVersion(version: number): void {
+    if ((this.#meta.get('version') ?? 1) < version) this.#meta.put('version', version)
+  }
+
+  // What is there already is not written again: it would take two more pages to the disk.
+  #putMeta(): void {
+    const held = { heldSince: this.#heldSince, heldOf: this.knowsHeld ? this.counts.blocks : -1 }
+    const all = {
+      ...this.counts,
+      ...held,
+      generation: this.generation,
+      ...Object.fromEntries(Array.from(this.#diskBytes, ([tag, bytes]) => [diskPrefix + tag, bytes])),
+      recovered: Number(this.isRecovered),
+    }
+    for (const [name, value] of Object.entries(all)) if (this.#meta.get(name) !== value) this.#meta.put(name, value)
+  }
+
+  /** Within `change`: sets an entry and keeps the counts; `old` is what was there, if that is known. Inline bytes are put before. */
+  set(key: Uint8Array, entry: Entry, { old } = { old: this.listed(key) }): void {
+    if (old) this.#count(old, -1)
+    this.#count(entry, 1)
+    this.counts.uncollectedBytes += ownBytesOf(entry) - (old ? ownBytesOf(old) : 0)
+    void this.#index.put(key, encodeEntry(entry))
+    const [from, to] = [old, entry].map((each) => (each?.kind === 'cloned' ? each.fileId : undefined))
+    if (from !== undefined && from !== to) this.clones.leave(key, { fileId: from, isUnneeded: false, isLost: false })
+    if (to !== undefined && from !== to) this.clones.add(to, key)
+    if (old?.kind === 'inline' && (entry.kind !== 'inline' || entry.slot !== old.slot)) this.inline.remove(key, old)
+  }
+
+  /** Within `change`: removes an entry with its inline bytes. Unless it is lost, nobody needs the block any more. */
+  remove(key: Uint8Array, { isLost = false } = {}): void {
+    const entry = this.listed(key)
+    if (!entry) return
+    this.#count(entry, -1)
+    void this.#index.remove(key)
+    if (entry.kind === 'inline') this.inline.remove(key, entry)
+    if (entry.kind === 'cloned') this.clones.leave(key, { fileId: entry.fileId, isUnneeded: !isLost, isLost })
+  }
+
+  /** Within `change`: removes the entry of a block that has rotted, or whose file is gone. */
+  lose(key: Uint8Array): void {
+    const { heldBytes } = this.counts
+    this.remove(key, { isLost: true })
+    this.counts.lostBytes += heldBytes - this.counts.heldBytes
+    this.recordLoss(key)
+  }
+
+  /** Within `change`: records a loss, and starts a generation so that later blocks can be told from the children of this one. */
+  recordLoss(key: Uint8Array): void {
+    void this.#losses.put(key, varintBytes(this.generation++))
+  }
+
+  /** Within `change`. */
+  forgetLoss(key: Uint8Array): void {
+    void this.#losses.remove(key)
+  }
+
+  /** The generation in which a block was last lost; undefined if there is no record of a loss. */
+  lostIn(key: Uint8Array): number | undefined {
+    const value = this.#losses.get(key)
+    return value && readVarint(value, 0).value
+  }
+
+  /** The keys of loss records in order, beginning after `after`. */
+  losses(after: Uint8Array | undefined, limit: number): Uint8Array[] {
+    const range = this.#losses.getRange({ ...(after && { start: after, exclusiveStart: true }), limit })
+    return Array.from(range, ({ key }) => new Uint8Array(key))
+  }
+
+  #count(entry: Entry, by: 1 | -1): void {
+    this.counts.blocks += by
+    this.counts[countOf[entry.kind]] += by * entry.sizeBytes
+    const tag = 'fileId' in entry ? tagOf(entry.fileId) : homeTag
+    if (tag !== homeTag) this.#diskBytes.set(tag, this.bytesOn(tag) + by * entry.sizeBytes)
+    if (this.countsAsHeld(entry)) this.counts.heldBytes += by * entry.sizeBytes
+  }
+
+  countsAsHeld({ held }: Entry): boolean {
+    return held !== undefined && held.generation >= this.#heldSince
+  }
+
+  /** Keeps a block from collection until it is let go as often. */
+  hold(name: string): void {
+    this.#held.set(name, (this.#held.get(name) ?? 0) + 1)
+  }
+
+  letGo(name: string): void {
+    const left = (this.#held.get(name) ?? 0) - 1
+    if (left > 0) this.#held.set(name, left)
+    else this.#held.delete(name)
+  }
+
+  isHeld(key: Uint8Array): boolean {
+    return this.#held.size > 0 && this.#held.has(textOf(key))
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.drain()
+    await this.#root.close()
+  }
+}
+
+// A failed commit tells why in a second promise, which must be heard lest it end the process.
+async function reasonOf(error: unknown): Promise<unknown> {
+  const { commitError } = error as { commitError?: Promise<never> }
+  return commitError ? await commitError.catch((reason) => reason) : error
+}
+
+/** Without this check, either limit would be reported as a damaged catalog. */
+function requireSupported(home: string): void {
+  if (!/64|s390x/.test(process.arch))
+    throw new StoreError('STORE_FAILED', `potluck needs a 64-bit Node.js; this one is for ${process.arch}`)
+  const lengthMax = platform.nativePathMax - '/catalog/data.mdb'.length
+  if (home.length > lengthMax)
+    throw new StoreError(
+      'STORE_FAILED',
+      `the path of a home is limited to ${lengthMax} characters on this system: ${home}`,
+    )
+}

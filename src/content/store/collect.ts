@@ -1,0 +1,206 @@
+// Mark-and-sweep garbage collection, concurrent with all other work. Marks are kept in memory (marking.ts), so a collection writes
+// only for the blocks that it deletes and for those whose `held` flag changes. It begins by raising the catalog's generation:
+//
+//   - a block written or touched after the start has the new generation and stays;
+//   - a block under a lease that was open at the start has at least that lease's generation and stays, even if the lease ends
+//     meanwhile, because its pin may come too late for the marking;
+//   - any other block stays only if it is marked or loose, was recently read by a mount, may be below a lost node, or was rescued
+//     after the loss of the catalog.
+//
+// A block counts as held for the cluster if it is loose, a held root reaches it, or a lease for held content protects it.
+
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import type { HeldCount } from '../../core/ports.ts'
+import type { Reporting } from '../../core/progress.ts'
+import type { BlockFiles, FileName } from './block-files.ts'
+import type { Listed } from './catalog.ts'
+import { ownBytesOf } from './entry.ts'
+import type { GcRoots, Root } from './gc-roots.ts'
+import { storeLimits } from './limits.ts'
+import type { LooseBlocks } from './loose-blocks.ts'
+import { Marking, type MarkingDeps } from './marking.ts'
+import { seededHash } from './marks.ts'
+import type { RecentBlocks } from './recent-blocks.ts'
+
+export interface Collected {
+  /** Blocks deleted, and their bytes. */
+  blocks: number
+  bytes: number
+  /** Blocks that stay. */
+  kept: number
+  /** Pins with missing or unreadable blocks, and named roots that have lost a node. */
+  incomplete: CID[]
+}
+
+export interface CollectDeps extends MarkingDeps {
+  files: BlockFiles
+  pins: GcRoots
+  loose?: Pick<LooseBlocks, 'keeps'>
+  recent?: Pick<RecentBlocks, 'keeps'>
+  /** The generation of the oldest lease; undefined if there is none. */
+  oldestLease: () => number | undefined
+  /** Says which roots are held for the cluster; undefined if that is unknown. */
+  count: HeldCount | undefined
+}
+
+export interface CollectOptions extends Abortable, Reporting {
+  /** The user has asked for it. Only then are loose blocks deleted, and those whose roots were lost with a catalog. */
+  isOrdered?: boolean
+}
+
+/** What leases kept from a collection. */
+export interface Leased {
+  /** Bytes that only a lease kept. */
+  bytes: number
+  /** Blocks of this generation and later ones were kept. */
+  threshold: number
+  /** Leases of this generation and later ones began after the collection did. */
+  collection: number
+}
+
+/** Begins the counts of all who hold something in the store; undefined if nobody does. */
+export function jointCount(counters: Iterable<() => HeldCount>): HeldCount | undefined {
+  const counts = Array.from(counters, (begin) => begin())
+  if (counts.length <= 1) return counts[0]
+  return {
+    isHeld: (root) => counts.some((count) => count.isHeld(root)),
+    done: () => {
+      for (const count of counts) count.done()
+    },
+  }
+}
+
+/** Collects once. It can be stopped at any moment. */
+export async function collect(deps: CollectDeps, options: CollectOptions): Promise<Collected & { leased: Leased }> {
+  const { catalog, pins, count } = deps
+  const collection = ++catalog.generation
+  const threshold = Math.min(collection, deps.oldestLease() ?? collection)
+  // Before the commit, which waits for the changes of roots that are dropped from this list.
+  pins.takeLate()
+  await catalog.change(() => {})
+  const marking = new Marking(deps, seededHash(collection), options)
+  const incomplete = await markRoots(deps, marking)
+  await updateLosses(deps, marking, threshold)
+  // Rescued blocks are older than every generation.
+  if (catalog.isRecovered && !options.isOrdered) marking.protectedUpTo = Math.max(marking.protectedUpTo, 0)
+  const sweep = new Sweep(deps, marking, threshold)
+  await sweep.run(options)
+  if ((count && !catalog.knowsHeld) || (catalog.isRecovered && options.isOrdered)) {
+    catalog.knowsHeld ||= count !== undefined
+    catalog.isRecovered &&= !options.isOrdered
+    await catalog.change(() => {})
+  }
+  count?.done()
+  const { blocks, bytes, leasedBytes } = sweep
+  const leased = { bytes: leasedBytes, threshold, collection }
+  return { blocks, bytes, kept: catalog.counts.blocks, incomplete, leased }
+}
+
+async function markRoots({ pins, count }: CollectDeps, marking: Marking): Promise<CID[]> {
+  const incomplete = new Map<string, CID>()
+  const mark = async (root: Root, isHeld: boolean) => {
+    if (!(await marking.mark(root, isHeld))) incomplete.set(root.cid.toString(), root.cid)
+  }
+  // Held roots first, so that shared nodes are walked once. The second pass takes every root, since `isHeld` may have changed.
+  if (count) for (const root of pins.all()) if (count.isHeld(root.cid)) await mark(root, true)
+  for (const root of pins.all()) await mark(root, count?.isHeld(root.cid) ?? false)
+  for (let late = pins.takeLate(); late.length > 0; late = pins.takeLate())
+    for (const root of late) await mark(root, count?.isHeld(root.cid) ?? false)
+  return [...incomplete.values()]
+}
+
+/** Records the losses that marking found, and removes records that no root needs. */
+async function updateLosses({ catalog }: CollectDeps, marking: Marking, threshold: number): Promise<void> {
+  if (marking.unrecordedLosses.size > 0)
+    await catalog.change(() => {
+      for (const key of marking.unrecordedLosses.values()) catalog.recordLoss(key)
+    })
+  // One lost node may hide another.
+  if (marking.protectedUpTo >= 0) return
+  for (let after: Uint8Array | undefined; ; ) {
+    const keys = catalog.losses(after, storeLimits.collectBatchBlocks)
+    if (keys.length === 0) return
+    after = keys.at(-1)
+    // A loss during a lease may concern a root that does not exist yet.
+    await catalog.change(() => {
+      for (const key of keys) if (catalog.lostIn(key)! < threshold) catalog.forgetLoss(key)
+    })
+  }
+}
+
+type Action = 'keep' | 'keep for lease' | 'delete' | 'set held' | 'clear held'
+
+class Sweep {
+  readonly #deps: CollectDeps
+  readonly #marking: Marking
+  readonly #threshold: number
+  /** Gathered across batches, since every transaction rewrites the upper pages of the catalog. */
+  readonly #changing: Uint8Array[] = []
+  blocks = 0
+  bytes = 0
+  leasedBytes = 0
+
+  constructor(deps: CollectDeps, marking: Marking, threshold: number) {
+    this.#deps = deps
+    this.#marking = marking
+    this.#threshold = threshold
+  }
+
+  async run({ signal, onProgress }: Abortable & Reporting): Promise<void> {
+    const { catalog } = this.#deps
+    const total = catalog.counts.blocks
+    let done = 0
+    for (let after: Uint8Array | undefined; ; ) {
+      signal?.throwIfAborted()
+      const batch = catalog.entries(after, storeLimits.collectBatchBlocks)
+      if (batch.length === 0) return await this.#commit(this.#changing.length)
+      after = batch.at(-1)!.key
+      for (const listed of batch) {
+        const action = this.#actionFor(listed)
+        if (action === 'keep for lease') this.leasedBytes += ownBytesOf(listed.entry)
+        else if (action !== 'keep') this.#changing.push(listed.key)
+      }
+      if (this.#changing.length < storeLimits.collectBatchBlocks) await catalog.pause()
+      else await this.#commit(storeLimits.collectBatchBlocks)
+      done += batch.length
+      onProgress?.({ phase: 'sweeping', done, total, unit: 'blocks' })
+    }
+  }
+
+  async #commit(count: number): Promise<void> {
+    const { catalog, files } = this.#deps
+    const keys = this.#changing.splice(0, count)
+    if (keys.length > 0) await files.remove(await catalog.change(() => keys.flatMap((key) => this.#apply(key))))
+  }
+
+  #actionFor({ key, entry }: Listed): Action {
+    const { catalog, count } = this.#deps
+    const isMarked = this.#marking.isMarked(key)
+    if (!isMarked && entry.since <= this.#marking.protectedUpTo) return 'keep'
+    const isLoose = this.#deps.loose?.keeps(key) === true
+    const isKept = isMarked || isLoose || this.#deps.recent?.keeps(key)
+    if (!isKept && entry.generation < this.#threshold && !catalog.isHeld(key)) return 'delete'
+    const { held } = entry
+    const isHeld =
+      isLoose || this.#marking.isHeld(key) || (held?.isLeased === true && held.generation >= this.#threshold)
+    if (count && isHeld !== catalog.countsAsHeld(entry)) return isHeld ? 'set held' : 'clear held'
+    return isKept ? 'keep' : 'keep for lease'
+  }
+
+  /** Runs inside the transaction and decides again, since a writer may have touched the block. Returns the file to delete. */
+  #apply(key: Uint8Array): FileName[] {
+    const { catalog } = this.#deps
+    const entry = catalog.listed(key)
+    if (!entry) return []
+    const action = this.#actionFor({ key, entry })
+    if (action === 'set held') catalog.set(key, { ...entry, held: { generation: catalog.generation, isLeased: false } })
+    if (action === 'clear held') catalog.set(key, { ...entry, held: undefined })
+    if (action !== 'delete') return []
+    catalog.remove(key)
+    catalog.locations.unlist(key)
+    this.blocks++
+    this.bytes += ownBytesOf(entry)
+    return entry.kind === 'file' ? [{ key, fileId: entry.fileId }] : []
+  }
+}

@@ -1,0 +1,177 @@
+// Decides when to collect garbage. A collection reads the metadata of all roots, so it runs only after an explicit release or when
+// enough has been written to pay for it. Replacing a named root or ending a lease, as every edit in a folder does, is neither.
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
+import { limits } from '../../core/limits.ts'
+import { times } from '../../core/times.ts'
+import { counted, formatSize } from '../../core/units.ts'
+import { cacheBound } from './cache.ts'
+import type { Collected } from './collect.ts'
+import type { DiskSpace } from './disk-space.ts'
+import type { Garbage } from './garbage.ts'
+import { storeLimits } from './limits.ts'
+import type { Store } from './open.ts'
+
+export interface CollectingDeps {
+  store: Pick<Store, 'gc' | 'stats' | 'garbage' | 'cache'>
+  /** Of the disk that the store lies on. */
+  space: () => Promise<DiskSpace>
+  clock: Clock
+  log: Log
+}
+
+export interface CollectingOptions {
+  /** Bytes that the store may have of its own; 0 or undefined: as many as the disk has room for. */
+  capacity?: number | undefined
+  'cache.size'?: number
+}
+
+export interface Usage {
+  ownBytes: number
+  capacity: number
+  isUnderPressure: boolean
+  garbage: Garbage
+}
+
+/** The last collection, or the start of the peer if there was none. */
+export interface LastCollection {
+  endedMs: number
+  /** Undefined if there was none. */
+  tookMs: number | undefined
+  /** As it was when the collection began. */
+  garbage: Garbage
+}
+
+export class Collecting extends WakeableWorker {
+  readonly name = 'collection'
+  readonly #deps: CollectingDeps
+  #capacity = Number.POSITIVE_INFINITY
+  #last: LastCollection
+  /** A collection is wanted from this time on, however much room there is. */
+  #wantedMs: number | undefined
+  #running = false
+  #doing = 'about to check how full the store is'
+
+  constructor(deps: CollectingDeps, options: CollectingOptions = {}) {
+    super()
+    this.#deps = deps
+    this.capacity = options.capacity
+    this.cacheBytes = options['cache.size'] ?? storeLimits.recentBytes
+    deps.store.cache.recent.space = deps.space
+    this.#last = { endedMs: deps.clock.monotonicMs(), tookMs: undefined, garbage: deps.store.garbage() }
+  }
+
+  /** Bytes that the store may have; 0 and undefined: as many as the disk has. */
+  set capacity(bytes: number | undefined) {
+    this.#capacity = bytes || Number.POSITIVE_INFINITY
+    this.#deps.store.cache.bytesMax = cacheBound(this.#capacity, Number.POSITIVE_INFINITY)
+  }
+
+  set cacheBytes(bytes: number) {
+    const { recent } = this.#deps.store.cache
+    recent.sizeBytes = bytes
+    if (recent.bytes > bytes) this.wake()
+  }
+
+  status(): string {
+    return this.#doing
+  }
+
+  /** Pins were removed, or something came in part: what nothing keeps any more goes in some seconds, together with what is removed by then. */
+  soon(): void {
+    if (this.#wantedMs !== undefined && !this.#running) return
+    this.#wantedMs = this.#deps.clock.monotonicMs() + times.collectSoonMs
+    this.wake()
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const space = await this.#deps.space()
+    signal.throwIfAborted()
+    const [ownBytes, garbage] = [this.#ownBytes(), this.#deps.store.garbage()]
+    const { cache } = this.#deps.store
+    cache.bytesMax = cacheBound(this.#capacity, space.freeBytes + cache.bytes)
+    cache.recent.adapt(space)
+    const why = pressure(ownBytes, this.#capacity, space)
+    const usage = { ownBytes, garbage, capacity: this.#capacity, isUnderPressure: why !== undefined }
+    const waitMs = nextCollectionMs(this.#last, usage, this.#wantedMs) - this.#deps.clock.monotonicMs()
+    const otherwise =
+      this.#wantedMs === undefined ? 'much was written since the last collection' : 'content was released'
+    if (waitMs <= 0) await this.#collect(why ?? otherwise, garbage, signal)
+    else this.#doing = this.#describe(why)
+    const delayMs = waitMs <= 0 ? times.collectPollMs : Math.min(waitMs, times.collectPollMs)
+    return whileActive(delayMs, { unless: Number.isFinite(waitMs) })
+  }
+
+  async #collect(why: string, garbage: Garbage, signal: AbortSignal): Promise<void> {
+    const { store, clock, log } = this.#deps
+    const wantedMs = this.#wantedMs
+    this.#running = true
+    this.#doing = `collecting, because ${why}`
+    try {
+      const startedMs = clock.monotonicMs()
+      const collected = await store.gc({ signal })
+      if (this.#wantedMs === wantedMs) this.#wantedMs = undefined
+      const endedMs = clock.monotonicMs()
+      this.#last = { endedMs, tookMs: endedMs - startedMs, garbage }
+      this.#doing = outcome(collected)
+      log.info(`${why}: ${this.#doing}`)
+    } finally {
+      this.#running = false
+    }
+  }
+
+  #describe(why: string | undefined): string {
+    const ownBytes = this.#ownBytes()
+    if (why) return `${why}, and nothing more can be collected for now`
+    if (this.#wantedMs !== undefined) return 'collecting in a moment, because content was released'
+    const of = this.#capacity === Number.POSITIVE_INFINITY ? '' : ` of ${formatSize(this.#capacity)}`
+    return `not needed: the store has ${formatSize(ownBytes)}${of}`
+  }
+
+  #ownBytes(): number {
+    const { inlineBytes, fileBytes } = this.#deps.store.stats()
+    return inlineBytes + fileBytes
+  }
+}
+
+/** Why there should be more room, for people; undefined if there is enough. Pure. */
+export function pressure(ownBytes: number, capacity: number, { freeBytes, totalBytes }: DiskSpace): string | undefined {
+  if (ownBytes > capacity * limits.highWaterPart)
+    return `the store has ${formatSize(ownBytes)} of ${formatSize(capacity)}`
+  if (freeBytes < totalBytes * limits.diskFreePart) return `the disk has only ${formatSize(freeBytes)} left`
+  return undefined
+}
+
+/** When to collect next; infinite if there is no reason to. `wantedMs` is the time of an explicit request. Pure. */
+export function nextCollectionMs(last: LastCollection, usage: Usage, wantedMs: number | undefined): number {
+  const never = Number.POSITIVE_INFINITY
+  // Collections take at most a fifth of the time.
+  const after = (leastMs: number) => (last.tookMs === undefined ? 0 : last.endedMs + Math.max(leastMs, 4 * last.tookMs))
+  const { garbage, isUnderPressure } = usage
+  const isWorthwhile =
+    garbage.bytes >= worthwhileBytes(usage) || (isUnderPressure && garbage.pinsRemoved > last.garbage.pinsRemoved)
+  // A small change of a root can release any amount, which the estimate does not include.
+  const haveRootsChanged = garbage.rootsReplaced > last.garbage.rootsReplaced
+  return Math.min(
+    wantedMs === undefined ? never : Math.max(wantedMs, after(times.collectSoonMs)),
+    isWorthwhile ? after(times.collectEveryMs) : never,
+    garbage.isCacheFull
+      ? after(Math.max(times.collectEveryMs, (last.tookMs ?? 0) / storeLimits.cacheCollectingPart))
+      : never,
+    isUnderPressure && haveRootsChanged ? last.endedMs + times.collectMostMs : never,
+  )
+}
+
+/** Proportional to the size of the store, so that the cost of collections is proportional to the bytes written. */
+function worthwhileBytes({ ownBytes, capacity, isUnderPressure }: Usage): number {
+  if (!isUnderPressure) return Math.max(storeLimits.garbageWithoutPressureBytes, ownBytes / 2)
+  const halfOfHeadroom = (capacity * (1 - limits.highWaterPart)) / 2
+  return Math.max(ownBytes / limits.collectPart, Math.min(storeLimits.garbageUnderPressureBytes, halfOfHeadroom))
+}
+
+function outcome({ blocks, bytes, incomplete }: Collected): string {
+  const freed = `${blocks} blocks (${formatSize(bytes)}) were deleted`
+  if (incomplete.length === 0) return freed
+  return `${freed}; blocks are missing from ${counted(incomplete.length, 'pin')}, such as ${incomplete[0]}: fetch or unpin them`
+}

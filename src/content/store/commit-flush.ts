@@ -1,0 +1,18 @@
+// Flushes the drive's cache after a commit, where the database does not. On macOS, Node.js implements `fsync` with F_FULLFSYNC.
+import fs from 'node:fs/promises'
+import { whenFree } from '../../base/open-files.ts'
+
+/** The returned function resolves after a flush that began after the call. Calls that wait for the same flush share it. */
+export function commitFlusher(path: string): () => Promise<void> {
+  let previous: Promise<void> = Promise.resolve()
+  let next: Promise<void> | undefined
+  return () => {
+    next ??= previous.then(async () => {
+      next = undefined
+      await using file = await whenFree(() => fs.open(path, 'r+'))
+      await file.sync()
+    })
+    previous = next.catch(() => {})
+    return next
+  }
+}

@@ -1,0 +1,127 @@
+// Adds a disk, or finds a known one at another path. The marker is written first and the registry second, so a crash leaves at most a
+// marked directory that is not used, and adding it again completes the work.
+import { sep } from 'node:path'
+import { sentenceOf } from '../../../base/errors.ts'
+import type { Random } from '../../../base/random.ts'
+import { shellWord } from '../../../base/shell-word.ts'
+import { spareOf } from '../disk-space.ts'
+import { StoreError } from '../errors.ts'
+import { diskTags, homeTag } from '../file-ids.ts'
+import type { Disk } from './disk.ts'
+import type { Disks } from './disks.ts'
+import type { DiskHost, DiskPlace, DiskRecord, Marker, Registry } from './host.ts'
+import { markerName } from './system-host.ts'
+
+interface AddingDeps {
+  disks: Disks
+  host: DiskHost
+  random: Random
+}
+
+/** `new`: it has no blocks. `known`: it was added already. `former`: it was removed, and may still have files. */
+export type Arrival = 'new' | 'known' | 'former'
+
+/** `sizeBytes` 0 removes the limit of a known disk, and undefined keeps it. Throws DISK_REFUSED. */
+export async function addDisk(
+  deps: AddingDeps,
+  given: string,
+  sizeBytes: number | undefined,
+): Promise<{ disk: Disk; arrival: Arrival }> {
+  const { disks, host, random } = deps
+  const path = await host.realPath(given).catch(cannotUse(given))
+  if (path === undefined) throw refused(`${given} is not a directory; mount the disk, or create the directory first`)
+  await disks.check()
+  if (disks.registry.store === '') await disks.change((registry) => ({ ...registry, store: newId(random) }))
+  const { place, arrival } =
+    path === host.home
+      ? { place: disks.home.place, arrival: disks.recordOf(disks.home) ? ('known' as const) : ('new' as const) }
+      : await prepare(deps, path)
+  await disks.change((registry) => {
+    const old = registry.disks.find(({ tag }) => tag === place.tag)
+    const record = { offeredBytes: 0, ...old, ...place, sizeBytes: (sizeBytes ?? old?.sizeBytes) || undefined }
+    const records = old ? registry.disks.map((each) => (each === old ? record : each)) : [...registry.disks, record]
+    return { ...registry, disks: records, removing: registry.removing === place.tag ? undefined : registry.removing }
+  })
+  const disk = disks.byTag(place.tag)!
+  if (place.tag !== homeTag) await disk.moveTo(path)
+  await disks.change((registry) => withOffers(disks, registry))
+  return { disk, arrival }
+}
+
+/** Measures what each disk that is present can hold. */
+export function withOffers(disks: Disks, registry: Registry): Registry {
+  const present = registry.disks.map(({ tag }) => disks.byTag(tag)!).filter(({ state }) => state === 'ok')
+  const shares = disks.shares(present, registry.disks)
+  const measured = (record: DiskRecord): DiskRecord => {
+    const at = present.findIndex(({ place }) => place.tag === record.tag)
+    if (at < 0) return record
+    const bytes = spareOf(shares[at]!) + disks.usedBytes(present[at]!) + present[at]!.pendingBytes
+    return { ...record, offeredBytes: Math.min(bytes, record.sizeBytes ?? bytes) }
+  }
+  return { ...registry, disks: registry.disks.map(measured) }
+}
+
+async function prepare(deps: AddingDeps, path: string): Promise<{ place: DiskPlace; arrival: Arrival }> {
+  const { disks, host, random } = deps
+  const added = disks.all().filter((disk) => disk !== disks.home)
+  // A known disk whose marker was deleted or damaged is recognized by its directory, and gets a new one.
+  const has = await Promise.all(added.map(({ place }) => host.hasDirectory({ ...place, path }))).catch(cannotUse(path))
+  const unmarked = added[has.indexOf(true)]
+  const marker = await host.marker(path).catch(unmarked ? () => undefined : cannotUse(path))
+  const known = marker ? added.find(({ place }) => place.id === marker.disk) : unmarked
+  await requireOwn(deps, path, marker)
+  requireApart(deps, path, known)
+  const expected = added.find((disk) => disk !== known && disk.place.path === path)
+  if (expected && !known)
+    throw refused(
+      `the disk that was added at ${path} is not there; mount it, or give it up with 'potluck disk remove ${shellWord(path)} --lost' before you add another`,
+    )
+  if (known?.isReadable && known.place.path !== path)
+    throw refused(`${path} is the disk ${known.place.path}, or a copy of it; unmount it there first`)
+  const tag = known?.place.tag ?? diskTags.find((each) => !disks.byTag(each))
+  if (tag === undefined) throw refused(`a home can have at most ${diskTags.length} disks`)
+  const place = { id: marker?.disk ?? known?.place.id ?? newId(random), tag, path }
+  // A disk with blocks is worth having although it can only be read.
+  await host.mark(place, { disk: place.id, store: disks.registry.store, home: host.home }).catch((error: unknown) => {
+    if (!marker) cannotUse(path)(error)
+  })
+  if (known && expected) await disks.move(known, path)
+  return { place, arrival: known ? 'known' : marker ? 'former' : 'new' }
+}
+
+async function requireOwn({ disks, host }: AddingDeps, path: string, marker: Marker | undefined): Promise<void> {
+  if (!marker) return
+  const isCopy = marker.home !== host.home && (await host.isUsedBy(marker.home, marker.disk))
+  if (marker.store === disks.registry.store && !isCopy) return
+  throw refused(
+    `${path} is a disk of another home, ${marker.home}; remove it there, or give this home a directory of its own. If that home is gone for good, delete ${markerName} and potluck-${marker.disk} in it`,
+  )
+}
+
+function requireApart({ disks, host }: AddingDeps, path: string, self: Disk | undefined): void {
+  if (isInside(path, host.home))
+    throw refused(`${path} is inside the home; 'potluck disk add ${shellWord(host.home)}' adds the home itself`)
+  for (const { place } of disks.all().filter((disk) => disk !== self && disk !== disks.home)) {
+    if (isInside(path, place.path)) throw refused(`${path} is inside the disk ${place.path}`)
+    if (isInside(place.path, path)) throw refused(`${path} contains the disk ${place.path}`)
+  }
+}
+
+/** False for equal paths. */
+export function isInside(path: string, directory: string): boolean {
+  return path !== directory && path.startsWith(directory.endsWith(sep) ? directory : directory + sep)
+}
+
+export function refused(why: string): StoreError {
+  return new StoreError('DISK_REFUSED', why)
+}
+
+function cannotUse(path: string): (error: unknown) => never {
+  return (error) => {
+    throw refused(`${path} cannot be used as a disk: ${sentenceOf(error)}`)
+  }
+}
+
+function newId(random: Random): string {
+  return Buffer.from(random.bytes(8)).toString('hex')
+}

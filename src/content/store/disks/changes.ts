@@ -1,0 +1,260 @@
+// Adds and removes the disks of an open store. A removal is noted in the registry, moves the blocks in batches and drops the disk only
+// when the catalog lists nothing on it. It can so be stopped anywhere, and a running peer continues it.
+import { type Abortable, abortable } from '../../../base/abort.ts'
+import { type Clock, sleep } from '../../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import type { Random } from '../../../base/random.ts'
+import { shellWord } from '../../../base/shell-word.ts'
+import type { Reporting } from '../../../core/progress.ts'
+import { formatSize } from '../../../core/units.ts'
+import type { Listed } from '../catalog.ts'
+import { spareOf } from '../disk-space.ts'
+import { StoreError } from '../errors.ts'
+import { tagOf } from '../file-ids.ts'
+import { storeLimits, storeTimes } from '../limits.ts'
+import { inBatches, type MoveDeps, move } from '../rewrite.ts'
+import { tidyClones } from '../tidy-clones.ts'
+import { adoptOrphans } from '../verify.ts'
+import { type Arrival, addDisk, refused, withOffers } from './adding.ts'
+import type { Disk } from './disk.ts'
+import { type Disks, stateWords } from './disks.ts'
+import type { DiskHost, Registry } from './host.ts'
+import { totalOf } from './shares.ts'
+
+export interface ChangesDeps extends MoveDeps {
+  disks: Disks
+  host: DiskHost
+  clock: Clock
+  random: Random
+  log: Log
+  /** Runs work while no collection does. */
+  alone<T>(work: () => Promise<T>): Promise<T>
+  /** Aborts when the store closes. */
+  signal: AbortSignal
+}
+
+export interface Removed {
+  path: string
+  movedBytes: number
+  /** Of blocks that this machine no longer has. */
+  lostBytes: number
+}
+
+export class DiskChanges {
+  readonly #deps: ChangesDeps
+  #turn: Promise<unknown> = Promise.resolve()
+  #removal: { disk: Disk; done: Promise<Removed>; listeners: Set<Reporting> } | undefined
+
+  constructor(deps: ChangesDeps) {
+    this.#deps = deps
+  }
+
+  /** Also changes the limit or the path of a known disk, and cancels its removal. Throws DISK_REFUSED. */
+  async add(path: string, sizeBytes?: number): Promise<{ path: string; arrival: Arrival }> {
+    const { disk, arrival } = await this.#inTurn(() => addDisk(this.#deps, path, sizeBytes))
+    if (arrival === 'former') await this.adoptFiles(disk)
+    return { path: disk.place.path, arrival }
+  }
+
+  /** Lists the blocks that only files on the disks still have, and deletes the files of blocks that were rebuilt elsewhere. */
+  async adoptFiles(only?: Disk): Promise<void> {
+    const { catalog, files, disks, alone, signal } = this.#deps
+    const before = catalog.counts.blocks
+    await alone(() => adoptOrphans({ catalog, files }, { signal }, files.list(only)))
+    if (catalog.counts.blocks > before) disks.outages.tell({ isBack: true })
+  }
+
+  /**
+   * `lost` gives up the blocks of a disk that cannot be read; those of one that can are moved all the same. The signal ends only
+   * the waiting. Throws DISK_REFUSED, DISK_UNKNOWN, STORE_FULL.
+   */
+  async remove(path: string, options: Abortable & Reporting & { lost?: boolean | undefined } = {}): Promise<Removed> {
+    const starting = this.#inTurn(async () => {
+      const { disks } = this.#deps
+      const disk = await this.#find(path)
+      if (this.#removal?.disk === disk) return this.#removal
+      if (!disk.isReadable) return { done: Promise.resolve(await this.#giveUp(disk, options)), listeners: new Set() }
+      if (this.#removal) throw refused(`${this.#removal.disk.place.path} is being removed; wait until that is done`)
+      this.#requireRoom(disk)
+      await disks.change((registry) => ({
+        ...(disk === disks.home ? this.#without(disk, registry) : registry),
+        removing: disk.place.tag,
+      }))
+      return this.#start(disk)
+    })
+    const { done, listeners } = await abortable(starting, options.signal)
+    listeners.add(options)
+    return await abortable(done, options.signal).finally(() => listeners.delete(options))
+  }
+
+  /** Continues a removal that was interrupted, if its disk is there. */
+  resume(): Promise<void> {
+    return this.#inTurn(async () => {
+      const { disks } = this.#deps
+      const { removing } = disks.registry
+      const disk = removing === undefined ? undefined : disks.byTag(removing)
+      if (disk?.isReadable && !this.#removal) this.#start(disk)
+    })
+  }
+
+  /** The signal must have aborted. */
+  async ended(): Promise<void> {
+    await this.#turn
+    await this.#removal?.done.catch(() => {})
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#turn.then(() => {
+      this.#deps.signal.throwIfAborted()
+      return work()
+    })
+    this.#turn = done.catch(() => {})
+    return done
+  }
+
+  async #find(given: string): Promise<Disk> {
+    const { disks, host } = this.#deps
+    await disks.check()
+    const at = (path: string | undefined): Disk | undefined => disks.all().find(({ place }) => place.path === path)
+    const disk = at(given) ?? at(await host.realPath(given).catch(() => undefined))
+    if (!disk) throw new StoreError('DISK_UNKNOWN', `${given} is not a disk of this home; 'potluck disk ls' lists them`)
+    if (disk === disks.home && disks.all().length === 1 && !disks.areUsed)
+      throw refused("the home is the only place for blocks; add a disk first with 'potluck disk add PATH'")
+    return disk
+  }
+
+  /** The home keeps its blocks if it is the only place left. */
+  #isStaying(disk: Disk): boolean {
+    return this.#deps.disks.assigned(disk.place.tag).includes(disk)
+  }
+
+  #requireRoom(disk: Disk): void {
+    const { disks } = this.#deps
+    const spareBytes = spareOf(totalOf(disks.shares(disks.writable(disk.place.tag))))
+    const needBytes = disks.usedBytes(disk)
+    if (needBytes <= spareBytes || this.#isStaying(disk)) return
+    throw new StoreError(
+      'STORE_FULL',
+      `${disk.place.path} was not removed: its blocks need ${formatSize(needBytes)}, and the remaining disks have room for ${formatSize(spareBytes)}; make room with 'potluck disk add PATH' or 'potluck gc'`,
+    )
+  }
+
+  #without({ place: { tag } }: Disk, registry: Registry): Registry {
+    const removing = registry.removing === tag ? undefined : registry.removing
+    const disks = registry.disks.filter((record) => record.tag !== tag)
+    return withOffers(this.#deps.disks, { ...registry, disks, removing })
+  }
+
+  /** Nothing on the disk is changed, so it can be added again with its blocks. */
+  async #giveUp(disk: Disk, { lost }: { lost?: boolean | undefined }): Promise<Removed> {
+    const { catalog, disks } = this.#deps
+    const { path } = disk.place
+    const lostBytes = disks.usedBytes(disk)
+    if (!lost)
+      throw refused(
+        `${path} is ${stateWords[disk.state]}, so nothing can be moved from it; bring it back, or give it up with 'potluck disk remove ${shellWord(path)} --lost'`,
+      )
+    for await (const some of this.#blocksOn(disk))
+      await catalog.change(() => {
+        // It may come back meanwhile, and a block may have been rebuilt.
+        for (const { key } of some) if (!catalog.has(key)) catalog.lose(key)
+      })
+    if (disks.usedBytes(disk) > 0) throw refused(`${path} has come back; run this again to move its blocks`)
+    await disks.change((registry) => this.#without(disk, registry))
+    return { path, movedBytes: 0, lostBytes }
+  }
+
+  #start(disk: Disk): { done: Promise<Removed>; listeners: Set<Reporting> } {
+    const { disks, log, signal } = this.#deps
+    const listeners = new Set<Reporting>()
+    const { path, tag } = disk.place
+    const done = this.#empty(disk, listeners)
+      .catch(async (error: unknown) => {
+        if (signal.aborted || codeOf(error) === 'DISK_REFUSED') throw error
+        log.warn(`the disk ${path} was not removed: ${sentenceOf(error)}`)
+        await disks.change((old) => ({ ...old, removing: old.removing === tag ? undefined : old.removing }))
+        throw error
+      })
+      .finally(() => {
+        this.#removal = undefined
+      })
+    done.catch(() => {})
+    this.#removal = { disk, done, listeners }
+    return this.#removal
+  }
+
+  async #empty(disk: Disk, listeners: ReadonlySet<Reporting>): Promise<Removed> {
+    const { catalog, disks, files, clock, alone, signal } = this.#deps
+    const removed = { path: disk.place.path, movedBytes: 0, lostBytes: 0 }
+    // A file that the catalog does not list may be the only copy.
+    await this.adoptFiles(disk)
+    while (!this.#isStaying(disk) && disks.usedBytes(disk) + disk.pendingBytes > 0) {
+      this.#requireRemoving(disk)
+      for await (const some of this.#blocksOn(disk))
+        for (const batch of inBatches(some)) {
+          this.#requireRemoving(disk)
+          if (this.#isStaying(disk)) break
+          await alone(async () => {
+            const listed = batch.filter(({ key }) => catalog.has(key))
+            const moved = await move(this.#deps, listed)
+            await files.remove(moved.flatMap(({ key, entry }) => (entry.kind === 'file' ? [{ key, ...entry }] : [])))
+            removed.movedBytes += bytesOf(moved)
+            removed.lostBytes += bytesOf(listed.filter(({ key }) => !catalog.listed(key)))
+          })
+          const [done, total] = [removed.movedBytes, removed.movedBytes + disks.usedBytes(disk)]
+          for (const { onProgress } of listeners) onProgress?.({ phase: 'copying', done, total, unit: 'bytes' })
+        }
+      // For writers that chose the disk before.
+      if (disks.usedBytes(disk) + disk.pendingBytes > 0) await sleep(clock, storeTimes.diskWritersMs, signal)
+    }
+    if (disk === disks.home) await alone(() => tidyClones(this.#deps, { signal }))
+    // The marker must not be erased under a call that adds the disk again.
+    await this.#inTurn(() => this.#drop(disk, removed))
+    return removed
+  }
+
+  async #drop(disk: Disk, { lostBytes }: Removed): Promise<void> {
+    const { disks, host, log, alone } = this.#deps
+    // No collection may adopt a file of the disk between the last look and its end.
+    await alone(() =>
+      disks.change((registry) => {
+        this.#requireRemoving(disk)
+        if (disk !== disks.home && disks.usedBytes(disk) > 0)
+          throw refused(`${disk.place.path} has blocks again; try again`)
+        return this.#without(disk, registry)
+      }),
+    )
+    // What could not be read stays for whoever wants to rescue it.
+    if (disk === disks.home || lostBytes > 0) return
+    await host.erase(disk.place).catch((error) => log.warn(`files remain in ${disk.place.path}: ${sentenceOf(error)}`))
+  }
+
+  #requireRemoving({ place, isReadable, state }: Disk): void {
+    const { disks, signal } = this.#deps
+    signal.throwIfAborted()
+    if (disks.registry.removing !== place.tag) throw refused(`${place.path} was added again, which ends its removal`)
+    if (!isReadable) throw refused(`${place.path} is ${stateWords[state]}; its removal continues when it is back`)
+  }
+
+  /** The blocks on a disk in batches. */
+  async *#blocksOn({ place: { tag } }: Disk): AsyncGenerator<Listed[]> {
+    const { catalog, signal } = this.#deps
+    let found: Listed[] = []
+    for (let after: Uint8Array | undefined; catalog.bytesOn(tag) > 0; await catalog.pause()) {
+      signal.throwIfAborted()
+      const batch = catalog.entries(after, storeLimits.collectBatchBlocks)
+      if (batch.length === 0) break
+      after = batch.at(-1)!.key
+      found.push(...batch.filter(({ entry }) => 'fileId' in entry && tagOf(entry.fileId) === tag))
+      if (found.length < storeLimits.collectBatchBlocks) continue
+      yield found
+      found = []
+    }
+    if (found.length > 0) yield found
+  }
+}
+
+function bytesOf(some: readonly Listed[]): number {
+  return some.reduce((sum, { entry }) => sum + entry.sizeBytes, 0)
+}

@@ -1,0 +1,296 @@
+// The disks of a store: which there are, their states and their room. The catalog keeps the entries of a disk that is missing or has
+// failed, and hides them. Its copies so stop counting at once, whatever their number, and count again when it returns.
+import type { Clock } from '../../../base/clock.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import { Listeners } from '../../../base/listeners.ts'
+import type { Log } from '../../../base/log.ts'
+import { Turns } from '../../../base/turns.ts'
+import { times } from '../../../core/times.ts'
+import type { BlockFiles } from '../block-files.ts'
+import type { Catalog } from '../catalog.ts'
+import type { DiskSpace } from '../disk-space.ts'
+import { StoreError } from '../errors.ts'
+import { homeTag } from '../file-ids.ts'
+import { Disk, type DiskDeps, type DiskState } from './disk.ts'
+import type { DiskHost, DiskPlace, DiskRecord, Registry } from './host.ts'
+import { chooseDisk, sharesOf, totalOf } from './shares.ts'
+import { blocksDirectory } from './system-host.ts'
+
+export interface DiskStatus {
+  path: string
+  state: DiskState
+  why?: string | undefined
+  isHome: boolean
+  /** False for the home once another disk is added, unless it is added too. */
+  isInUse: boolean
+  isRemoving: boolean
+  /** The limit that the user has set. */
+  sizeBytes?: number | undefined
+  usedBytes: number
+  /** Within that limit. Both are 0 for a disk that cannot be read. */
+  freeBytes: number
+  totalBytes: number
+  /** Other added paths on its file system. */
+  sharesWith: string[]
+}
+
+export interface DisksDeps {
+  catalog: Catalog
+  host: DiskHost
+  clock: Clock
+  log: Log
+}
+
+export class Disks {
+  readonly home: Disk
+  /** Called when blocks stop counting, and when they count again. */
+  readonly outages: Listeners<{ isBack: boolean }>
+  /** Called when the registry or the state of a disk has changed. */
+  readonly changes: Listeners<void>
+  readonly #deps: DisksDeps
+  readonly #diskDeps: DiskDeps
+  readonly #byTag = new Map<string, Disk>()
+  #registry: Registry = { store: '', disks: [] }
+  #checkedAtMs = Number.NEGATIVE_INFINITY
+  readonly #changing = new Turns()
+
+  constructor(deps: DisksDeps, homeFiles: BlockFiles) {
+    const { host, clock, log } = deps
+    this.#deps = deps
+    this.outages = new Listeners(log, 'the states of disks')
+    this.changes = new Listeners(log, 'the list of disks')
+    const onState: DiskDeps['onState'] = (disk, before) => this.#onState(disk, before)
+    this.#diskDeps = { host, clock, store: () => this.#registry.store, onState }
+    this.home = new Disk(this.#diskDeps, { id: '', tag: homeTag, path: host.home }, homeFiles)
+    this.#byTag.set(homeTag, this.home)
+  }
+
+  /** Finds the disks. Nothing else may use the store before. */
+  async open(): Promise<void> {
+    const { catalog, host } = this.#deps
+    const stored = catalog.diskRegistry
+    if (stored === undefined) {
+      const copy = catalog.counts.blocks === 0 ? await host.loadCopy() : undefined
+      if (copy) await this.change(() => copy)
+    } else {
+      await this.#adopt(JSON.parse(stored) as Registry)
+      // A crash may have come between the two.
+      if (
+        JSON.stringify((await host.loadCopy().catch(() => undefined))?.disks) !== JSON.stringify(this.#registry.disks)
+      )
+        await this.#saveCopy()
+    }
+    await this.followSwaps()
+  }
+
+  get registry(): Readonly<Registry> {
+    return this.#registry
+  }
+
+  /** False for a home that keeps all blocks itself, as one does that never added a disk. */
+  get areUsed(): boolean {
+    return this.#registry.disks.length > 0
+  }
+
+  /** What the disks can hold together, present or not; undefined without disks. */
+  get offeredBytes(): number | undefined {
+    return this.areUsed ? this.#registry.disks.reduce((sum, disk) => sum + disk.offeredBytes, 0) : undefined
+  }
+
+  /** The home first. */
+  all(): Disk[] {
+    return [...this.#byTag.values()]
+  }
+
+  /** The paths of added disks, and the directories in them that hold the blocks. */
+  places(): { path: string; directory: string }[] {
+    const added = this.all().filter((disk) => disk !== this.home)
+    return added.map(({ place }) => ({ path: place.path, directory: blocksDirectory(place) }))
+  }
+
+  byTag(tag: string): Disk | undefined {
+    return this.#byTag.get(tag)
+  }
+
+  recordOf({ place }: Disk): DiskRecord | undefined {
+    return this.#registry.disks.find(({ tag }) => tag === place.tag)
+  }
+
+  usedBytes({ place }: Disk): number {
+    return this.#deps.catalog.bytesOn(place.tag)
+  }
+
+  /** Where new blocks belong, whatever the states. The home takes them again when the last disk is being removed. */
+  assigned(removing: string | undefined = this.#registry.removing): Disk[] {
+    const staying = this.all().filter((disk) => this.recordOf(disk) && disk.place.tag !== removing)
+    return staying.length > 0 ? staying : [this.home]
+  }
+
+  writable(removing?: string): Disk[] {
+    return this.assigned(removing).filter(({ state }) => state === 'ok')
+  }
+
+  shares(disks: readonly Disk[], records: readonly DiskRecord[] = this.#registry.disks): Required<DiskSpace>[] {
+    return sharesOf(
+      disks.map((disk) => ({
+        volume: disk.volume,
+        usedBytes: this.usedBytes(disk) + disk.pendingBytes,
+        sizeBytes: records.find(({ tag }) => tag === disk.place.tag)?.sizeBytes,
+      })),
+    )
+  }
+
+  /** The room for new blocks; undefined without disks. */
+  async space({ mayBeOld = false }: { mayBeOld?: boolean } = {}): Promise<DiskSpace | undefined> {
+    if (!this.areUsed) return undefined
+    if (!mayBeOld) await this.check()
+    return totalOf(this.shares(this.writable()))
+  }
+
+  async statuses(): Promise<DiskStatus[]> {
+    await this.check()
+    return this.lastStatuses()
+  }
+
+  /** As of the last check, which a running peer with disks makes every few seconds. */
+  lastStatuses(): DiskStatus[] {
+    const assigned = this.assigned()
+    return this.all().map((disk) => {
+      const { state, why, place, volume, isReadable } = disk
+      const { freeBytes = 0, totalBytes = 0 } = isReadable ? this.shares([disk])[0]! : {}
+      const isBeside = (other: Disk): boolean =>
+        other !== disk && isReadable && other.isReadable && other.volume.device === volume.device
+      const isHome = disk === this.home
+      return {
+        ...{ path: place.path, state: isHome ? 'ok' : state, why, isHome, isInUse: assigned.includes(disk) },
+        isRemoving: this.#registry.removing === place.tag,
+        sizeBytes: this.recordOf(disk)?.sizeBytes,
+        usedBytes: this.usedBytes(disk) + (isHome ? this.#deps.catalog.counts.inlineBytes : 0),
+        ...{ freeBytes, totalBytes },
+        sharesWith: assigned.filter(isBeside).map((other) => other.place.path),
+      }
+    })
+  }
+
+  /** It does not wait long for a disk that may hang. */
+  async check(): Promise<void> {
+    this.#checkedAtMs = this.#deps.clock.monotonicMs()
+    await Promise.all(this.all().map((disk) => disk.checkBriefly()))
+  }
+
+  /** Mount points can change places between boots. */
+  async followSwaps(): Promise<void> {
+    const missing = this.all().filter((disk) => disk !== this.home && disk.state === 'missing')
+    if (missing.length < 2) return
+    for (const there of missing) {
+      const marker = await this.#deps.host.marker(there.place.path).catch(() => undefined)
+      const found = missing.find((disk) => disk !== there && disk.state === 'missing' && disk.place.id === marker?.disk)
+      if (found) await this.move(found, there.place.path)
+    }
+  }
+
+  /** A disk that was expected at the path gets the former path of this one. */
+  move(disk: Disk, path: string): Promise<void> {
+    const from = disk.place.path
+    const moved = (record: DiskRecord): DiskRecord =>
+      record.tag === disk.place.tag ? { ...record, path } : record.path === path ? { ...record, path: from } : record
+    return this.change((registry) => ({ ...registry, disks: registry.disks.map(moved) }))
+  }
+
+  /** The disk for a file of this size, which counts against its room until it is settled. Throws STORE_FULL. */
+  async claim(sizeBytes: number, except: ReadonlySet<Disk>): Promise<Disk> {
+    if (this.#deps.clock.monotonicMs() - this.#checkedAtMs > times.spaceKnownMs) await this.check()
+    const disk = this.#choose(sizeBytes, except) ?? (await this.check().then(() => this.#choose(sizeBytes, except)))
+    if (disk) return disk
+    const reasons = this.assigned().map(({ place, state }) => `${place.path} is ${stateWords[state]}`)
+    const advice = "see 'potluck disk ls'; 'potluck gc' or 'potluck disk add PATH' makes room"
+    throw new StoreError('STORE_FULL', `no disk can take more blocks: ${reasons.join(', ')}; ${advice}`, {
+      retryable: true,
+    })
+  }
+
+  #choose(sizeBytes: number, except: ReadonlySet<Disk>): Disk | undefined {
+    const able = this.writable().filter((disk) => !except.has(disk))
+    const prompt = able.filter(({ isSlow }) => !isSlow)
+    return this.#chooseAmong(prompt, sizeBytes) ?? this.#chooseAmong(able, sizeBytes)
+  }
+
+  /** True if a disk that answers has room for a file of this size. */
+  hasPromptRoom(sizeBytes: number, except: ReadonlySet<Disk>): boolean {
+    const disks = this.writable().filter((disk) => !disk.isSlow && !except.has(disk))
+    return (
+      chooseDisk(
+        this.shares(disks),
+        disks.map(({ owedBytes }) => owedBytes),
+        sizeBytes,
+      ) !== undefined
+    )
+  }
+
+  #chooseAmong(disks: readonly Disk[], sizeBytes: number): Disk | undefined {
+    const owed = disks.map(({ owedBytes }) => owedBytes)
+    const choice = chooseDisk(this.shares(disks), owed, sizeBytes)
+    if (!choice) return undefined
+    for (const [at, disk] of disks.entries()) disk.owedBytes = choice.owed[at]!
+    const disk = disks[choice.index]!
+    disk.pendingBytes += sizeBytes
+    disk.volume = { ...disk.volume, freeBytes: Math.max(0, disk.volume.freeBytes - sizeBytes) }
+    return disk
+  }
+
+  /** Changes the registry durably, one change at a time. */
+  change(edit: (registry: Readonly<Registry>) => Registry): Promise<void> {
+    return this.#changing.run(async () => {
+      const registry = edit(this.#registry)
+      await this.#deps.catalog.putDiskRegistry(JSON.stringify(registry), { hasDisks: registry.disks.length > 0 })
+      await this.#adopt(registry)
+      await this.#saveCopy()
+      this.changes.tell()
+    })
+  }
+
+  async #saveCopy(): Promise<void> {
+    const { host, log } = this.#deps
+    await host.saveCopy(this.#registry).catch((error) => log.warn(`cannot write disks.json: ${sentenceOf(error)}`))
+  }
+
+  async #adopt(registry: Registry): Promise<void> {
+    const records = registry.disks.filter(({ tag }) => tag !== homeTag)
+    const create = ({ id, tag, path }: DiskPlace): Disk => new Disk(this.#diskDeps, { id, tag, path })
+    for (const record of records) if (!this.#byTag.has(record.tag)) this.#byTag.set(record.tag, create(record))
+    // Before the registry applies, so that no write finds a disk whose state is unknown.
+    await Promise.all([
+      this.home.check(),
+      ...records.map(({ tag, path }) => {
+        const disk = this.#byTag.get(tag)!
+        return disk.place.path === path ? disk.check() : disk.moveTo(path)
+      }),
+    ])
+    this.#registry = registry
+    for (const disk of this.all().filter((disk) => disk !== this.home && !this.recordOf(disk))) {
+      this.#byTag.delete(disk.place.tag)
+      this.#deps.catalog.absentDisks.delete(disk.place.tag)
+    }
+  }
+
+  #onState(disk: Disk, before: DiskState | undefined): void {
+    const { catalog, log } = this.#deps
+    const { place, state, why, isReadable } = disk
+    if (this.#byTag.get(place.tag) !== disk) return
+    if (state !== 'ok') log.warn(`the disk ${place.path} is ${stateWords[state]}: ${why}`)
+    else if (before) log.info(`the disk ${place.path} works again`)
+    if (before) this.changes.tell()
+    if (isReadable !== catalog.absentDisks.has(place.tag)) return
+    if (isReadable) catalog.absentDisks.delete(place.tag)
+    else catalog.absentDisks.add(place.tag)
+    if (isReadable || this.usedBytes(disk) > 0) this.outages.tell({ isBack: isReadable })
+  }
+}
+
+/** Why a disk in this state takes no blocks. */
+export const stateWords: Record<DiskState, string> = {
+  ok: 'full',
+  readonly: 'read-only',
+  missing: 'missing',
+  failed: 'not working',
+}

@@ -1,0 +1,62 @@
+// Notices that the calls to a disk get no answer, and frees those who wait for them. The calls themselves cannot be cancelled.
+import type { Clock } from '../../../base/clock.ts'
+import { diskGone } from '../errors.ts'
+import { storeTimes } from '../limits.ts'
+
+interface Waiter {
+  mayLeave: (() => boolean) | undefined
+  reject: (error: Error) => void
+}
+
+export class Silence {
+  readonly #clock: Clock
+  readonly #onHang: () => void
+  /** One for each call that is in flight, also if it has been freed. */
+  readonly #waiters = new Set<Waiter>()
+  /** Counted in ticks, so that a machine that has slept does not blame its disk. */
+  #quietMs = 0
+  #cancelTick: (() => void) | undefined
+
+  constructor(clock: Clock, onHang: () => void) {
+    this.#clock = clock
+    this.#onHang = onHang
+  }
+
+  get isSlow(): boolean {
+    return this.#quietMs >= storeTimes.diskSlowMs
+  }
+
+  get hangs(): boolean {
+    return this.#quietMs >= storeTimes.diskAnswerMs
+  }
+
+  /** Rejects with `diskGone` once the disk has failed, and already while it is slow if `mayLeave` says so. */
+  wait<T>(call: Promise<T>, mayLeave?: () => boolean): Promise<T> {
+    const { promise, resolve, reject } = Promise.withResolvers<T>()
+    const waiter = { mayLeave, reject }
+    this.#waiters.add(waiter)
+    this.#cancelTick ??= this.#clock.timer(storeTimes.diskBriefMs, () => this.#tick())
+    void call.finally(() => this.#answered(waiter)).then(resolve, reject)
+    return promise
+  }
+
+  freeAll(): void {
+    for (const { reject } of this.#waiters) reject(diskGone())
+  }
+
+  #answered(waiter: Waiter): void {
+    this.#waiters.delete(waiter)
+    this.#quietMs = 0
+    if (this.#waiters.size > 0) return
+    this.#cancelTick?.()
+    this.#cancelTick = undefined
+  }
+
+  #tick(): void {
+    this.#cancelTick = undefined
+    this.#quietMs += storeTimes.diskBriefMs
+    if (this.hangs) this.#onHang()
+    else this.#cancelTick = this.#clock.timer(storeTimes.diskBriefMs, () => this.#tick())
+    for (const { mayLeave, reject } of this.isSlow ? this.#waiters : []) if (mayLeave?.()) reject(diskGone())
+  }
+}

@@ -1,0 +1,49 @@
+// Looks after the added disks of a running peer: notices within seconds that one has gone or returned, and continues
+// an interrupted removal. Without disks it sleeps.
+import { type StepResult, type Worker, whileActive } from '../../../base/worker.ts'
+import { storeTimes } from '../limits.ts'
+import type { Store } from '../open.ts'
+
+export class DiskMonitor implements Worker, Disposable {
+  readonly name = 'watching disks'
+  readonly #store: Pick<Store, 'disks' | 'diskChanges'>
+  readonly #onBack: () => void
+  readonly #stops: (() => void)[] = []
+  #isBack = false
+
+  /** `onBack` has the store collected, which deals with the files of a disk that has returned. */
+  constructor(store: Pick<Store, 'disks' | 'diskChanges'>, onBack: () => void) {
+    this.#store = store
+    this.#onBack = onBack
+  }
+
+  onWork(wake: () => void): void {
+    const { changes, outages } = this.#store.disks
+    const onOutage = ({ isBack }: { isBack: boolean }): void => {
+      this.#isBack ||= isBack
+    }
+    this.#stops.push(changes.add(wake), outages.add(onOutage))
+  }
+
+  status(): string {
+    const added = this.#store.disks.all().slice(1)
+    return `${added.filter(({ state }) => state === 'ok').length} of ${added.length} added disks work`
+  }
+
+  async step(): Promise<StepResult> {
+    const { disks, diskChanges } = this.#store
+    if (!disks.areUsed && disks.registry.removing === undefined) return { next: 'later', delayMs: storeTimes.noDisksMs }
+    await disks.check()
+    await disks.followSwaps()
+    await diskChanges.resume()
+    if (this.#isBack) this.#onBack()
+    this.#isBack = false
+    if (disks.all().some(({ state }) => state !== 'ok'))
+      return { next: 'later', delayMs: storeTimes.diskCheckMs, idleMs: storeTimes.diskRetryMs }
+    return whileActive(storeTimes.diskCheckMs, { unless: disks.registry.removing !== undefined })
+  }
+
+  [Symbol.dispose](): void {
+    for (const stop of this.#stops) stop()
+  }
+}

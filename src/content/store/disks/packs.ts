@@ -1,0 +1,78 @@
+// Small blocks on added disks. A file for each would cost a sync each, and a database on the disk would end the process when the disk
+// fails under its memory map. So the small blocks of one commit are written together, as a pack: a sequence of multihash and bytes,
+// each preceded by its length as a varint. A pack never changes; tidy-clones.ts rewrites one that a block has left.
+//
+// Nodes, the blocks that link to others, stay in the catalog. File lists then survive the loss of any added disk, folders open
+// without it, and garbage collection can tell what is needed.
+import { CID } from 'multiformats/cid'
+import { readVarint, varintBytes } from '../../../base/frames.ts'
+import { Block, codecs } from '../../../core/block.ts'
+import type { LinksOf } from '../../../core/ports.ts'
+import type { Place } from '../block-files.ts'
+import { storeLimits } from '../limits.ts'
+
+export interface Packable {
+  key: Uint8Array
+  bytes: Uint8Array
+}
+
+/** The first byte of a dag-pb block that has links. */
+const linksField = 0x12
+
+/** True for a block that stays in the catalog of a home with disks. */
+export function staysInCatalog({ cid: { code }, bytes }: Block): boolean {
+  if (bytes.byteLength === 0) return true
+  if (code === codecs.raw || bytes.byteLength > storeLimits.nodeBytesMax) return false
+  return code !== codecs.dagPb || bytes[0] === linksField
+}
+
+/** The same for a block that was read by its multihash, since the catalog does not record codecs. */
+export function looksLikeNode({ cid, bytes }: Block, linksOf: LinksOf): boolean {
+  const block = Block.known(CID.createV1(bytes[0] === linksField ? codecs.dagPb : codecs.dagCbor, cid.multihash), bytes)
+  try {
+    return staysInCatalog(block) && linksOf(block).length > 0
+  } catch {
+    return false
+  }
+}
+
+/** Divides blocks into the contents of packs. */
+export function* inPacks<T extends Packable>(blocks: readonly T[]): Generator<T[]> {
+  let pack: T[] = []
+  let sizeBytes = 0
+  for (const block of blocks) {
+    pack.push(block)
+    sizeBytes += block.key.byteLength + block.bytes.byteLength
+    if (sizeBytes < storeLimits.packBytes) continue
+    yield pack
+    pack = []
+    sizeBytes = 0
+  }
+  if (pack.length > 0) yield pack
+}
+
+export function encodePack(blocks: readonly Packable[]): Uint8Array {
+  const framed = (bytes: Uint8Array): Uint8Array[] => [varintBytes(bytes.byteLength), bytes]
+  return Buffer.concat(blocks.flatMap(({ key, bytes }) => [...framed(key), ...framed(bytes)]))
+}
+
+/** The blocks of a pack, unverified, up to where it is cut off or damaged. */
+export function decodePack(pack: Uint8Array): (Packable & Place)[] {
+  const blocks: (Packable & Place)[] = []
+  let at = 0
+  const field = (): Uint8Array => {
+    const { value, next } = readVarint(pack, at)
+    at = next + value
+    if (at > pack.byteLength) throw new RangeError('the pack is cut off')
+    return pack.subarray(next, at)
+  }
+  try {
+    while (at < pack.byteLength) {
+      const [key, bytes] = [field(), field()]
+      blocks.push({ key, bytes, offset: at - bytes.byteLength, sizeBytes: bytes.byteLength })
+    }
+  } catch {
+    // What precedes the damage is still good.
+  }
+  return blocks
+}

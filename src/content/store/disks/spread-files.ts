@@ -1,0 +1,214 @@
+// The block files of all disks as one set. A new file goes to a disk with room, and everything else follows the tag in the file's ID.
+// A disk that cannot be read has no files, and nothing on it is changed. A file is reported as gone only while its disk is there.
+import { codeOf } from '../../../base/errors.ts'
+import type { Clone } from '../../../core/ports.ts'
+import { type BlockFiles, cloneName, type FileName, type Place } from '../block-files.ts'
+import type { BlockMemory } from '../block-memory.ts'
+import { diskGone } from '../errors.ts'
+import { tagOf } from '../file-ids.ts'
+import type { Disk } from './disk.ts'
+import type { Disks } from './disks.ts'
+import { decodePack, encodePack, inPacks, type Packable } from './packs.ts'
+
+export type Packed = Place & { fileId: string }
+
+export class SpreadFiles implements BlockFiles {
+  readonly memory: BlockMemory
+  readonly #disks: Disks
+  /** By file ID, what is written and not settled. */
+  readonly #pending = new Map<string, { disk: Disk; sizeBytes: number }>()
+
+  constructor(disks: Disks) {
+    this.#disks = disks
+    this.memory = disks.home.files.memory
+  }
+
+  /** True if small blocks go into packs. */
+  get isSpread(): boolean {
+    return this.#disks.areUsed
+  }
+
+  write(key: Uint8Array, bytes: Uint8Array): Promise<string> {
+    return this.isSpread ? (this.#write(key, bytes) as Promise<string>) : this.#disks.home.files.write(key, bytes)
+  }
+
+  /**
+   * Writes small blocks as packs, and enters each block in `places`, so that the caller knows the files even after a failure. The
+   * home's share gets no place: it belongs in the catalog.
+   */
+  async pack<T extends Packable>(blocks: readonly T[], places: Map<T, Packed>): Promise<void> {
+    if (!this.isSpread) return
+    const writing = Array.from(inPacks(blocks), async (some) => {
+      const pack = encodePack(some)
+      const fileId = await this.#write(cloneName('').key, pack)
+      if (fileId === undefined) return
+      for (const [at, { offset, sizeBytes }] of decodePack(pack).entries())
+        places.set(some[at]!, { fileId, offset, sizeBytes })
+    })
+    await Promise.allSettled(writing)
+    await Promise.all(writing)
+  }
+
+  async #write(key: Uint8Array, bytes: Uint8Array): Promise<string | undefined> {
+    const sizeBytes = bytes.byteLength
+    const tried = new Set<Disk>()
+    for (let unexplained: unknown; ; ) {
+      const disk = await this.#disks.claim(sizeBytes, tried).catch((error: unknown) => {
+        throw unexplained ?? error
+      })
+      let fileId: string | undefined
+      try {
+        if (key.byteLength > 0 || disk !== this.#disks.home) fileId = await this.#writeTo(disk, { key, bytes }, tried)
+        return fileId
+      } catch (error) {
+        tried.add(disk)
+        if (codeOf(error) === 'HOME_GONE') throw error
+        if (codeOf(error) === 'STORE_FULL' || disk.isSlow) continue
+        await disk.checkAfterError()
+        if (disk.state === 'ok') unexplained = error
+      } finally {
+        if (fileId === undefined) disk.pendingBytes -= sizeBytes
+        else this.#pending.set(fileId, { disk, sizeBytes })
+      }
+    }
+  }
+
+  async #writeTo(
+    disk: Disk,
+    { key, bytes }: { key: Uint8Array; bytes: Uint8Array },
+    tried: ReadonlySet<Disk>,
+  ): Promise<string> {
+    const { files } = disk
+    const writing = files.write(key, bytes)
+    try {
+      return await disk.wait(writing, () => this.#disks.hasPromptRoom(bytes.byteLength, tried))
+    } catch (error) {
+      // It may still be written, from memory that holds another block by then.
+      const discard = (fileId: string): Promise<void> =>
+        files.remove([{ key, fileId }]).finally(() => files.settle([{ key, fileId }]))
+      writing.then(discard).catch(() => {})
+      throw error
+    }
+  }
+
+  /** Only the disk that has the file can clone it. The others refuse once, and remember that. */
+  async clone(path: string): Promise<Clone | undefined> {
+    if (!this.isSpread) return await this.#disks.home.files.clone(path)
+    for (const disk of this.#disks.writable().filter(({ isSlow }) => !isSlow)) {
+      const clone = await disk.files.clone(path)
+      if (!clone) continue
+      const name = cloneName(clone.fileId)
+      const sizeBytes = await disk.files.sizeOf(name).catch(() => undefined)
+      const limitBytes = this.#disks.recordOf(disk)?.sizeBytes ?? Number.POSITIVE_INFINITY
+      if (sizeBytes !== undefined && this.#disks.usedBytes(disk) + disk.pendingBytes + sizeBytes <= limitBytes) {
+        disk.pendingBytes += sizeBytes
+        this.#pending.set(clone.fileId, { disk, sizeBytes })
+        return clone
+      }
+      await disk.files.remove([name]).catch(() => {})
+      disk.files.settle([name])
+    }
+    return undefined
+  }
+
+  async syncShards(names: FileName[]): Promise<void> {
+    const syncing = this.#byDisk(names).map(async ([disk, some]) => {
+      if (disk === this.#disks.home) return await disk.files.syncShards(some)
+      if (!disk?.isReadable) throw diskGone()
+      await disk.wait(disk.files.syncShards(some)).catch(async (error: unknown) => {
+        await disk.checkAfterError()
+        throw disk.state === 'ok' ? error : diskGone()
+      })
+    })
+    await Promise.all(syncing)
+  }
+
+  settle(names: FileName[]): void {
+    for (const [disk, some] of this.#byDisk(names)) disk?.files.settle(some)
+    for (const { fileId } of names) {
+      const pending = this.#pending.get(fileId)
+      if (pending) pending.disk.pendingBytes -= pending.sizeBytes
+      this.#pending.delete(fileId)
+    }
+  }
+
+  sizeOf(name: FileName): Promise<number | undefined> {
+    return this.#reading(name, (files) => files.sizeOf(name))
+  }
+
+  read(name: FileName, place?: Place): Promise<Uint8Array | undefined> {
+    return this.#reading(name, (files) => files.read(name, place))
+  }
+
+  async readInto(bytes: Uint8Array, name: FileName, offset: number): Promise<number | undefined> {
+    const disk = this.#diskOf(name)
+    // Nobody can be freed from this call, since it would fill the memory later.
+    return disk?.isSlow ? undefined : await disk?.files.readInto(bytes, name, offset)
+  }
+
+  async remove(names: FileName[]): Promise<void> {
+    for (const [disk, some] of this.#byDisk(names)) await this.#changing(disk, (files) => files.remove(some))
+  }
+
+  quarantine(name: FileName): Promise<void> {
+    return this.#changing(this.#diskOf(name), (files) => files.quarantine(name))
+  }
+
+  async *list(only?: Disk): AsyncGenerator<FileName[]> {
+    for (const disk of only ? [only] : this.#disks.all())
+      try {
+        if (disk === this.#disks.home || disk.isReadable) yield* disk.files.list()
+      } catch (error) {
+        if (disk === this.#disks.home) throw error
+        await disk.checkAfterError()
+      }
+  }
+
+  isUnderway(name: FileName): boolean {
+    return this.#pending.has(name.fileId) || this.#diskOf(name)?.files.isUnderway(name) === true
+  }
+
+  #diskOf({ fileId }: FileName): Disk | undefined {
+    return this.#disks.byTag(tagOf(fileId))
+  }
+
+  #byDisk(names: FileName[]): [Disk | undefined, FileName[]][] {
+    return [...Map.groupBy(names, (name) => this.#diskOf(name))]
+  }
+
+  #reading<T>(name: FileName, read: (files: BlockFiles) => Promise<T | undefined>): Promise<T | undefined> {
+    const disk = this.#diskOf(name)
+    return disk === this.#disks.home ? read(disk.files) : readFrom(disk, read)
+  }
+
+  /** What cannot be deleted now is an orphan, which a later collection finds. */
+  async #changing(disk: Disk | undefined, change: (files: BlockFiles) => Promise<void>): Promise<void> {
+    if (disk === this.#disks.home) return await change(disk.files)
+    if (disk?.state !== 'ok') return
+    await disk.wait(change(disk.files)).catch(async (error: unknown) => {
+      if (codeOf(error) === 'HOME_GONE') throw error
+      await disk.checkAfterError()
+    })
+  }
+}
+
+/** Tries twice, since the disk may have been away between a read and the check that follows it. */
+async function readFrom<T>(
+  disk: Disk | undefined,
+  read: (files: BlockFiles) => Promise<T | undefined>,
+): Promise<T | undefined> {
+  for (let isLast = false; disk?.isReadable; isLast = true)
+    try {
+      const result = await disk.wait(read(disk.files))
+      if (result instanceof Uint8Array) disk.noteRead()
+      if (result !== undefined) return result
+      await disk.check()
+      if (isLast) break
+    } catch (error) {
+      if (codeOf(error) === 'HOME_GONE') throw error
+      if (isLast) disk.noteRead(error)
+      else await disk.checkAfterError()
+      if (isLast && disk.isReadable) throw error
+    }
+  return undefined
+}

@@ -1,0 +1,121 @@
+// Added disks on this machine's file systems. A disk's blocks are in a directory that is named after its ID, and only `mark` creates
+// that. So no write, listing or deletion can reach an empty mount point or another disk at the same path, whenever it is unmounted.
+import { mkdir, readFile, realpath, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { codeOf } from '../../../base/errors.ts'
+import { whenFree } from '../../../base/open-files.ts'
+import { type BlockFiles, DiskFiles, type DiskFilesDeps } from '../block-files.ts'
+import { diskSpace } from '../disk-space.ts'
+import { syncDirectory } from '../sync-directory.ts'
+import type { DiskHost, DiskPlace, Marker, Registry, Volume } from './host.ts'
+
+export const markerName = 'potluck-disk.json'
+const copyName = 'disks.json'
+const markerBytesMax = 65_536
+
+export function blocksDirectory({ path, id }: Pick<DiskPlace, 'path' | 'id'>): string {
+  return join(path, `potluck-${id}`)
+}
+
+export class SystemDiskHost implements DiskHost {
+  readonly home: string
+  readonly #deps: DiskFilesDeps
+
+  constructor(deps: DiskFilesDeps, home: string) {
+    this.#deps = deps
+    this.home = home
+  }
+
+  async realPath(path: string): Promise<string | undefined> {
+    return (await stat(path).catch(unlessAbsent))?.isDirectory() ? await realpath(path) : undefined
+  }
+
+  async volume(path: string): Promise<Volume> {
+    return { ...(await diskSpace(path)), device: String((await stat(path, { bigint: true })).dev) }
+  }
+
+  async marker(path: string): Promise<Marker | undefined> {
+    const file = join(path, markerName)
+    const stats = await stat(file).catch(unlessAbsent)
+    if (!stats) return undefined
+    const read = stats.isFile() && stats.size <= markerBytesMax ? await readJson(file) : null
+    if (read === undefined) return undefined
+    const { version, disk, store, home } = (read ?? {}) as Record<string, unknown>
+    const isId = typeof disk === 'string' && /^[0-9a-f]{16}$/.test(disk)
+    if (version === 1 && isId && typeof store === 'string' && typeof home === 'string') return { disk, store, home }
+    throw new Error(`${file} is damaged, or was written by a newer potluck`)
+  }
+
+  async hasDirectory(place: DiskPlace): Promise<boolean> {
+    return (await stat(blocksDirectory(place)).catch(unlessAbsent))?.isDirectory() === true
+  }
+
+  async probe(place: DiskPlace): Promise<void> {
+    const file = join(blocksDirectory(place), 'probe')
+    await whenFree(() => writeFile(file, 'probe', { mode: 0o600, flush: true }))
+    await rm(file, { force: true })
+  }
+
+  async mark(place: DiskPlace, marker: Marker): Promise<void> {
+    await writeJson(place.path, markerName, marker)
+    await mkdir(blocksDirectory(place), { mode: 0o700 }).catch((error: unknown) => {
+      if (codeOf(error) !== 'EEXIST') throw error
+    })
+    await syncDirectory(place.path)
+  }
+
+  async erase(place: DiskPlace): Promise<void> {
+    await rm(blocksDirectory(place), { recursive: true, force: true })
+    if ((await this.marker(place.path))?.disk === place.id) await rm(join(place.path, markerName))
+  }
+
+  files(place: DiskPlace): BlockFiles {
+    return new DiskFiles(this.#deps, this.home, { directory: blocksDirectory(place), tag: place.tag })
+  }
+
+  async isUsedBy(home: string, disk: string): Promise<boolean> {
+    const theirs = (await readJson(join(home, copyName)).catch(() => undefined)) as Partial<Registry> | undefined
+    if (!theirs?.disks?.some(({ id }) => id === disk)) return false
+    // A bind mount shows one home at two paths.
+    const [one, other] = await Promise.all([stat(home, { bigint: true }), stat(this.home, { bigint: true })])
+    return one.dev !== other.dev || one.ino !== other.ino
+  }
+
+  async saveCopy(registry: Registry): Promise<void> {
+    this.#deps.home.requireCatalog()
+    await writeJson(this.home, copyName, registry)
+  }
+
+  async loadCopy(): Promise<Registry | undefined> {
+    const { store, disks } = ((await readJson(join(this.home, copyName))) ?? {}) as Partial<Registry>
+    return typeof store === 'string' && Array.isArray(disks) ? { store, disks } : undefined
+  }
+}
+
+function unlessAbsent(error: unknown): undefined {
+  if (!['ENOENT', 'ENOTDIR'].includes(codeOf(error) ?? '')) throw error
+  return undefined
+}
+
+/** Undefined if there is no such file, and null if it is not JSON. */
+async function readJson(path: string): Promise<unknown> {
+  const text = await whenFree(() => readFile(path, 'utf8')).catch(unlessAbsent)
+  try {
+    return text === undefined ? undefined : JSON.parse(text)
+  } catch {
+    return null
+  }
+}
+
+async function writeJson(directory: string, name: string, value: object): Promise<void> {
+  const temporary = join(directory, `${name}.new`)
+  const text = `${JSON.stringify({ version: 1, ...value }, null, 2)}\n`
+  try {
+    await whenFree(() => writeFile(temporary, text, { mode: 0o600, flush: true }))
+    await rename(temporary, join(directory, name))
+  } catch (error) {
+    await rm(temporary, { force: true }).catch(() => {})
+    throw error
+  }
+  await syncDirectory(directory)
+}

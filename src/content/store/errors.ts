@@ -1,0 +1,95 @@
+// What can go wrong between blocks and the disk. Errors of the file system and of the database end here: nobody above
+// sees one.
+
+import { statfsSync } from 'node:fs'
+import type { CID } from 'multiformats/cid'
+import { CodedError, codeOf, sentenceOf } from '../../base/errors.ts'
+import { spaceOf } from './disk-space.ts'
+
+export type StoreErrorCode =
+  | 'NOT_FOUND'
+  | 'CORRUPT'
+  | 'REFERENCE_CHANGED'
+  | 'STORE_FULL'
+  | 'STORE_FAILED'
+  | 'HOME_GONE'
+  | 'HOME_TOO_NEW'
+  | 'CATALOG_DAMAGED'
+  | 'DISK_REFUSED'
+  | 'DISK_UNKNOWN'
+
+export class StoreError extends CodedError<StoreErrorCode> {}
+
+/** True for a block that is not there, or not what it was: it can be had again from elsewhere. */
+export function isUnreadable(error: unknown): boolean {
+  return ['NOT_FOUND', 'CORRUPT', 'REFERENCE_CHANGED'].includes(codeOf(error) ?? '')
+}
+
+/** No location of a block has its bytes any more. `path` is one of them, if any is left. */
+export function referenceChanged(cid: CID, path: string | undefined): StoreError {
+  const file = path === undefined ? `the file that held block ${cid}` : `the file ${path}`
+  return new StoreError(
+    'REFERENCE_CHANGED',
+    `${file} has changed or gone since it was added by reference; add it again`,
+  )
+}
+
+/** What to do about a catalog that cannot be read. */
+export function catalogDamaged(path: string, why: string, cause?: unknown): StoreError {
+  const out = `if the disk is sound, restore it from a backup, or move the folder away: large blocks are then found again by their files, but pins and small blocks are lost`
+  return new StoreError('CATALOG_DAMAGED', `the catalog ${path} cannot be read: ${why}; ${out}`, { cause })
+}
+
+/** What the database throws when it meets something that it cannot have written, and whenever it is used after that. */
+export function isDamage(error: unknown): boolean {
+  return /^MDB_(CORRUPTED|PAGE_NOTFOUND|BAD_TXN|PANIC|INVALID|BAD_VALSIZE|PROBLEM)/.test(sentenceOf(error))
+}
+
+/** A failed write as one of ours: a full disk is told apart, because the user can do something about it. */
+export function writeError(error: unknown, directory: string): StoreError {
+  if (error instanceof StoreError) return error
+  if (isDamage(error)) return catalogDamaged(directory, sentenceOf(error), error)
+  const full =
+    ['ENOSPC', 'EDQUOT', 'MDB_MAP_FULL'].includes(codeOf(error) ?? '') ||
+    /no space left|MDB_MAP_FULL/i.test(sentenceOf(error)) ||
+    // What the database says as well when there was room for a part of what it wrote.
+    (/input\/output error/i.test(sentenceOf(error)) && isFull(directory))
+  if (full) {
+    const why = `the disk of ${directory} is full; free some space ('potluck gc' may help) and try again`
+    return new StoreError('STORE_FULL', why, { retryable: true, cause: error })
+  }
+  return new StoreError('STORE_FAILED', `cannot write to ${directory}: ${sentenceOf(error)}`, { cause: error })
+}
+
+/** Why a catalog did not open. Only its content can be damage: the advice for that would cost an intact home its pins. */
+export function openError(error: unknown, path: string): StoreError {
+  // Opening the catalog of an earlier release creates the maps that it lacks.
+  const failure = writeError(error, path)
+  if (failure === error || failure.code !== 'STORE_FAILED') return failure
+  const { code, syscall } = error as { code?: unknown; syscall?: string }
+  // LMDB passes on the numbers of the system's errors, and its own are negative.
+  if (!syscall && !(typeof code === 'number' && code > 0)) return catalogDamaged(path, sentenceOf(error), error)
+  const why = /no such device/i.test(sentenceOf(error))
+    ? "its file system has no shared memory maps, as with mergerfs. Nothing was changed: put the whole home on an ordinary disk, and use this one with 'potluck disk add'"
+    : sentenceOf(error)
+  return new StoreError('STORE_FAILED', `the catalog ${path} cannot be opened: ${why}`, { cause: error })
+}
+
+const nearlyNothingBytes = 64 * 1024
+
+function isFull(directory: string): boolean {
+  try {
+    return spaceOf(statfsSync(directory)).freeBytes < nearlyNothingBytes
+  } catch {
+    return false
+  }
+}
+
+export function diskGone(): StoreError {
+  const why = "a disk went missing or failed while blocks were stored on it; see 'potluck disk ls', and try again"
+  return new StoreError('STORE_FAILED', why, { retryable: true })
+}
+
+export function notFound(cid: CID): StoreError {
+  return new StoreError('NOT_FOUND', `block ${cid} is not in this store`)
+}

@@ -1,0 +1,22 @@
+// The ID of a block file says where the file is. In the home it is 12 hexadecimal digits. On an added disk it is that disk's tag, a
+// letter that is no such digit, and 11 characters of base 32, which alone appear in the file's name. Those of a pack begin with `z`.
+import type { Random } from '../../base/random.ts'
+
+export const homeTag = ''
+export const diskTags: readonly string[] = [...'ghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ']
+export const packMark = 'z'
+
+export function tagOf(fileId: string): string {
+  return /^[0-9a-f]/.test(fileId) ? homeTag : fileId.charAt(0)
+}
+
+/** A pack is a file of small blocks (disks/packs.ts). The catalog lists its blocks like those of a clone. */
+export function isPack(fileId: string): boolean {
+  return fileId[1] === packMark
+}
+
+export function newFileId(random: Random, tag: string, { isPack = false } = {}): string {
+  if (tag === homeTag) return Buffer.from(random.bytes(6)).toString('hex')
+  const digits = Array.from(random.bytes(11), (byte) => (byte % 32).toString(32)).join('')
+  return tag + (isPack ? packMark + digits.slice(1) : digits)
+}

@@ -1,0 +1,196 @@
+// The catalog's map of locations, each of which says that a block is stored at an offset of a user's file. A file is identified by
+// the first 8 bytes of the SHA-256 of its path. Numbers are big-endian; times are doubles.
+//
+//   key                                   value
+//   0, multihash, file ID, offset (6)     length (4)
+//   1, file ID, offset (6), length (4)    uses (1), modification time, multihash
+//   2, file ID                            modification time, missing since, path
+//
+// Changed only within transactions of the catalog. What to record and when to remove it is decided in references.ts.
+import { bytesOfText, sameBytes } from '../../base/bytes.ts'
+import { sha256Text } from '../../core/block.ts'
+import type { OrderedMap } from './ordered-map.ts'
+
+/** Why a location is kept, as bits: for as long as the file matches, or for as long as the catalog lists the block. */
+export const uses = { lasting: 1, listed: 2 }
+
+export interface Location {
+  /** The block's multihash. */
+  key: Uint8Array
+  fileId: Uint8Array
+  offset: number
+  length: number
+}
+
+export interface LocationRow extends Location {
+  uses: number
+  /** Of the file when this location was recorded; 0 if unknown. */
+  mtimeMs: number
+}
+
+export interface FileRow {
+  path: string
+  /** When the latest location was recorded or checked; 0 if unknown. */
+  mtimeMs: number
+  /** Wall time; 0 if the file was there at the last check. */
+  missingSinceMs: number
+}
+
+const [byBlock, byFile, files] = [0, 1, 2]
+const idBytes = 8
+
+export function fileIdOf(path: string): Uint8Array {
+  return bytesOfText(sha256Text(path).slice(0, idBytes))
+}
+
+export class Locations {
+  readonly #map: OrderedMap
+  /** False spares every lookup in a store that has never had a location. */
+  #mayHaveAny: boolean
+
+  constructor(map: OrderedMap) {
+    this.#map = map
+    this.#mayHaveAny = Array.from(map.getRange({ limit: 1 })).length > 0
+  }
+
+  get mayHaveAny(): boolean {
+    return this.#mayHaveAny
+  }
+
+  /** The first location of a block, or the one that follows `after`. */
+  next(key: Uint8Array, after?: Pick<Location, 'fileId' | 'offset'>): Location | undefined {
+    if (!this.#mayHaveAny) return undefined
+    const prefix = keyOf(byBlock, key)
+    const start = after ? blockKey({ key, ...after }) : prefix
+    for (const row of this.#map.getRange({ start, exclusiveStart: true, end: endOf(prefix), limit: 1 })) {
+      const rest = Buffer.from(row.key.subarray(prefix.length))
+      const [offset, length] = [rest.readUIntBE(idBytes, 6), Buffer.from(row.value).readUInt32BE()]
+      return { key, fileId: rest.subarray(0, idBytes), offset, length }
+    }
+    return undefined
+  }
+
+  /** The first location of a block in a file with a greater ID. */
+  nextFile({ key, fileId }: Location): Location | undefined {
+    return this.next(key, { fileId, offset: 2 ** 48 - 1 })
+  }
+
+  /** Locations in a file by offset, beginning after `after`. */
+  inFile(fileId: Uint8Array, after: Location | undefined, limit: number): LocationRow[] {
+    if (!this.#mayHaveAny) return []
+    const prefix = keyOf(byFile, fileId)
+    const range = { start: after ? fileKey(after) : prefix, exclusiveStart: true, end: endOf(prefix), limit }
+    return Array.from(this.#map.getRange(range), ({ key, value }) => {
+      const rest = Buffer.from(key.subarray(prefix.length))
+      return decodeRow({ fileId, offset: rest.readUIntBE(0, 6), length: rest.readUInt32BE(6) }, value)
+    })
+  }
+
+  /** Undefined if the location has been removed, or now holds another block. */
+  row(location: Location): LocationRow | undefined {
+    const row = this.#rowAt(location)
+    return row && sameBytes(row.key, location.key) ? row : undefined
+  }
+
+  /** Adds a location, or uses to it. It replaces another block of the same offset and length. The file must have a row. */
+  put(row: LocationRow): void {
+    this.#mayHaveAny = true
+    const old = this.#rowAt(row)
+    if (old && sameBytes(old.key, row.key)) {
+      const all = old.uses | row.uses
+      if (all !== old.uses || row.mtimeMs !== old.mtimeMs) this.#putRow({ ...row, uses: all })
+      return
+    }
+    if (old) void this.#map.remove(blockKey(old))
+    const length = Buffer.allocUnsafe(4)
+    length.writeUInt32BE(row.length)
+    void this.#map.put(blockKey(row), length)
+    this.#putRow(row)
+  }
+
+  /** Leaves a location with these uses. Without any it is removed, and with its last location the file. */
+  setUses(row: LocationRow, remaining: number): void {
+    if (remaining !== 0 && remaining !== row.uses) this.#putRow({ ...row, uses: remaining })
+    if (remaining !== 0) return
+    void this.#map.remove(blockKey(row))
+    void this.#map.remove(fileKey(row))
+    if (this.inFile(row.fileId, undefined, 1).length === 0) void this.#map.remove(keyOf(files, row.fileId))
+  }
+
+  /** Removes the use `listed` from all locations of a block. */
+  unlist(key: Uint8Array): void {
+    for (let location = this.next(key); location; location = this.next(key, location)) {
+      const row = this.row(location)
+      if (row) this.setUses(row, row.uses & ~uses.listed)
+    }
+  }
+
+  file(fileId: Uint8Array): FileRow | undefined {
+    const value = this.#mayHaveAny ? this.#map.get(keyOf(files, fileId)) : undefined
+    return value && decodeFile(value)
+  }
+
+  putFile(fileId: Uint8Array, { path, mtimeMs, missingSinceMs }: FileRow): void {
+    this.#mayHaveAny = true
+    const value = Buffer.allocUnsafe(16 + Buffer.byteLength(path))
+    value.writeDoubleBE(mtimeMs, 0)
+    value.writeDoubleBE(missingSinceMs, 8)
+    value.write(path, 16)
+    void this.#map.put(keyOf(files, fileId), value)
+  }
+
+  /** Files in the order of their IDs, beginning after `after`. */
+  files(after: Uint8Array | undefined, limit: number): FileRow[] {
+    const start = keyOf(files, after ?? new Uint8Array(0))
+    return Array.from(this.#map.getRange({ start, exclusiveStart: true, limit }), ({ value }) => decodeFile(value))
+  }
+
+  #rowAt(place: Omit<Location, 'key'>): LocationRow | undefined {
+    const value = this.#map.get(fileKey(place))
+    return value && decodeRow(place, value)
+  }
+
+  #putRow(row: LocationRow): void {
+    const value = Buffer.allocUnsafe(9 + row.key.length)
+    value[0] = row.uses
+    value.writeDoubleBE(row.mtimeMs, 1)
+    value.set(row.key, 9)
+    void this.#map.put(fileKey(row), value)
+  }
+}
+
+function keyOf(kind: number, first: Uint8Array, spareBytes = 0): Buffer {
+  const key = Buffer.allocUnsafe(1 + first.length + spareBytes)
+  key[0] = kind
+  key.set(first, 1)
+  return key
+}
+
+/** Greater than all keys with this prefix. */
+function endOf(prefix: Uint8Array): Uint8Array {
+  return Buffer.concat([prefix, Buffer.alloc(idBytes + 7, 0xff)])
+}
+
+function blockKey({ key, fileId, offset }: Omit<Location, 'length'>): Uint8Array {
+  const bytes = keyOf(byBlock, key, idBytes + 6)
+  bytes.set(fileId, 1 + key.length)
+  bytes.writeUIntBE(offset, 1 + key.length + idBytes, 6)
+  return bytes
+}
+
+function fileKey({ fileId, offset, length }: Omit<Location, 'key'>): Uint8Array {
+  const bytes = keyOf(byFile, fileId, 10)
+  bytes.writeUIntBE(offset, 1 + idBytes, 6)
+  bytes.writeUInt32BE(length, 7 + idBytes)
+  return bytes
+}
+
+function decodeRow({ fileId, offset, length }: Omit<Location, 'key'>, value: Uint8Array): LocationRow {
+  const bytes = Buffer.from(value)
+  return { key: bytes.subarray(9), fileId, offset, length, uses: bytes[0]!, mtimeMs: bytes.readDoubleBE(1) }
+}
+
+function decodeFile(value: Uint8Array): FileRow {
+  const bytes = Buffer.from(value)
+  return { mtimeMs: bytes.readDoubleBE(0), missingSinceMs: bytes.readDoubleBE(8), path: bytes.toString('utf8', 16) }
+}

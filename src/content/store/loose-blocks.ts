@@ -1,0 +1,98 @@
+// Blocks that an application has put through the blockstore. They belong to no root, count as held, and outlast automatic collections.
+// Deleting one only withdraws that protection: a collection alone knows whether anything else keeps it.
+
+import type { CID } from 'multiformats/cid'
+import type { PreparedRows, Table, TransactionalTable } from '../../core/ports.ts'
+import type { Catalog } from './catalog.ts'
+import { storeLimits } from './limits.ts'
+import { CatalogTable } from './table.ts'
+
+const rowOf = (multihash: Uint8Array): string => Buffer.from(multihash).toString('base64url')
+
+export class LooseBlocks {
+  readonly #catalog: Catalog
+  readonly #kept: TransactionalTable
+  /** Deleted since the last collection. */
+  readonly #deleted: TransactionalTable
+  #mayKeepAny: boolean | undefined
+  readonly #oldestLease: () => number | undefined
+
+  constructor(catalog: Catalog, oldestLease: () => number | undefined) {
+    this.#oldestLease = oldestLease
+    this.#catalog = catalog
+    this.#kept = new CatalogTable(catalog, 'loose-blocks')
+    this.#deleted = new CatalogTable(catalog, 'deleted-blocks')
+  }
+
+  keeps(multihash: Uint8Array): boolean {
+    this.#mayKeepAny ??= hasRows(this.#kept)
+    return this.#mayKeepAny && this.#kept.get(rowOf(multihash)) !== undefined
+  }
+
+  /** True if the next collection may delete this block, or without a CID any block, at the application's request. */
+  awaitsCollection(cid?: CID): boolean {
+    if (!cid) return hasRows(this.#deleted)
+    const row = rowOf(cid.multihash.bytes)
+    return this.#deleted.get(row) !== undefined && !this.#isLeased(row, this.#oldestLease())
+  }
+
+  /** For the transaction that stores the block. */
+  prepareKeep(cid: CID): PreparedRows {
+    this.#mayKeepAny = true
+    return move(cid, this.#deleted, this.#kept)
+  }
+
+  delete(cid: CID): Promise<void> {
+    return this.#catalog.changeTables(move(cid, this.#kept, this.#deleted))
+  }
+
+  /** The CIDs with which they were put, as bytes. No transaction stays open while the caller waits. */
+  *list(): Generator<Uint8Array> {
+    for (const batch of batchesOf(this.#kept)) for (const [, cid] of batch) yield cid
+  }
+
+  /** Runs a collection. One that the user has asked for ends the protection of all. */
+  async during<T extends { leased: { threshold: number } }>(isOrdered: boolean, collect: () => Promise<T>): Promise<T> {
+    if (isOrdered) await remove(this.#kept, batchesOf(this.#kept))
+    const deleted = [...batchesOf(this.#deleted)]
+    const collected = await collect()
+    const isSettled = ([row]: Batch[number]): boolean => !this.#isLeased(row, collected.leased.threshold)
+    await remove(
+      this.#deleted,
+      deleted.map((batch) => batch.filter(isSettled)),
+    )
+    return collected
+  }
+
+  #isLeased(row: string, threshold = Number.POSITIVE_INFINITY): boolean {
+    return (this.#catalog.listed(Buffer.from(row, 'base64url'))?.generation ?? -1) >= threshold
+  }
+}
+
+type Batch = [row: string, cid: Uint8Array][]
+
+function hasRows(table: Table): boolean {
+  return [...table.range({ limit: 1 })].length > 0
+}
+
+function move(cid: CID, from: TransactionalTable, to: TransactionalTable): PreparedRows {
+  const row = rowOf(cid.multihash.bytes)
+  const steps = [from.prepare([{ delete: row }]), to.prepare([{ put: row, value: cid.bytes }])]
+  return () => {
+    for (const step of steps) step()
+  }
+}
+
+function* batchesOf(table: Table): Generator<Batch> {
+  for (let from = ''; ; ) {
+    const batch = [...table.range({ from, limit: storeLimits.collectBatchBlocks })]
+    if (batch.length === 0) return
+    // '!' sorts before every character of base64url.
+    from = `${batch.at(-1)![0]}!`
+    yield batch
+  }
+}
+
+async function remove(table: Table, batches: Iterable<Batch>): Promise<void> {
+  for (const batch of batches) await table.write(batch.map(([row]) => ({ delete: row })))
+}

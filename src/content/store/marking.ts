@@ -1,0 +1,139 @@
+// The mark phase of garbage collection: walks the DAGs of all roots and records in memory which blocks they reach.
+//
+// A node that is absent has no children to keep if it was never fetched. If it was lost, its children may be the only copies and
+// cannot be identified, so every block that the store had at the time of the loss is protected until the node is back or no root
+// needs it. The catalog records each loss with its generation.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { textOf } from '../../base/bytes.ts'
+import { codeOf } from '../../base/errors.ts'
+import { type Block, codecs, impliedBytes } from '../../core/block.ts'
+import type { BlockReader, LinksOf } from '../../core/ports.ts'
+import type { Reporting } from '../../core/progress.ts'
+import { hide, secretIn } from '../../core/sealed.ts'
+import type { Aliases } from './aliases.ts'
+import type { Catalog } from './catalog.ts'
+import type { Root } from './gc-roots.ts'
+import { storeLimits } from './limits.ts'
+import { FingerprintSet, FlagMap, type Hash } from './marks.ts'
+
+export interface MarkingDeps {
+  catalog: Catalog
+  reader: BlockReader
+  linksOf: LinksOf
+  aliases?: Pick<Aliases, 'get'>
+}
+
+/** How a node has been walked. A walk sets its own flag and those of the walks that it makes unnecessary. */
+const walked = { metadata: 1, full: 2, heldMetadata: 4, heldFull: 8 }
+
+function flagsOf(isFull: boolean, isHeld: boolean): number {
+  const held = isHeld ? walked.heldMetadata | (isFull ? walked.heldFull : 0) : 0
+  return walked.metadata | (isFull ? walked.full : 0) | held
+}
+
+export class Marking {
+  readonly #deps: MarkingDeps
+  readonly #options: Abortable & Reporting
+  readonly #held: FingerprintSet
+  readonly #notHeld: FingerprintSet
+  /** Exact, because skipping a node by mistake would drop its children. */
+  readonly #nodes: FlagMap
+  #steps = 0
+  /** Blocks that the store has had since this generation or earlier may be below a lost node; -1 if no node is lost. */
+  protectedUpTo = -1
+  /** Absent nodes of pins that have no loss record yet, by the text of their key. */
+  readonly unrecordedLosses = new Map<string, Uint8Array>()
+
+  constructor(deps: MarkingDeps, hash: Hash, options: Abortable & Reporting) {
+    this.#deps = deps
+    this.#options = options
+    this.#held = new FingerprintSet(hash)
+    this.#notHeld = new FingerprintSet(hash)
+    this.#nodes = new FlagMap(hash)
+  }
+
+  isHeld(key: Uint8Array): boolean {
+    return this.#held.has(key)
+  }
+
+  isMarked(key: Uint8Array): boolean {
+    return this.#notHeld.has(key) || this.#held.has(key)
+  }
+
+  /** Marks what a root keeps. Returns false if a pin lacks a block, or a named root has lost a node. */
+  async mark(root: Root, isHeld: boolean): Promise<boolean> {
+    const { catalog } = this.#deps
+    const flags = flagsOf(!root.metadataOnly, isHeld)
+    let isComplete = true
+    const waiting = [root.cid]
+    for (let cid = waiting.pop(); cid; cid = waiting.pop()) {
+      if (++this.#steps % storeLimits.collectBatchBlocks === 0) await this.#pause()
+      if (this.#isReplaced(cid, waiting)) continue
+      const key = cid.multihash.bytes
+      const isLeaf = cid.code === codecs.raw || !root.recursive
+      if (!isLeaf && (this.#nodes.set(key, flags) & flags) === flags) continue
+      // Marked even if absent: it may be restored before the sweep.
+      if (isHeld) this.#held.add(key)
+      else if (!this.#held.has(key)) this.#notHeld.add(key)
+      if (isLeaf) isComplete &&= root.isNamed || impliedBytes(cid) !== undefined || catalog.has(key)
+      else if (!(await this.#expand(cid, root, waiting))) isComplete = false
+    }
+    return isComplete
+  }
+
+  /** A sealed block keeps its plaintext. Its ciphertext is not needed while the store has a copy of that. */
+  #isReplaced(cid: CID, waiting: CID[]): boolean {
+    const hidden = this.#deps.aliases?.get(cid)?.hidden
+    if (!hidden) return false
+    waiting.push(hidden)
+    return (this.#deps.catalog.entry(hidden.multihash.bytes)?.kind ?? 'reference') !== 'reference'
+  }
+
+  async #expand(cid: CID, root: Root, waiting: CID[]): Promise<boolean> {
+    const { catalog, reader, linksOf } = this.#deps
+    const { signal } = this.#options
+    const key = cid.multihash.bytes
+    // A node on an absent disk is listed and cannot be read.
+    if (!impliedBytes(cid) && !catalog.has(key) && !catalog.listed(key)) return this.#absent(key, root)
+    let block: Block
+    try {
+      block = await reader.get(cid, { signal })
+    } catch (error) {
+      signal?.throwIfAborted()
+      if (codeOf(error) === 'CORRUPT' && !catalog.listed(key)) return this.#absent(key, root)
+      // Possibly temporary, such as too many open files: this collection deletes nothing.
+      this.protectedUpTo = Number.POSITIVE_INFINITY
+      return false
+    }
+    try {
+      const skipRaw = root.metadataOnly === true
+      const secret = secretIn(cid)
+      for (const link of linksOf(block, { skipRaw }))
+        if (!skipRaw || link.code !== codecs.raw) waiting.push(secret ? hide(link, secret) : link)
+      return true
+    } catch {
+      // Nothing can have been fetched through a block that cannot be decoded.
+      return root.isNamed
+    }
+  }
+
+  #absent(key: Uint8Array, root: Root): boolean {
+    const { catalog } = this.#deps
+    const lostIn = catalog.lostIn(key)
+    if (lostIn === undefined && root.isNamed) return true
+    // A pin was complete when it was made, so an earlier release lost this node.
+    if (lostIn === undefined) this.unrecordedLosses.set(textOf(key), key)
+    this.protectedUpTo = Math.max(this.protectedUpTo, lostIn ?? catalog.generation)
+    return false
+  }
+
+  async #pause(): Promise<void> {
+    const { signal, onProgress } = this.#options
+    const total = this.#deps.catalog.counts.blocks
+    const done = Math.min(total, this.#held.size + this.#notHeld.size)
+    onProgress?.({ phase: 'marking', done, total, unit: 'blocks' })
+    await this.#deps.catalog.pause()
+    signal?.throwIfAborted()
+  }
+}

@@ -1,0 +1,334 @@
+// A disk in memory: what the catalog and the block files lie on when there is no real one. It promises what they rely on
+// and no more: a change counts once `commit` has let it through, everything else is gone after `crash()`, and whoever
+// was using the disk at that moment never writes to it again. `losePower()` is less kind: of what was on its way some may be
+// there all the same, whole or in part, each piece by chance. It does not rot, and it does not measure time.
+import type { Random } from '../../base/random.ts'
+import type { Clone } from '../../core/ports.ts'
+import { type BlockFiles, cloneName, type FileName, type Place } from './block-files.ts'
+import { BlockMemory } from './block-memory.ts'
+import type { Environment } from './catalog.ts'
+import type { DiskHost } from './disks/host.ts'
+import { MemoryDiskHost, type MemoryVolume } from './disks/memory-host.ts'
+import { StoreError } from './errors.ts'
+import { homeTag, packMark, tagOf } from './file-ids.ts'
+import { binaryKeys, type Keys, MemoryMap, textKeys } from './memory-map.ts'
+import type { OrderedMap } from './ordered-map.ts'
+
+/** Lets one write to the disk through: may wait, throw (an error with code ENOSPC is a full disk), or crash the disk. */
+export type Commit = () => Promise<void>
+
+/** What survives. */
+export class MemoryDisk {
+  /** The maps of the database, by name. */
+  readonly maps = new Map<string, Map<string, unknown>>()
+  /** The bytes of block files, by name. */
+  readonly files = new Map<string, FileName & { bytes: Uint8Array }>()
+  /** Files whose bytes are durable, and whose names are not yet. */
+  readonly unnamed = new Map<string, FileName & { bytes: Uint8Array }>()
+  /** By path, the machine's other disks. */
+  readonly volumes = new Map<string, MemoryVolume>()
+  /** What the disk is writing: each makes one change, as far as it got. */
+  readonly underway = new Set<() => void>()
+  /** Grows with every file, so that no two have the same id. */
+  filesMade = 0
+  /** Grows with every crash. */
+  life = 0
+  /** Grows with every block and pin that becomes durable here or goes: who looks again at the same number need not look. */
+  changes = 0
+
+  /** Loses what is not durable. Stores that are open on the disk can no longer write; open another one. */
+  crash(): void {
+    this.life++
+    this.underway.clear()
+    this.unnamed.clear()
+  }
+
+  /** Loses some of what is not durable. Whoever wrote it must never hear of that: its commits do not resolve any more. */
+  losePower(random: Random): void {
+    // What a store goes on to write would be there after the next time.
+    this.life++
+    const stays = () => random.unit() < 0.5
+    for (const write of this.underway) if (stays()) write()
+    for (const [fileId, file] of this.unnamed) if (stays()) this.files.set(fileId, file)
+    this.changes++
+    this.underway.clear()
+    this.unnamed.clear()
+  }
+}
+
+/** One opening of a disk: it lets writes through until the disk crashes. */
+class Opening {
+  readonly disk: MemoryDisk
+  readonly #commit: Commit
+  readonly #life: number
+
+  constructor(disk: MemoryDisk, commit: Commit) {
+    this.disk = disk
+    this.#commit = commit
+    this.#life = disk.life
+  }
+
+  /** Makes a change, which is durable when it resolves; `part` is what may be there before. Throws STORE_FAILED after a crash. */
+  async commit(change: () => void, part = change): Promise<void> {
+    this.#requireLife()
+    // Each its own, or two of a kind would be one.
+    const write = () => part()
+    this.disk.underway.add(write)
+    try {
+      await this.#commit()
+      this.#requireLife()
+    } finally {
+      this.disk.underway.delete(write)
+    }
+    change()
+  }
+
+  #requireLife(): void {
+    if (this.disk.life !== this.#life)
+      throw new StoreError('STORE_FAILED', 'the disk has crashed since this store was opened; open it again')
+  }
+}
+
+/** The bytes of a user's file on the same disk; undefined if there is none, or the disk has no clones. */
+export type UserFile = (path: string) => Uint8Array | undefined
+
+/** Database and files of one opening. */
+export function openMemoryDisk(
+  disk: MemoryDisk,
+  commit: Commit,
+  userFile: UserFile = () => undefined,
+): { environment: Environment; files: BlockFiles; host: DiskHost } {
+  const opening = new Opening(disk, commit)
+  const memory = new BlockMemory(0, (sizeBytes) => new ArrayBuffer(sizeBytes), lentInMemoryMax)
+  const filesOf = (tag: string): BlockFiles => new MemoryFiles(opening, userFile, { memory, tag })
+  return {
+    environment: new MemoryEnvironment(opening),
+    files: filesOf(homeTag),
+    host: new MemoryDiskHost(disk, filesOf),
+  }
+}
+
+interface Change {
+  map: MemoryMap<unknown, never>
+  text: string
+  /** Undefined: removed, or was not there. */
+  value: unknown
+  before: unknown
+}
+
+interface Waiting {
+  work: () => void
+  reject: (error: unknown) => void
+  resolve: () => void
+}
+
+/** Transactions that are asked for at about the same time share a commit. Readers see them before it has ended. */
+class MemoryEnvironment implements Environment {
+  readonly #opening: Opening
+  readonly #maps = new Map<string, MemoryMap<unknown, never>>()
+  #waiting: Waiting[] = []
+  #running: Promise<void> | undefined
+  /** The changes of the running batch. */
+  #changes: Change[] | undefined
+
+  constructor(opening: Opening) {
+    this.#opening = opening
+  }
+
+  openDB<Value, Key extends Uint8Array | string>({
+    name,
+    keyEncoding,
+  }: {
+    name: string
+    keyEncoding?: 'binary'
+  }): OrderedMap<Value, Key> {
+    const durable = this.#opening.disk.maps.get(name) as Map<string, Value> | undefined
+    const keys = (keyEncoding === 'binary' ? binaryKeys : textKeys) as unknown as Keys<Key>
+    const map: MemoryMap<Value, Key> = new MemoryMap(name, keys, durable, (text, value) =>
+      this.#change(map as unknown as MemoryMap<unknown, never>, text, value),
+    )
+    this.#maps.set(name, map as unknown as MemoryMap<unknown, never>)
+    return map
+  }
+
+  transaction<T>(work: () => T): Promise<T> {
+    const { promise, resolve, reject } = Promise.withResolvers<T>()
+    let result: T
+    this.#waiting.push({
+      work: () => {
+        result = work()
+      },
+      resolve: () => resolve(result),
+      reject,
+    })
+    this.#running ??= this.#run()
+    return promise
+  }
+
+  /** Transactions resolve only when they are durable. */
+  get flushed(): Promise<void> {
+    return Promise.resolve()
+  }
+
+  async close(): Promise<void> {
+    await this.#running
+  }
+
+  async #run(): Promise<void> {
+    // Not within the turn of whoever asks: a real database does not do that either.
+    await Promise.resolve()
+    while (this.#waiting.length > 0) {
+      const batch = this.#waiting
+      this.#waiting = []
+      const changes: Change[] = []
+      const worked = batch.filter((waiting) => this.#work(waiting, changes))
+      try {
+        const keep = () => {
+          for (const { map, text, value } of changes) this.#keep(map.name, text, value)
+        }
+        if (worked.length > 0) await this.#opening.commit(keep)
+        for (const { resolve } of worked) resolve()
+      } catch (error) {
+        undo(changes, 0)
+        for (const { reject } of worked) reject(error)
+      }
+    }
+    this.#running = undefined
+  }
+
+  #work({ work, reject }: Waiting, changes: Change[]): boolean {
+    const before = changes.length
+    this.#changes = changes
+    try {
+      work()
+      return true
+    } catch (error) {
+      undo(changes, before)
+      reject(error)
+      return false
+    } finally {
+      this.#changes = undefined
+    }
+  }
+
+  #change(map: MemoryMap<unknown, never>, text: string, value: unknown): void {
+    if (!this.#changes) throw new Error('the database is changed within transactions only')
+    this.#changes.push({ map, text, value, before: map.set(text, value) })
+  }
+
+  #keep(name: string, text: string, value: unknown): void {
+    const { maps } = this.#opening.disk
+    // Tables have nothing to do with blocks, and change all the time.
+    if (name !== 'tables') this.#opening.disk.changes++
+    const durable = maps.get(name) ?? new Map<string, unknown>()
+    maps.set(name, durable)
+    if (value === undefined) durable.delete(text)
+    else durable.set(text, value)
+  }
+}
+
+function undo(changes: Change[], to: number): void {
+  for (const { map, text, before } of changes.splice(to).reverse()) map.set(text, before)
+}
+
+/** Blocks in memory that is used again: few, since a simulation opens hundreds of stores. */
+export const lentInMemoryMax = 2
+
+/** Bytes are durable after `write`, but their name only after `syncShards`, as with files. */
+class MemoryFiles implements BlockFiles {
+  readonly #opening: Opening
+  readonly #userFile: UserFile
+  readonly #underway = new Set<string>()
+  readonly #tag: string
+  readonly memory: BlockMemory
+
+  constructor(opening: Opening, userFile: UserFile, { memory, tag }: { memory: BlockMemory; tag: string }) {
+    this.memory = memory
+    this.#tag = tag
+    this.#opening = opening
+    this.#userFile = userFile
+  }
+
+  async clone(path: string): Promise<Clone | undefined> {
+    const bytes = this.#userFile(path)
+    return bytes && { fileId: await this.#write(cloneName('').key, bytes, this.#tag), path }
+  }
+
+  write(key: Uint8Array, bytes: Uint8Array): Promise<string> {
+    return this.#write(key, bytes, key.byteLength === 0 ? this.#tag + packMark : this.#tag)
+  }
+
+  async #write(key: Uint8Array, bytes: Uint8Array, prefix: string): Promise<string> {
+    const fileId = prefix + (++this.#opening.disk.filesMade).toString(16).padStart(12 - prefix.length, '0')
+    this.#underway.add(fileId)
+    const { unnamed, files } = this.#opening.disk
+    // As late as a real disk takes them: who lets go of the memory too early writes something else.
+    const taken = (length: number) => (this.memory.has(bytes) ? bytes.slice(0, length) : bytes.subarray(0, length))
+    try {
+      await this.#opening.commit(
+        () => unnamed.set(fileId, { key, fileId, bytes: taken(bytes.byteLength) }),
+        () => files.set(fileId, { key, fileId, bytes: taken(bytes.byteLength >>> 1) }),
+      )
+    } catch (error) {
+      this.#underway.delete(fileId)
+      throw error
+    }
+    return fileId
+  }
+
+  async syncShards(names: FileName[]): Promise<void> {
+    if (names.length === 0) return
+    const { unnamed, files } = this.#opening.disk
+    const name = () => {
+      for (const { fileId } of names) {
+        const file = unnamed.get(fileId)
+        if (file) files.set(fileId, file)
+        unnamed.delete(fileId)
+      }
+      this.#opening.disk.changes++
+    }
+    await this.#opening.commit(name, () => {})
+  }
+
+  settle(names: FileName[]): void {
+    for (const { fileId } of names) this.#underway.delete(fileId)
+  }
+
+  async sizeOf(name: FileName): Promise<number | undefined> {
+    return (await this.read(name))?.byteLength
+  }
+
+  async read({ fileId }: FileName, place?: Place): Promise<Uint8Array | undefined> {
+    const { unnamed, files } = this.#opening.disk
+    const bytes = (unnamed.get(fileId) ?? files.get(fileId))?.bytes
+    return place ? bytes?.subarray(place.offset, place.offset + place.sizeBytes) : bytes
+  }
+
+  /** Nothing here says when a file was changed. */
+  async readInto(): Promise<undefined> {}
+
+  async remove(names: FileName[]): Promise<void> {
+    if (names.length === 0) return
+    const { unnamed, files } = this.#opening.disk
+    await this.#opening.commit(() => {
+      for (const { fileId } of names) {
+        unnamed.delete(fileId)
+        files.delete(fileId)
+      }
+      this.#opening.disk.changes++
+    })
+  }
+
+  async quarantine(name: FileName): Promise<void> {
+    await this.remove([name])
+  }
+
+  async *list(): AsyncGenerator<FileName[]> {
+    const { unnamed, files } = this.#opening.disk
+    yield [...files.values(), ...unnamed.values()].filter(({ fileId }) => tagOf(fileId) === this.#tag)
+  }
+
+  isUnderway({ fileId }: FileName): boolean {
+    return this.#underway.has(fileId)
+  }
+}

@@ -1,0 +1,100 @@
+// An ordered map in memory, as the database has them: changed through whoever runs its transactions, and read by everybody.
+
+import { bisect } from '../../base/bisect.ts'
+import { textOf } from '../../base/bytes.ts'
+import type { OrderedMap } from './ordered-map.ts'
+
+/** Keys are kept as text that sorts as they do. */
+export interface Keys<Key> {
+  textOf(key: Key): string
+  keyOf(text: string): Key
+}
+
+export const textKeys: Keys<string> = {
+  textOf: (key) => textOf(Buffer.from(key)),
+  keyOf: (text) => Buffer.from(text, 'latin1').toString(),
+}
+export const binaryKeys: Keys<Uint8Array> = {
+  textOf,
+  keyOf: (text) => new Uint8Array(Buffer.from(text, 'latin1')),
+}
+
+export class MemoryMap<Value, Key> implements OrderedMap<Value, Key> {
+  readonly name: string
+  readonly #keys: Keys<Key>
+  readonly #entries: Map<string, Value>
+  /** By code unit, which for these texts is by byte. */
+  readonly #sorted: string[]
+  readonly #change: (text: string, value: Value | undefined) => void
+
+  constructor(
+    name: string,
+    keys: Keys<Key>,
+    durable: Map<string, Value> | undefined,
+    change: (text: string, value: Value | undefined) => void,
+  ) {
+    this.name = name
+    this.#keys = keys
+    this.#entries = new Map(durable)
+    this.#sorted = [...this.#entries.keys()].sort()
+    this.#change = change
+  }
+
+  get(key: Key): Value | undefined {
+    return this.#entries.get(this.#keys.textOf(key))
+  }
+
+  put(key: Key, value: Value): void {
+    // A copy, as a database makes one: the caller may use its buffer again.
+    const copy = value instanceof Uint8Array ? (new Uint8Array(value) as Value) : value
+    this.#change(this.#keys.textOf(key), copy)
+  }
+
+  remove(key: Key): void {
+    this.#change(this.#keys.textOf(key), undefined)
+  }
+
+  doesExist(key: Key): boolean {
+    return this.#entries.has(this.#keys.textOf(key))
+  }
+
+  getCount(): number {
+    return this.#entries.size
+  }
+
+  getRange({
+    start,
+    exclusiveStart = false,
+    end,
+    limit = Number.POSITIVE_INFINITY,
+  }: {
+    start?: Key
+    exclusiveStart?: boolean
+    end?: Key
+    limit?: number
+  }): { key: Key; value: Value }[] {
+    let first = start === undefined ? 0 : this.#place(this.#keys.textOf(start))
+    if (exclusiveStart && start !== undefined && this.#sorted[first] === this.#keys.textOf(start)) first++
+    const last = end === undefined ? this.#sorted.length : this.#place(this.#keys.textOf(end))
+    return this.#sorted
+      .slice(first, Math.max(first, Math.min(last, first + limit)))
+      .map((text) => ({ key: this.#keys.keyOf(text), value: this.#entries.get(text)! }))
+  }
+
+  /** Sets or, without a value, removes; gives what was there. */
+  set(text: string, value: Value | undefined): Value | undefined {
+    const before = this.#entries.get(text)
+    if (value === undefined) {
+      if (this.#entries.delete(text)) this.#sorted.splice(this.#place(text), 1)
+    } else {
+      if (!this.#entries.has(text)) this.#sorted.splice(this.#place(text), 0, text)
+      this.#entries.set(text, value)
+    }
+    return before
+  }
+
+  /** Where the text is in the order, or would be. */
+  #place(text: string): number {
+    return bisect(0, this.#sorted.length, (at) => this.#sorted[at]! < text)
+  }
+}

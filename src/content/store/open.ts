@@ -1,0 +1,430 @@
+// The store of a home: blocks, pins and tables on the disk. `openStore` reads nothing but the catalog's head; what a crash
+// left behind is invisible, because a block exists only once the catalog says so. One process at a time opens a home:
+// whoever opens the store holds the home's lock.
+
+import { realpath } from 'node:fs/promises'
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { codeOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import type { Random } from '../../base/random.ts'
+import { Scope } from '../../base/scope.ts'
+import { Block, impliedBytes, type LentMemory, requireKnownHash } from '../../core/block.ts'
+import type {
+  BlockStore,
+  BlockWriter,
+  HeldBytes,
+  HeldCount,
+  Lease,
+  LeaseOptions,
+  LinksOf,
+  Losses,
+  Passing,
+  TransactionalTable,
+} from '../../core/ports.ts'
+import type { Reporting } from '../../core/progress.ts'
+import { adoptFiles, type StorePlace } from './adopt.ts'
+import { Aliases } from './aliases.ts'
+import { type BlockFiles, cloneName, DiskFiles, makeBlocksFolder } from './block-files.ts'
+import { Cache } from './cache.ts'
+import { Catalog, type Listed } from './catalog.ts'
+import { type Collected, type CollectOptions, collect, jointCount } from './collect.ts'
+import { DiskChanges } from './disks/changes.ts'
+import { Disks } from './disks/disks.ts'
+import type { DiskHost } from './disks/host.ts'
+import { SpreadFiles } from './disks/spread-files.ts'
+import { SystemDiskHost } from './disks/system-host.ts'
+import { type Entry, isSameCopy } from './entry.ts'
+import { notFound, referenceChanged, StoreError, writeError } from './errors.ts'
+import { isPack } from './file-ids.ts'
+import { type Garbage, GarbageEstimate } from './garbage.ts'
+import { GcRoots } from './gc-roots.ts'
+import { StoreLease } from './lease.ts'
+import { storeTimes } from './limits.ts'
+import { LooseBlocks } from './loose-blocks.ts'
+import { PassingReader } from './passing.ts'
+import { ReadableBlocks } from './readable.ts'
+import { StoreReferences } from './references.ts'
+import { discard } from './repair.ts'
+import { CatalogTable } from './table.ts'
+import { tidyClones } from './tidy-clones.ts'
+import { diskUserFiles, type UserFiles } from './user-files.ts'
+import {
+  adoptOrphans,
+  type Examined,
+  examine,
+  type Looked,
+  lookFor,
+  missingAmong,
+  type Verified,
+  verify,
+} from './verify.ts'
+import { StoreWriter } from './writer.ts'
+
+export interface StoreDeps {
+  clock: Clock
+  random: Random
+  log: Log
+  linksOf: LinksOf
+}
+
+export interface StoreStats {
+  blocks: number
+  bytes: number
+  inlineBytes: number
+  fileBytes: number
+  referencedBytes: number
+  pins: number
+}
+
+/** Opens the store below `directory`, making it if need be. Throws HOME_TOO_NEW, CATALOG_DAMAGED, STORE_FAILED. */
+export async function openStore(deps: StoreDeps, { directory, wasUsed }: StorePlace): Promise<Store> {
+  await using scope = new Scope()
+  const isLost = wasUsed === true && !(await Catalog.exists(directory))
+  await makeBlocksFolder(directory).catch((error) => {
+    throw writeError(error, directory)
+  })
+  const catalog = scope.use(await Catalog.open(directory))
+  const files = new DiskFiles({ ...deps, home: catalog.home }, directory)
+  const host = new SystemDiskHost({ ...deps, home: catalog.home, memory: files.memory }, await realpath(directory))
+  const store = new Store({ ...deps, host }, catalog, files)
+  await store.disks.open()
+  if (catalog.counts.blocks === 0)
+    await adoptFiles({ ...deps, catalog, files: new SpreadFiles(store.disks) }, { isLost })
+  scope.move()
+  return store
+}
+
+export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
+  readonly pins: GcRoots
+  readonly cache: Cache
+  readonly loose: LooseBlocks
+  readonly aliases: Aliases
+  readonly disks: Disks
+  readonly diskChanges: DiskChanges
+  readonly references: StoreReferences
+  /** Also has the blocks that only have a location in a user's file, which the store itself does not count. */
+  readonly readable: BlockStore
+  readonly #catalog: Catalog
+  readonly #files: SpreadFiles
+  readonly #passing: PassingReader
+  readonly #linksOf: LinksOf
+  readonly #leases = new Set<StoreLease>()
+  readonly #endLease = (lease: StoreLease): void => void this.#leases.delete(lease)
+  readonly #garbage: GarbageEstimate
+  readonly #lossListeners = new Set<(cid?: CID) => void>()
+  /** Hears how many blocks were found rotten or gone, whether or not they could be repaired. */
+  onDamage = (_blocks: number): void => {}
+  #collecting: Promise<unknown> = Promise.resolve()
+  #cancelDrain: (() => void) | undefined
+  #tidying: Promise<void> | undefined
+  readonly #closing = new AbortController()
+  readonly #counters = new Set<() => HeldCount>()
+
+  constructor(
+    deps: StoreDeps & { host: DiskHost; userFiles?: UserFiles | undefined },
+    catalog: Catalog,
+    homeFiles: BlockFiles,
+  ) {
+    this.#catalog = catalog
+    catalog.onDeferred = () => {
+      this.#cancelDrain?.()
+      this.#cancelDrain = deps.clock.timer(storeTimes.deferredMs, () => void catalog.drain())
+    }
+    this.disks = new Disks({ ...deps, catalog }, homeFiles)
+    this.disks.outages.add(() => this.#tellLost())
+    const files = new SpreadFiles(this.disks)
+    this.#files = files
+    const parts = { catalog, files, disks: this.disks, reader: this, signal: this.#closing.signal }
+    this.diskChanges = new DiskChanges({ ...deps, ...parts, alone: (work) => this.#alone(work) })
+    this.#passing = new PassingReader({ catalog, files, clock: deps.clock })
+    this.#linksOf = deps.linksOf
+    this.cache = new Cache({ catalog, clock: deps.clock, collect: () => this.gc({ signal: this.#closing.signal }) })
+    this.aliases = new Aliases(this.table('aliases'), () => catalog.pause())
+    this.loose = new LooseBlocks(catalog, () => this.#oldestLease())
+    this.#garbage = new GarbageEstimate(catalog)
+    this.pins = new GcRoots({ catalog, clock: deps.clock })
+    this.references = new StoreReferences({ catalog, clock: deps.clock, userFiles: deps.userFiles ?? diskUserFiles })
+    this.readable = new ReadableBlocks({ store: this, catalog, references: this.references, memory: files.memory })
+  }
+
+  has(cid: CID): boolean {
+    return this.sizeOf(cid) !== undefined
+  }
+
+  sizeOf(cid: CID): number | undefined {
+    const own = impliedBytes(cid)
+    if (own) return own.byteLength
+    const entry = this.#catalog.entry(cid.multihash.bytes)
+    return entry && !(entry.kind === 'reference' && entry.broken) ? entry.sizeBytes : undefined
+  }
+
+  isReference(cid: CID): boolean {
+    if (this.#catalog.counts.referencedBytes === 0 && !this.#catalog.locations.mayHaveAny) return false
+    const entry = this.#catalog.entry(cid.multihash.bytes)
+    return entry ? entry.kind === 'reference' : this.references.sizeOf(cid) !== undefined
+  }
+
+  /** True if the block takes no room of its own, since it lies in a clone of a user's file. */
+  sharesBytes(cid: CID): boolean {
+    const entry = impliedBytes(cid) ? undefined : this.#catalog.entry(cid.multihash.bytes)
+    return entry?.kind === 'cloned' && !isPack(entry.fileId)
+  }
+
+  async get(cid: CID, options: Abortable & Passing = {}): Promise<Block> {
+    requireKnownHash(cid)
+    const passing = options.isPassing && (await this.#passing.read(cid, options))
+    if (passing) return passing
+    return await this.#orRepaired(cid, () => this.#verified(cid, options))
+  }
+
+  async #verified(cid: CID, options: Abortable): Promise<Block> {
+    const { entry, bytes } = await this.#read(cid, options)
+    // Hashing is most of what reading costs: once.
+    const block = entry?.kind === 'reference' ? Block.known(cid, bytes) : Block.matching(cid, bytes)
+    if (block) return block
+    if (entry) await this.#discard([{ key: cid.multihash.bytes, entry }])
+    throw new StoreError('CORRUPT', `block ${cid} has rotted on the disk; it was set aside, and can be fetched again`)
+  }
+
+  async unverified(cid: CID, options: Abortable = {}): Promise<Uint8Array> {
+    return (await this.#orRepaired(cid, () => this.#read(cid, options))).bytes
+  }
+
+  /** Reads once more if the first attempt found damage and repaired it. */
+  async #orRepaired<T>(cid: CID, read: () => Promise<T>): Promise<T> {
+    try {
+      return await read()
+    } catch (error) {
+      if (codeOf(error) !== 'CORRUPT' || !this.has(cid)) throw error
+      return await read()
+    }
+  }
+
+  async lendUnverified(cid: CID): Promise<LentMemory | undefined> {
+    return (await this.#passing.unverified(cid))?.memory
+  }
+
+  onLost(listener: (cid?: CID) => void): () => void {
+    this.#lossListeners.add(listener)
+    return () => this.#lossListeners.delete(listener)
+  }
+
+  get heldBytes(): number | undefined {
+    return this.#catalog.knowsHeld ? this.#catalog.counts.heldBytes : undefined
+  }
+
+  get hasLosses(): boolean {
+    return this.#catalog.absentDisks.size > 0 || this.#catalog.losses(undefined, 1).length > 0
+  }
+
+  get hasLostCatalog(): boolean {
+    return this.#catalog.isRecovered
+  }
+
+  get lostBytes(): number {
+    return this.#catalog.counts.lostBytes
+  }
+
+  heldSizeOf(cid: CID): number {
+    const entry = impliedBytes(cid) ? undefined : this.#catalog.listed(cid.multihash.bytes)
+    return entry && this.#catalog.countsAsHeld(entry) ? entry.sizeBytes : 0
+  }
+
+  countHeld(begin: () => HeldCount): () => void {
+    this.#counters.add(begin)
+    return () => void this.#counters.delete(begin)
+  }
+
+  lease(reason: string, options: LeaseOptions = {}): Lease {
+    const lease = new StoreLease(reason, options, { generation: this.#catalog.generation, end: this.#endLease })
+    this.#leases.add(lease)
+    return lease
+  }
+
+  writer(lease: Lease): BlockWriter {
+    const leased = lease as StoreLease
+    if (!this.#leases.has(leased)) throw new Error('the lease of this writer has ended')
+    const onCloned = () => this.#tidySoon()
+    const deps = { catalog: this.#catalog, files: this.#files, reader: this, references: this.references }
+    const writer = new StoreWriter({ ...deps, leased, onCloned })
+    return leased.isCache ? this.cache.writer(writer, leased) : writer
+  }
+
+  /** Deletes what no pin and no lease needs, and what a crash left. One collection runs at a time; a second one waits. */
+  gc(options: CollectOptions = {}): Promise<Collected> {
+    const stored = { catalog: this.#catalog, files: this.#files, pins: this.pins, aliases: this.aliases }
+    const deps = { ...stored, reader: this, linksOf: this.#linksOf, oldestLease: () => this.#oldestLease() }
+    return this.#alone(async () => {
+      if (this.disks.areUsed) await this.disks.check()
+      await adoptOrphans(deps, options)
+      const [count, { recent }] = [jointCount(this.#counters), this.cache]
+      if (options.isOrdered) recent.shrinkTo(0)
+      const { blocks, bytes, kept, incomplete } = await this.loose.during(options.isOrdered === true, () =>
+        this.#garbage.collect(() =>
+          recent.during(() => collect({ ...deps, count, recent, loose: this.loose }, options)),
+        ),
+      )
+      this.cache.isFull = false
+      await tidyClones(deps, options)
+      return { blocks, bytes, kept, incomplete }
+    })
+  }
+
+  /** Leases are in the order of their creation, and generations only grow. */
+  #oldestLease(): number | undefined {
+    return this.#leases.values().find(({ isCache }) => !isCache)?.generation
+  }
+
+  /** One that cannot be looked at now is looked at with the next. */
+  #tidySoon(): void {
+    if (this.#catalog.clones.thinned().length === 0) return
+    this.#tidying ??= this.#alone(async () => {
+      this.#tidying = undefined
+      const { signal } = this.#closing
+      await tidyClones({ catalog: this.#catalog, files: this.#files, reader: this, linksOf: this.#linksOf }, { signal })
+    }).catch(() => {})
+  }
+
+  /** Reads every block again and compares it with its hash. */
+  async verify(options: Abortable & Reporting = {}): Promise<Verified> {
+    const deps = { catalog: this.#catalog, files: this.#files, reader: this }
+    await this.#alone(() => adoptOrphans(deps, options))
+    return await verify(deps, options)
+  }
+
+  // A file that a collection is deleting must not be taken for one that came back.
+  #alone<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#collecting.then(work)
+    this.#collecting = done.catch(() => {})
+    return done
+  }
+
+  /** Looks, without reading them, whether the files of some blocks are there: those that follow `after`, a key. */
+  async look(after: Uint8Array | undefined, blocksMost: number, options: Abortable = {}): Promise<Looked> {
+    const { missing, ...looked } = await lookFor(
+      { catalog: this.#catalog, files: this.#files },
+      after,
+      blocksMost,
+      options,
+    )
+    return { ...looked, lost: await this.#discard(missing) }
+  }
+
+  /** The same for these blocks, or for the plaintext from which they are made. Those that are gone are no longer listed afterwards. */
+  async confirm(cids: readonly CID[], options: Abortable): Promise<void> {
+    const listed = cids.flatMap((cid) => {
+      const key = (this.has(cid) ? cid : (this.aliases.get(cid)?.hidden ?? cid)).multihash.bytes
+      const entry = this.#catalog.entry(key)
+      return entry ? [{ key, entry }] : []
+    })
+    await this.#discard(await missingAmong({ catalog: this.#catalog, files: this.#files }, listed, options))
+  }
+
+  /** Throws HOME_GONE if the home was deleted, moved or replaced since it was opened. */
+  requireHome(): void {
+    this.#catalog.home.requireAll()
+  }
+
+  /** Resolves when that was found: nothing can be written any more. */
+  get homeGone(): Promise<StoreError> {
+    return this.#catalog.home.gone
+  }
+
+  /**
+   * Reads some blocks again and compares them with their hashes: those that follow `after`, a key, in the order of keys.
+   * `upTo` of the result is where the next call goes on.
+   */
+  examine(after: Uint8Array | undefined, options: Abortable = {}): Promise<Examined> {
+    return examine({ catalog: this.#catalog, reader: this }, after, options)
+  }
+
+  /** A durable table for another component. */
+  table(name: string): TransactionalTable {
+    return new CatalogTable(this.#catalog, name)
+  }
+
+  stats(): StoreStats {
+    const { blocks, inlineBytes, fileBytes, referencedBytes } = this.#catalog.counts
+    const bytes = inlineBytes + fileBytes + referencedBytes
+    return { blocks, bytes, inlineBytes, fileBytes, referencedBytes, pins: this.pins.count }
+  }
+
+  garbage(): Garbage {
+    const bytes = this.#garbage.bytes(this.#oldestLease())
+    return { bytes, isCacheFull: this.cache.isFull, pinsRemoved: this.pins.removed, rootsReplaced: this.pins.replaced }
+  }
+
+  /** Waits for a running collection; writers must have been flushed. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#cancelDrain?.()
+    this.#catalog.onDeferred = () => {}
+    // It may have gigabytes to write, and goes on another day.
+    this.#closing.abort()
+    await this.diskChanges.ended()
+    await this.#collecting
+    await this.#catalog[Symbol.asyncDispose]()
+  }
+
+  async #read(cid: CID, { signal }: Abortable): Promise<{ entry?: Entry; bytes: Uint8Array }> {
+    signal?.throwIfAborted()
+    const own = impliedBytes(cid)
+    if (own) return { bytes: own }
+    const key = cid.multihash.bytes
+    const entry = this.#catalog.entry(key)
+    if (!entry) throw notFound(cid)
+    if (entry.kind === 'reference') return { entry, bytes: await this.#referenced(cid, entry) }
+    const bytes = entry.kind === 'inline' ? this.#catalog.inline.get(key, entry) : await this.#file(cid, key, entry)
+    if (bytes) return { entry, bytes }
+    // Collected, or written anew, between the two looks; or the disk has lost the file.
+    const now = this.#catalog.entry(key)
+    if (now && JSON.stringify(now) !== JSON.stringify(entry)) return await this.#read(cid, { signal })
+    if (now) await this.#discard([{ key, entry: now }])
+    if (now) throw new StoreError('CORRUPT', `the file of block ${cid} is gone from the disk; it can be fetched again`)
+    throw notFound(cid)
+  }
+
+  async #file(cid: CID, key: Uint8Array, entry: Entry & { fileId: string }): Promise<Uint8Array | undefined> {
+    try {
+      if (entry.kind === 'cloned') return await this.#files.read(cloneName(entry.fileId), entry)
+      return await this.#files.read({ key, ...entry })
+    } catch (error) {
+      // A bad sector, and as good as rotten. Where nothing can be moved either, it is the disk that is gone.
+      if (codeOf(error) !== 'EIO') throw error
+      await this.#discard([{ key, entry }])
+      const why = `the disk cannot read block ${cid} any more; it was set aside, and can be fetched again`
+      throw new StoreError('CORRUPT', why, { cause: error })
+    }
+  }
+
+  async #referenced(cid: CID, entry: Entry & { kind: 'reference' }): Promise<Uint8Array> {
+    const block = await this.references.read(cid)
+    const path = block ? undefined : this.references.pathsOf(cid)[0]
+    await this.#setBroken(cid, entry, !block)
+    if (!block) throw referenceChanged(cid, path)
+    return block.bytes
+  }
+
+  async #setBroken(cid: CID, entry: Entry & { kind: 'reference' }, broken: boolean): Promise<void> {
+    if (entry.broken === broken) return
+    const key = cid.multihash.bytes
+    await this.#catalog.change(() => {
+      const now = this.#catalog.entry(key)
+      if (now?.kind === 'reference') this.#catalog.set(key, { ...now, broken })
+    })
+    if (broken) this.#tellLost(cid)
+  }
+
+  #discard(unreadable: Listed[]): Promise<Listed[]> {
+    // A collection or a move to another disk unlists a copy before it deletes its file.
+    const failed = unreadable.filter(({ key, entry }) => isSameCopy(this.#catalog.entry(key), entry))
+    if (failed.length > 0) this.onDamage(failed.length)
+    const deps = { catalog: this.#catalog, files: this.#files, references: this.references }
+    return discard({ ...deps, onLost: (cid) => this.#tellLost(cid) }, failed)
+  }
+
+  #tellLost(cid?: CID): void {
+    for (const listener of this.#lossListeners) listener(cid)
+  }
+}

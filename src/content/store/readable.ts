@@ -1,0 +1,79 @@
+// All blocks that can be read on this machine: those that the store lists, and those that only have a location in a user's file.
+// This view is for reading and for serving other peers. Whatever counts copies uses the store itself.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { type Block, type LentMemory, requireKnownHash } from '../../core/block.ts'
+import type { BlockStore, BlockWriter, Lease, LeaseOptions, Passing } from '../../core/ports.ts'
+import type { BlockMemory } from './block-memory.ts'
+import type { Catalog } from './catalog.ts'
+import { referenceChanged } from './errors.ts'
+import type { StoreReferences } from './references.ts'
+
+interface ReadableDeps {
+  store: Required<Omit<BlockStore, 'use' | 'bringAll' | 'canDerive'>>
+  catalog: Catalog
+  references: StoreReferences
+  memory: BlockMemory
+}
+
+export class ReadableBlocks implements BlockStore {
+  readonly #deps: ReadableDeps
+
+  constructor(deps: ReadableDeps) {
+    this.#deps = deps
+  }
+
+  has(cid: CID): boolean {
+    return this.sizeOf(cid) !== undefined
+  }
+
+  isReference(cid: CID): boolean {
+    return this.#deps.store.isReference(cid)
+  }
+
+  sizeOf(cid: CID): number | undefined {
+    return this.#deps.store.sizeOf(cid) ?? (this.#isUnlisted(cid) ? this.#deps.references.sizeOf(cid) : undefined)
+  }
+
+  async get(cid: CID, options?: Abortable & Passing): Promise<Block> {
+    return await (this.#isUnlisted(cid) ? this.#read(cid, options) : this.#deps.store.get(cid, options))
+  }
+
+  async unverified(cid: CID, options?: Abortable): Promise<Uint8Array> {
+    if (this.#isUnlisted(cid)) return (await this.#read(cid, options)).bytes
+    return await this.#deps.store.unverified(cid, options)
+  }
+
+  async lendUnverified(cid: CID): Promise<LentMemory | undefined> {
+    const { store, references } = this.#deps
+    if (!store.isReference(cid)) return await store.lendUnverified(cid)
+    const sizeBytes = this.sizeOf(cid)
+    const memory = sizeBytes === undefined ? undefined : this.#deps.memory.lend(sizeBytes)
+    if (!memory || (await references.read(cid, memory).catch(() => undefined))) return memory
+    memory.letGo()
+    return undefined
+  }
+
+  lease(reason: string, options?: LeaseOptions): Lease {
+    return this.#deps.store.lease(reason, options)
+  }
+
+  writer(lease: Lease): BlockWriter {
+    return this.#deps.store.writer(lease)
+  }
+
+  /** True for a block that has a location and no entry. */
+  #isUnlisted({ multihash }: CID): boolean {
+    const { catalog } = this.#deps
+    return catalog.locations.mayHaveAny && !catalog.has(multihash.bytes) && !!catalog.locations.next(multihash.bytes)
+  }
+
+  async #read(cid: CID, { signal }: Abortable = {}): Promise<Block> {
+    signal?.throwIfAborted()
+    requireKnownHash(cid)
+    const { references } = this.#deps
+    const block = await references.read(cid)
+    if (!block) throw referenceChanged(cid, references.pathsOf(cid)[0])
+    return block
+  }
+}

@@ -1,0 +1,189 @@
+// The part of the cache that outlasts collections and restarts: the blocks that mounts have read, in the order of their last use.
+// Eviction only withdraws this protection and runs a collection, so it cannot delete a block that a root or a lease needs.
+import type { CID } from 'multiformats/cid'
+import type { Clock } from '../../base/clock.ts'
+import { readVarint, varintBytes } from '../../base/frames.ts'
+import { codecs } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import type { Table, TableOperation } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import type { Catalog } from './catalog.ts'
+import { type DiskSpace, reserveOf } from './disk-space.ts'
+import { storeLimits, storeTimes } from './limits.ts'
+import { CatalogTable } from './table.ts'
+
+export interface RecentBlocksDeps {
+  catalog: Catalog
+  clock: Clock
+  collect: () => Promise<unknown>
+}
+
+interface Use {
+  order: number
+  bytes: number
+  isLeaf: boolean
+}
+
+export class RecentBlocks {
+  /** The setting `cache.size`. */
+  sizeBytes: number = storeLimits.recentBytes
+  space: (() => Promise<DiskSpace>) | undefined
+  readonly #deps: RecentBlocksDeps
+  readonly #table: Table
+  #loaded: Map<string, Use> | undefined
+  readonly #unsaved = new Set<string>()
+  #bytes = 0
+  #lastOrder = 0
+  /** Counts evicted blocks. */
+  #forgotten = 0
+  /** Uses up to this one protect nothing. */
+  #evictedOrder = 0
+  #diskBytes = Number.POSITIVE_INFINITY
+  #measured: { atMs: number; done: Promise<void> | undefined } | undefined
+  #evicting: Promise<void> | undefined
+  #nextEvictionMs = 0
+
+  constructor(deps: RecentBlocksDeps) {
+    this.#deps = deps
+    this.#table = new CatalogTable(deps.catalog, 'recent-blocks')
+  }
+
+  get bytes(): number {
+    return this.#uses.size > 0 ? this.#bytes : 0
+  }
+
+  get bytesMax(): number {
+    return Math.min(this.sizeBytes, this.#diskBytes)
+  }
+
+  keeps(key: Uint8Array): boolean {
+    return this.#uses.size > 0 && (this.#uses.get(rowOf(key))?.order ?? 0) > this.#evictedOrder
+  }
+
+  /** Records a read of a stored block. One that came otherwise, such as by a write, displaces nothing. */
+  touch(cid: CID): void {
+    const { catalog } = this.#deps
+    const known = this.#uses.get(rowOf(cid.multihash.bytes))
+    if (known) return void this.#use(cid, known.bytes)
+    const entry = catalog.entry(cid.multihash.bytes)
+    if (!entry || entry.kind === 'reference' || catalog.countsAsHeld(entry)) return
+    if (this.#fits(entry.sizeBytes, storeLimits.evictFromPart)) this.#use(cid, costOf(entry.sizeBytes))
+  }
+
+  /** True if the block may be stored. */
+  async admit(cid: CID, sizeBytes: number): Promise<boolean> {
+    const atMs = this.#deps.clock.monotonicMs()
+    if (!this.#measured || atMs - this.#measured.atMs >= times.spaceKnownMs)
+      this.#measured = { atMs, done: this.space?.().then(this.adapt, () => {}) }
+    await this.#measured.done
+    if (costOf(sizeBytes) > this.bytesMax) return false
+    if (!this.#fits(sizeBytes, storeLimits.evictFromPart)) this.#evict()
+    if (!this.#fits(sizeBytes)) await this.#evicting
+    if (!this.#fits(sizeBytes)) return false
+    this.#use(cid, costOf(sizeBytes))
+    return true
+  }
+
+  /** The cache takes at most half of the space that would be free without it, apart from the reserve. */
+  readonly adapt = (space: DiskSpace): void => {
+    this.#diskBytes = Math.max(0, space.freeBytes + this.bytes - reserveOf(space)) / 2
+    if (this.bytes > this.bytesMax) this.#evict()
+  }
+
+  /** Lets the next collection delete the least recently read blocks beyond this size. */
+  shrinkTo(bytes: number): void {
+    let rest = this.bytes
+    for (const use of this.#uses.values()) {
+      if (rest <= bytes) return
+      rest -= use.bytes
+      this.#evictedOrder = Math.max(this.#evictedOrder, use.order)
+    }
+  }
+
+  /** Evicted blocks count until the collection has deleted them. */
+  async during<T>(collect: () => Promise<T>): Promise<T> {
+    const [evictedOrder, { catalog }] = [this.#evictedOrder, this.#deps]
+    const collected = await collect()
+    const stuck: [string, Use][] = []
+    for (const [row, use] of this.#uses) {
+      if (use.order > evictedOrder) break
+      // No lease has ever asked for it. It stays because an unproven group lists it, and reading must not add such blocks without limit.
+      const entry = use.isLeaf ? catalog.listed(Buffer.from(row, 'base64url')) : undefined
+      if (entry?.generation === 0 && !catalog.countsAsHeld(entry)) stuck.push([row, use])
+      else this.#set(row, undefined)
+    }
+    for (const [row, use] of stuck) this.#set(row, { ...use, order: ++this.#lastOrder })
+    await this.save()
+    return collected
+  }
+
+  /** Never rejects: a block without a row is only collected sooner. */
+  async save(): Promise<void> {
+    const operations = Array.from(this.#unsaved, (row): TableOperation => {
+      const use = this.#uses.get(row)
+      return use ? { put: row, value: encode(use) } : { delete: row }
+    })
+    this.#unsaved.clear()
+    if (operations.length > 0) await this.#table.write(operations).catch(() => {})
+  }
+
+  #evict(): void {
+    const { clock, collect } = this.#deps
+    const startMs = clock.monotonicMs()
+    if (this.#evicting || this.bytes === 0 || startMs < this.#nextEvictionMs) return
+    this.shrinkTo(this.bytesMax * storeLimits.evictToPart)
+    const forgotten = this.#forgotten
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const cancel = clock.timer(storeTimes.evictionWaitMs, resolve)
+    const end = (): void => {
+      const tookMs = clock.monotonicMs() - startMs
+      const isCheap = tookMs < storeTimes.evictionWaitMs && this.#forgotten > forgotten
+      this.#nextEvictionMs = isCheap ? 0 : startMs + Math.max(storeTimes.evictionWaitMs, 5 * tookMs)
+      this.#evicting = undefined
+      cancel()
+      resolve()
+    }
+    this.#evicting = promise
+    collect().then(end, end)
+  }
+
+  #fits(sizeBytes: number, part = 1): boolean {
+    return this.bytes + costOf(sizeBytes) <= this.bytesMax * part
+  }
+
+  #use(cid: CID, bytes: number): void {
+    this.#set(rowOf(cid.multihash.bytes), { order: ++this.#lastOrder, bytes, isLeaf: cid.code === codecs.raw })
+    if (this.#unsaved.size >= limits.tableBatchMax) void this.save()
+  }
+
+  #set(row: string, use: Use | undefined): void {
+    this.#bytes += (use?.bytes ?? 0) - (this.#uses.get(row)?.bytes ?? 0)
+    this.#uses.delete(row)
+    if (use) this.#uses.set(row, use)
+    else this.#forgotten++
+    this.#unsaved.add(row)
+  }
+
+  /** Least recently read first. */
+  get #uses(): Map<string, Use> {
+    if (this.#loaded) return this.#loaded
+    const rows = Array.from(this.#table.range({}), ([row, value]) => [row, decode(value)] as const)
+    this.#loaded = new Map(rows.sort(([, a], [, b]) => a.order - b.order))
+    this.#bytes = rows.reduce((sum, [, { bytes }]) => sum + bytes, 0)
+    this.#lastOrder = rows.at(-1)?.[1].order ?? 0
+    return this.#loaded
+  }
+}
+
+const rowOf = (key: Uint8Array): string => Buffer.from(key).toString('base64url')
+const costOf = (sizeBytes: number): number => Math.max(sizeBytes, storeLimits.recentBlockBytesMin)
+
+function encode({ order, bytes, isLeaf }: Use): Uint8Array {
+  return Buffer.concat([order, bytes, Number(isLeaf)].map(varintBytes))
+}
+
+function decode(value: Uint8Array): Use {
+  const order = readVarint(value, 0)
+  const bytes = readVarint(value, order.next)
+  return { order: order.value, bytes: bytes.value, isLeaf: value[bytes.next] === 1 }
+}

@@ -1,0 +1,249 @@
+// Blocks whose bytes are in users' files: those of `add --reference`, of files that `get` wrote, and of folders. A block can have
+// many locations, which are tried in turn. Every read is verified by hash, so nothing else in a user's file is ever disclosed.
+//
+// A location alone never makes a block count as stored. Only `add --reference` also lists its blocks in the catalog, as entries of
+// kind `reference`, which pins can keep and garbage collection removes.
+//
+// A location is removed when its bytes are found to differ. A missing file may be on an unmounted disk, so its locations expire
+// only after weeks. Locations of listed blocks stay in both cases, since a pin has no other way to recover.
+import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
+import type { Abortable } from '../../base/abort.ts'
+import { newBytes, textOf } from '../../base/bytes.ts'
+import type { Clock } from '../../base/clock.ts'
+import { Lru } from '../../base/lru.ts'
+import { Block, codecs, impliedBytes, type LentMemory } from '../../core/block.ts'
+import type { BlockReference, ReferencedFile, References } from '../../core/ports.ts'
+import type { Catalog } from './catalog.ts'
+import { storeLimits, storeTimes } from './limits.ts'
+import { type FileRow, fileIdOf, type Location, type LocationRow, type Locations, uses } from './locations.ts'
+import type { UserFiles } from './user-files.ts'
+
+type Place = Omit<BlockReference, 'mtimeMs'>
+
+export class StoreReferences implements References {
+  readonly #catalog: Catalog
+  readonly #locations: Locations
+  readonly #userFiles: UserFiles
+  readonly #clock: Clock
+  /** By file ID, until when a file that could not be read is taken as missing. */
+  readonly #missing = new Lru<string, number>(storeLimits.missingFilesMax)
+  /** Locations whose removal has not been committed yet. */
+  readonly #removing = new Set<string>()
+  /** The ID of the file that `tidy` checked last. */
+  #tidiedUpTo: Uint8Array | undefined
+
+  constructor({ catalog, userFiles, clock }: { catalog: Catalog; userFiles: UserFiles; clock: Clock }) {
+    this.#catalog = catalog
+    this.#locations = catalog.locations
+    this.#userFiles = userFiles
+    this.#clock = clock
+    // An arbitrary start, so that a peer that never runs for long still checks all files.
+    this.#tidiedUpTo = fileIdOf(String(clock.nowMs()))
+  }
+
+  /** The size of a block that has a location in a file that is not known to be missing. */
+  sizeOf(cid: CID): number | undefined {
+    const key = cid.multihash.bytes
+    let location = this.#locations.next(key)
+    for (let tried = 0; location && tried < storeLimits.locationsTriedMax; tried++) {
+      if (this.#isMissing(location.fileId)) location = this.#locations.nextFile(location)
+      else if (this.#removing.has(nameOf(location))) location = this.#locations.next(key, location)
+      else return location.length
+    }
+    return undefined
+  }
+
+  pathsOf(cid: CID): string[] {
+    const paths: string[] = []
+    let location = this.#locations.next(cid.multihash.bytes)
+    for (; location && paths.length < storeLimits.locationsTriedMax; location = this.#locations.nextFile(location))
+      paths.push(this.#locations.file(location.fileId)!.path)
+    const legacy = this.#legacyOf(cid)
+    return legacy ? [...paths, legacy.path] : paths
+  }
+
+  hasFile(path: string): boolean {
+    return this.#locations.file(fileIdOf(path)) !== undefined
+  }
+
+  /** The verified block, in `memory` if that is given; undefined if no location has it. */
+  async read(cid: CID, memory?: LentMemory): Promise<Block | undefined> {
+    const key = cid.multihash.bytes
+    let location = this.#locations.next(key)
+    for (let tried = 0; location && tried < storeLimits.locationsTriedMax; tried++) {
+      const { fileId } = location
+      const found = await this.#readAt(cid, { ...location, path: this.#locations.file(fileId)!.path }, memory)
+      if (found === 'missing') this.#missing.set(textOf(fileId), this.#clock.monotonicMs() + storeTimes.missingFileMs)
+      else this.#missing.delete(textOf(fileId))
+      if (found instanceof Block) return found
+      if (found === 'changed') this.#removeLater(location)
+      location = found === 'missing' ? this.#locations.nextFile(location) : this.#locations.next(key, location)
+    }
+    const legacy = this.#legacyOf(cid)
+    const found = legacy && (await this.#readAt(cid, legacy, memory))
+    return found instanceof Block ? found : undefined
+  }
+
+  /** Within a transaction: records a location. Returns true if the file has changed since its other locations were recorded. */
+  record(key: Uint8Array, { path, offset, length, mtimeMs }: BlockReference, use: number): boolean {
+    const fileId = fileIdOf(path)
+    const old = this.#locations.file(fileId)
+    if (old?.mtimeMs !== mtimeMs || old.missingSinceMs !== 0)
+      this.#locations.putFile(fileId, { path, mtimeMs, missingSinceMs: 0 })
+    this.#locations.put({ key, fileId, offset, length, mtimeMs, uses: use })
+    this.#missing.delete(textOf(fileId))
+    const entry = this.#catalog.counts.referencedBytes > 0 ? this.#catalog.entry(key) : undefined
+    if (entry?.kind === 'reference' && entry.broken) this.#catalog.set(key, { ...entry, broken: false })
+    return old !== undefined && old.mtimeMs !== mtimeMs
+  }
+
+  async add(files: readonly ReferencedFile[]): Promise<void> {
+    const changed = new Set<string>()
+    const all = files.flatMap(({ path, mtimeMs = 0, blocks }) =>
+      blocks
+        .filter(({ cid }) => !impliedBytes(cid))
+        .map(({ cid, offset, length }) => ({ cid, path, mtimeMs, offset, length })),
+    )
+    for (let at = 0; at < all.length; at += storeLimits.locationsBatch)
+      await this.#catalog.change(() => {
+        for (const each of all.slice(at, at + storeLimits.locationsBatch))
+          if (this.record(each.cid.multihash.bytes, each, uses.lasting)) changed.add(each.path)
+      })
+    await this.removeOutdated(changed)
+  }
+
+  async move(from: string, to: string): Promise<void> {
+    if (from === to) return
+    await this.forget([to])
+    await this.#change(from, (row) => {
+      this.record(row.key, { ...row, path: to }, row.uses)
+      this.#locations.setUses(row, 0)
+    })
+  }
+
+  async forget(paths: Iterable<string>): Promise<void> {
+    const known = [...paths].filter((path) => this.hasFile(path))
+    await Promise.all(known.map((path) => this.#change(path, (row) => this.#remove(row))))
+  }
+
+  /** Reads the locations that were recorded for earlier versions of these files, and removes those that no longer match. */
+  async removeOutdated(paths: Iterable<string>, options: Abortable = {}): Promise<void> {
+    let outdated: LocationRow[] = []
+    const commit = async () => {
+      const rows = outdated
+      outdated = []
+      if (rows.length === 0) return
+      await this.#catalog.change(() => {
+        // One with another time has been recorded again meanwhile.
+        for (const row of rows) if (this.#locations.row(row)?.mtimeMs === row.mtimeMs) this.#remove(row)
+      })
+    }
+    for (const path of paths)
+      for await (const row of this.#outdatedIn(path, options))
+        if (outdated.push(row) >= storeLimits.locationsBatch) await commit()
+    await commit()
+  }
+
+  async tidy({ signal }: Abortable = {}): Promise<void> {
+    const limit = storeLimits.filesTidiedMax
+    const last = this.#locations.files(this.#tidiedUpTo, limit)
+    const first = last.length < limit ? this.#locations.files(undefined, limit - last.length) : []
+    const files = new Map([...last, ...first].map((file) => [file.path, file]))
+    const updated: FileRow[] = []
+    const expired: string[] = []
+    for (const file of files.values()) {
+      signal?.throwIfAborted()
+      const next = nextFileRow(file, await this.#userFiles.mtimeMs(file.path), this.#clock.nowMs())
+      if (next === 'expired') expired.push(file.path)
+      else if (next !== file) updated.push(next)
+      this.#tidiedUpTo = fileIdOf(file.path)
+    }
+    if (updated.length > 0)
+      await this.#catalog.change(() => {
+        for (const file of updated) if (this.hasFile(file.path)) this.#locations.putFile(fileIdOf(file.path), file)
+      })
+    const changed = updated.filter(({ path, mtimeMs }) => mtimeMs !== files.get(path)!.mtimeMs)
+    await this.removeOutdated(
+      changed.map(({ path }) => path),
+      { signal },
+    )
+    await this.forget(expired)
+  }
+
+  async *#outdatedIn(path: string, { signal }: Abortable): AsyncGenerator<LocationRow> {
+    const fileId = fileIdOf(path)
+    const mtimeMs = this.#locations.file(fileId)?.mtimeMs
+    for (let after: Location | undefined; ; ) {
+      const rows = this.#locations.inFile(fileId, after, storeLimits.locationsBatch)
+      for (const row of rows.filter((row) => row.mtimeMs !== mtimeMs)) {
+        signal?.throwIfAborted()
+        const cid = CID.createV1(codecs.raw, Digest.decode(row.key))
+        if ((await this.#readAt(cid, { ...row, path })) === 'changed') yield row
+      }
+      if (rows.length < storeLimits.locationsBatch) return
+      after = rows.at(-1)
+    }
+  }
+
+  /** Applies a change to all locations in a file, in transactions of bounded size. */
+  async #change(path: string, change: (row: LocationRow) => void): Promise<void> {
+    const fileId = fileIdOf(path)
+    for (let after: Location | undefined; ; ) {
+      const rows = await this.#catalog.change(() => {
+        const rows = this.#locations.inFile(fileId, after, storeLimits.locationsBatch)
+        for (const row of rows) change(row)
+        return rows
+      })
+      if (rows.length < storeLimits.locationsBatch) return
+      after = rows.at(-1)
+    }
+  }
+
+  /** Within a transaction. */
+  #remove(location: Location): void {
+    const row = this.#locations.row(location)
+    if (row) this.#locations.setUses(row, this.#catalog.has(row.key) ? row.uses & uses.listed : 0)
+  }
+
+  // Readers do not wait for the commit: fetching a changed directory again comes here once per file.
+  #removeLater(location: Location): void {
+    const name = nameOf(location)
+    if (this.#removing.has(name)) return
+    this.#removing.add(name)
+    const done = () => void this.#removing.delete(name)
+    this.#catalog.change(() => this.#remove(location)).then(done, done)
+  }
+
+  async #readAt(cid: CID, place: Place, memory?: LentMemory): Promise<Block | 'missing' | 'changed'> {
+    const bytes = memory?.bytes ?? newBytes(place.length)
+    const length = await this.#userFiles.read(place.path, place.offset, bytes)
+    if (length === undefined) return 'missing'
+    return (length === bytes.byteLength && Block.matching(cid, bytes, memory)) || 'changed'
+  }
+
+  #isMissing(fileId: Uint8Array): boolean {
+    return this.#missing.size > 0 && (this.#missing.get(textOf(fileId)) ?? 0) > this.#clock.monotonicMs()
+  }
+
+  #legacyOf(cid: CID): BlockReference | undefined {
+    const entry = this.#catalog.entry(cid.multihash.bytes)
+    return entry?.kind === 'reference' ? entry.legacy : undefined
+  }
+}
+
+/** The row of a file after a check; the same object if nothing has changed. `mtimeMs` is undefined for a missing file. Pure. */
+function nextFileRow(file: FileRow, mtimeMs: number | undefined, nowMs: number): FileRow | 'expired' {
+  if (mtimeMs === undefined) {
+    if (file.missingSinceMs === 0) return { ...file, missingSinceMs: nowMs }
+    return nowMs - file.missingSinceMs >= storeTimes.missingFileExpiryMs ? 'expired' : file
+  }
+  // Without a time to compare, reading the file is the only check, and that is left to whoever needs a block.
+  const isChanged = file.mtimeMs > 0 && mtimeMs > 0 && mtimeMs !== file.mtimeMs
+  if (!isChanged && file.missingSinceMs === 0) return file
+  return { path: file.path, mtimeMs: isChanged ? mtimeMs : file.mtimeMs, missingSinceMs: 0 }
+}
+
+function nameOf({ key, fileId, offset }: Location): string {
+  return `${textOf(key)}${textOf(fileId)}${offset}`
+}

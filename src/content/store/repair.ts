@@ -1,0 +1,42 @@
+// What happens to a block that has rotted or whose file is gone. If a user's file still contains it, a new copy replaces the old entry
+// in one transaction, so the block never counts as lost. Otherwise its loss is recorded.
+import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
+import { codecs } from '../../core/block.ts'
+import type { Listed } from './catalog.ts'
+import { isSameCopy } from './entry.ts'
+import type { StoreReferences } from './references.ts'
+import { type RewriteDeps, rewrite } from './rewrite.ts'
+
+interface RepairDeps extends RewriteDeps {
+  references: StoreReferences
+  onLost: (cid: CID) => void
+}
+
+/** Concerns only the very copies that failed: they may have been fetched again meanwhile. Returns those that were still listed. */
+export async function discard(deps: RepairDeps, failed: Listed[]): Promise<Listed[]> {
+  const { catalog, files, onLost } = deps
+  for (const { key, entry } of failed) if (entry.kind === 'file') await files.quarantine({ key, fileId: entry.fileId })
+  const repaired = new Set<Listed>()
+  for (const listed of failed) if (await repair(deps, listed)) repaired.add(listed)
+  const rest = failed.filter((listed) => !repaired.has(listed))
+  if (rest.length === 0) return failed
+  const lost = await catalog.change(() => {
+    const listed = rest.filter(({ key, entry }) => isSameCopy(catalog.entry(key), entry))
+    for (const { key } of listed) catalog.lose(key)
+    return listed
+  })
+  for (const { key } of lost) onLost(CID.createV1(codecs.raw, Digest.decode(key)))
+  return [...repaired, ...lost]
+}
+
+/** Returns false if no location has the block, if the copy cannot be written, or if the damaged copy is no longer listed. */
+async function repair(deps: RepairDeps, listed: Listed): Promise<boolean> {
+  try {
+    const block = await deps.references.read(CID.createV1(codecs.raw, Digest.decode(listed.key)))
+    return block !== undefined && (await rewrite(deps, [{ ...listed, bytes: block.bytes }])).length > 0
+  } catch {
+    // The caller records the loss, and the block is fetched like any other.
+    return false
+  }
+}

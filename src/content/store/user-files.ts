@@ -1,0 +1,51 @@
+// Reads users' files for the blocks that are stored in them. The files can change or disappear at any time, so callers verify
+// every byte. A simulation supplies its own implementation.
+import { constants, open, stat } from 'node:fs/promises'
+import { onDisk } from '../../base/disk-calls.ts'
+import { isTooMany, whenFree } from '../../base/open-files.ts'
+
+export interface UserFiles {
+  /** Fills `bytes` from `offset` on and returns how many were read; undefined if the file is missing or unreadable. */
+  read(path: string, offset: number, bytes: Uint8Array): Promise<number | undefined>
+  /** The modification time; 0 if it is unknown, undefined if the file is missing. */
+  mtimeMs(path: string): Promise<number | undefined>
+}
+
+/** Opening a named pipe that has replaced the file must not block. */
+const readFlags = constants.O_RDONLY | (constants.O_NONBLOCK ?? 0)
+
+export const diskUserFiles: UserFiles = {
+  read: (path, offset, bytes) =>
+    onDisk(path, async () => {
+      try {
+        await using file = await whenFree(() => open(path, readFlags))
+        let filled = 0
+        while (filled < bytes.byteLength) {
+          const { bytesRead } = await file.read(bytes, filled, bytes.byteLength - filled, offset + filled)
+          if (bytesRead === 0) break
+          filled += bytesRead
+        }
+        return filled
+      } catch (error) {
+        if (isTooMany(error)) throw error
+        return undefined
+      }
+    }),
+  mtimeMs: (path) =>
+    onDisk(path, () => stat(path)).then(
+      (stats) => (stats.isFile() ? stats.mtimeMs : undefined),
+      () => undefined,
+    ),
+}
+
+/** Files whose whole content a function returns. */
+export function memoryUserFiles(contentOf: (path: string) => Uint8Array | undefined): UserFiles {
+  return {
+    async read(path, offset, bytes) {
+      const part = contentOf(path)?.subarray(offset, offset + bytes.byteLength)
+      if (part) bytes.set(part)
+      return part?.byteLength
+    },
+    mtimeMs: async (path) => (contentOf(path) ? 0 : undefined),
+  }
+}

@@ -1,0 +1,128 @@
+// Fetches one file of a folder and writes it to a temporary name beside its path. On a lean disk the leaves go straight into that
+// file and never into the store; those that other files on this machine have are read from there.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import { Lru } from '../../../base/lru.ts'
+import { type Block, codecs } from '../../../core/block.ts'
+import { limits } from '../../../core/limits.ts'
+import type { BlockReader, BlockWriter, Using } from '../../../core/ports.ts'
+import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
+import type { FolderState, Item, Wanted } from '../../types.ts'
+import { ownersMode } from '../decide.ts'
+import { placeOnce } from './clones.ts'
+import type { Shared } from '../parts.ts'
+import type { Placing } from './placer.ts'
+import type { DiskStore } from '../storage.ts'
+
+export interface ReceivingDeps extends Shared {
+  placing: Placing
+}
+
+type FileItem = Extract<Item, { type: 'file' }>
+
+interface ReceiveOptions extends Abortable {
+  /** An earlier attempt has failed. */
+  isRetry: boolean
+  /** Called when the file only waits to be given its name. */
+  onWritten: () => void
+}
+
+export class Receiving {
+  readonly #deps: ReceivingDeps
+  /** By file CID, the leaf at which the last attempt failed. */
+  readonly #lacking = new Lru<string, CID>(limits.folderFilesUnderWay)
+
+  constructor(deps: ReceivingDeps) {
+    this.#deps = deps
+  }
+
+  /** Resolves when the file has its name, or is not wanted any more. Throws what fetching, writing and placing throw. */
+  async receive(wanted: Wanted, item: FileItem, options: ReceiveOptions): Promise<void> {
+    const { files, root, state, store, storage, placing } = this.#deps
+    const { signal, isRetry, onWritten } = options
+    const isSmall = item.sizeBytes <= defaultProfile.chunkBytes
+    const write = (reader: BlockReader, finish: (path: string, place: () => Promise<boolean>) => Promise<boolean>) => {
+      const attributes = { mode: ownersMode(item), mtimeMs: item.mtimeMs, isSynced: !isSmall }
+      return files.write(root.at(wanted.path), { reader, cid: item.cid, signal }, attributes, async (path) => {
+        const isPlaced = await finish(path, () => {
+          onWritten()
+          return placing.place(wanted, { path, isSynced: !isSmall })
+        })
+        // It stays if the same is there already, or something else shall be by now.
+        if (!isPlaced) await files.remove(path).catch(() => {})
+      })
+    }
+    if (storage.isLean) {
+      using lease = store.lease('a file of a folder')
+      await using writer = store.writer(lease)
+      const reader = new LeanReader(this.#deps, writer)
+      // A failed attempt keeps nothing, so the next one begins only when the leaf that was lacking can be had.
+      const lacking = this.#lacking.get(`${item.cid}`)
+      if (lacking) await reader.use(lacking, async () => {}, { signal })
+      this.#lacking.delete(`${item.cid}`)
+      try {
+        return await write(reader, (_, place) => writer.flush({ signal }).then(place))
+      } finally {
+        if (reader.lacking && !isSmall) this.#lacking.set(`${item.cid}`, reader.lacking)
+      }
+    }
+    using _room = await storage.roomFor(item, state.reader, { signal })
+    // A large file is written while it comes. One that could not be had may lack its last piece for long, and waits for it.
+    const isHere = isSmall || isRetry
+    if (isHere) await state.bring(item.cid, { signal })
+    await write(isHere ? store : state.reader, async (path, place) => {
+      if (!isHere) await state.bring(item.cid, { signal })
+      return await placeOnce(store, { ...item, path }, place)
+    })
+  }
+}
+
+/** Reads blocks from this machine or from others. It stores no leaves, and gives inner nodes to `writer`. */
+export class LeanReader implements BlockReader {
+  /** The first leaf that could not be fetched. */
+  lacking: CID | undefined
+  readonly #deps: { state: Pick<FolderState, 'reader'>; store: DiskStore }
+  readonly #writer: BlockWriter | undefined
+
+  constructor(deps: { state: Pick<FolderState, 'reader'>; store: DiskStore }, writer?: BlockWriter) {
+    this.#deps = deps
+    this.#writer = writer
+  }
+
+  async get(cid: CID, { signal }: Abortable = {}): Promise<Block> {
+    if (cid.code !== codecs.raw) {
+      const node = await this.#deps.state.reader.get(cid, { signal })
+      await this.#writer?.put(node, { signal })
+      return node
+    }
+    let leaf: Block | undefined
+    const keep = async (block: Block): Promise<void> => {
+      leaf = block.lasting()
+    }
+    await this.use(cid, keep, { signal })
+    return leaf!
+  }
+
+  async use(cid: CID, work: (block: Block) => Promise<void>, { signal }: Using = {}): Promise<void> {
+    const { state, store } = this.#deps
+    const local = await readLocal(store, cid, { signal })
+    if (local) return await work(local)
+    let hasCome = false
+    const onBlock = (block: Block): Promise<void> => {
+      hasCome = true
+      return work(block)
+    }
+    try {
+      if (state.reader.use) await state.reader.use(cid, onBlock, { signal, isKept: false })
+      else await onBlock(await state.reader.get(cid, { signal }))
+    } catch (error) {
+      if (!hasCome && !signal?.aborted) this.lacking ??= cid
+      throw error
+    }
+  }
+}
+
+/** From the store or a user's file; undefined if neither has it now. */
+export async function readLocal({ readable }: DiskStore, cid: CID, { signal }: Abortable): Promise<Block | undefined> {
+  return readable.has(cid) ? await readable.get(cid, { signal }).catch(() => void signal?.throwIfAborted()) : undefined
+}

@@ -1,0 +1,73 @@
+// Paths that could not be written, why, and when each is tried again. This is kept in memory only: after a restart every path
+// is tried at once.
+
+import { backOffMs } from '../../../base/backoff.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { times } from '../../../core/times.ts'
+import { longNamesIn } from '../../map/names.ts'
+
+interface Failure {
+  code: string | undefined
+  why: string
+  untilMs: number
+  failures: number
+}
+
+/** Drivers for FAT, NTFS and SMB refuse a name with "no such file" or "invalid argument", which says nothing to its owner. */
+function reasonOf(path: string, error: unknown): string {
+  if (error instanceof Error && codeOf(error.cause) === 'ENAMETOOLONG' && longNamesIn(path).length > 0)
+    return `cannot write '${path}': the name is too long for this disk; shorten it on another machine, or with 'potluck folder mv'`
+  const isRefusal = error instanceof Error && ['ENOENT', 'EINVAL', 'EILSEQ'].includes(codeOf(error.cause) ?? '')
+  const character = isRefusal ? /[\\:*?"<>|\p{Cc}]/u.exec(path)?.[0] : undefined
+  if (character === undefined) return sentenceOf(error)
+  return `cannot write '${path}': this disk does not allow ${JSON.stringify(character)} in a name; rename it on another machine`
+}
+
+export class Postponed extends Map<string, Failure> {
+  readonly #clock: Clock
+  readonly #isWanted: (path: string) => boolean
+
+  constructor(clock: Clock, isWanted: (path: string) => boolean) {
+    super()
+    this.#clock = clock
+    this.#isWanted = isWanted
+  }
+
+  get commonestReason(): string | undefined {
+    const whys = Map.groupBy(this.values(), ({ why }) => why)
+    return [...whys].sort(([, a], [, b]) => b.length - a.length)[0]?.[0]
+  }
+
+  /** Undefined if no write has failed. */
+  get cause(): 'full' | 'other' | undefined {
+    if (this.size === 0) return undefined
+    return this.values().some(({ code }) => code === 'DISK_FULL') ? 'full' : 'other'
+  }
+
+  fail(path: string, error: unknown): void {
+    // A path that left the list during its write is never tried again, so nothing would end its failure.
+    if (!this.#isWanted(path)) return
+    const [code, failures] = [codeOf(error), (this.get(path)?.failures ?? 0) + 1]
+    // No event says that a file has been closed.
+    const mostMs = code === 'FILE_IN_USE' ? times.folderInUseMs : times.folderRetryMostMs
+    const untilMs = this.#clock.monotonicMs() + backOffMs(failures, { firstMs: times.folderRetryFirstMs, mostMs })
+    this.set(path, { code, why: reasonOf(path, error), untilMs, failures })
+  }
+
+  /** The paths that failed with one of these codes. */
+  failedWith(...codes: string[]): string[] {
+    return [...this.keys()].filter((path) => codes.includes(this.get(path)!.code ?? ''))
+  }
+
+  isDue(path: string): boolean {
+    return (this.get(path)?.untilMs ?? 0) <= this.#clock.monotonicMs()
+  }
+
+  /** Ends their wait. False if none was waiting. */
+  retry(paths: Iterable<string>): boolean {
+    const waiting = Array.from(paths).flatMap((path) => this.get(path) ?? [])
+    for (const failure of waiting) failure.untilMs = 0
+    return waiting.length > 0
+  }
+}

@@ -1,0 +1,143 @@
+// Moves a directory tree to another file system, ignored files included. The copy grows in a hidden directory of the target, and
+// takes its place when it is complete and durable. An original is removed only if its copy is there.
+import { constants, type Stats } from 'node:fs'
+import * as fs from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Abortable } from '../../../base/abort.ts'
+import { diskError, FilesError } from '../../../content/files/errors.ts'
+import { describe, makeFolders, readFolder, syncPath } from '../../../content/files/system/disk.ts'
+import { inheritAttributes } from '../../../content/files/system/local-attributes.ts'
+import { filesInUse } from '../../../content/files/system/many-files.ts'
+import { syncTogether } from '../../../content/files/system/sync-together.ts'
+import { diskLimits } from '../limits.ts'
+import { groupsOf } from '../scan/walk.ts'
+
+/** A name that every folder leaves out. */
+export const stagingName = `.potluck-replaced-${'0'.repeat(24)}`
+
+export class TreeCopy {
+  readonly #from: string
+  readonly #staging: string
+  /** By original, how it looked before it was copied. */
+  readonly #copied = new Map<string, string>()
+  readonly #onCopied: (bytes: number) => void
+
+  constructor(from: string, to: string, onCopied: (bytes: number) => void) {
+    this.#from = from
+    this.#staging = join(to, stagingName)
+    this.#onCopied = onCopied
+  }
+
+  /** Starts from nothing, because the copy of an interrupted attempt may be incomplete. */
+  async begin(options: Abortable): Promise<void> {
+    await this.discard()
+    await makeFolders(this.#staging)
+    await fs.chmod(this.#staging, 0o700).catch(() => {})
+    await this.#update(this.#from, this.#staging, options)
+  }
+
+  /** Copies what has changed until nothing has. Throws FILE_IN_USE if programs go on writing. */
+  async complete(options: Abortable): Promise<void> {
+    let changed: string | undefined
+    for (let pass = 0; pass < diskLimits.copyPassesMax; pass++) {
+      changed = await this.#update(this.#from, this.#staging, options)
+      if (changed === undefined) break
+    }
+    for (const some of groupsOf(this.#copied.keys(), diskLimits.originsKept))
+      changed ??= (await filesInUse(some)).values().next().value
+    if (changed !== undefined)
+      throw new FilesError('FILE_IN_USE', `a program is writing to '${changed}'; close it, and move the folder again`)
+  }
+
+  async discard(): Promise<void> {
+    await removeTree(this.#staging)
+  }
+
+  /** Returns one of the paths that had to be copied or removed. */
+  async #update(from: string, to: string, { signal }: Abortable): Promise<string | undefined> {
+    const { entries, misnamed } = await readFolder(from)
+    if (misnamed[0] !== undefined)
+      throw new FilesError('SPECIAL_FILE', `the name of '${join(from, misnamed[0])}' is not UTF-8; rename it first`)
+    const names = new Set(entries.map(({ name }) => name).filter((name) => name !== stagingName))
+    const spellings = new Set(names.values().map((name) => name.normalize()))
+    let changed: string | undefined
+    for (const name of (await namesIn(to)).filter((name) => !spellings.has(name.normalize()))) {
+      await removeTree(join(to, name))
+      changed = join(from, name)
+    }
+    const written: string[] = []
+    for (const name of names) {
+      signal?.throwIfAborted()
+      const [source, target] = [join(from, name), join(to, name)]
+      const stats = await describe(source)
+      if (!stats || !(stats.isFile() || stats.isDirectory() || stats.isSymbolicLink())) continue
+      if (await this.#copy(source, target, stats)) {
+        changed = source
+        if (stats.isFile()) written.push(target)
+      }
+      if (stats.isDirectory()) changed = (await this.#update(source, target, { signal })) ?? changed
+    }
+    await syncTogether(written.map((path) => ({ at: path, path })))
+    if (changed !== undefined) await syncPath(to)
+    return changed
+  }
+
+  /** False if the copy is up to date. Creating never replaces, so two names that the target takes for one fail. */
+  async #copy(source: string, target: string, stats: Stats): Promise<boolean> {
+    const look = stats.isDirectory() ? 'directory' : `${stats.size} ${stats.mtimeMs} ${stats.ctimeMs}`
+    const before = this.#copied.get(source)
+    if (before === look && (await describe(target))) return false
+    try {
+      if (before !== undefined) await removeTree(target)
+      if (stats.isDirectory()) await fs.mkdir(target)
+      else if (stats.isSymbolicLink()) await fs.symlink(await fs.readlink(source, 'buffer'), target)
+      else await fs.copyFile(source, target, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE)
+      if (!stats.isSymbolicLink()) await inheritAttributes(source, target).catch(() => {})
+      if (stats.isFile()) await fs.utimes(target, stats.atimeMs / 1_000, stats.mtimeMs / 1_000)
+    } catch (error) {
+      // It was deleted meanwhile, which the next pass sees.
+      if (!(await describe(source))) return true
+      throw diskError(error, 'copy', source)
+    }
+    this.#copied.set(source, look)
+    this.#onCopied(stats.isFile() ? stats.size : 0)
+    return true
+  }
+}
+
+/** Puts a completed copy in its place, and removes the originals. Can be repeated after a crash. */
+export async function finishCopy(from: string, to: string): Promise<void> {
+  const staging = join(to, stagingName)
+  if (await describe(staging)) {
+    for (const name of await namesIn(staging))
+      if (!(await describe(join(to, name)))) await fs.rename(join(staging, name), join(to, name))
+    await fs.rmdir(staging).catch(() => {})
+    await syncPath(to)
+  }
+  await removeCopied(from, to)
+}
+
+/** What cannot be removed stays. Directories get their modes here, so that a read-only one could be filled. */
+async function removeCopied(from: string, to: string): Promise<void> {
+  const [original, copy] = await Promise.all([from, to].map((path) => describe(path).catch(() => undefined)))
+  if (!original || !copy || (original.mode & constants.S_IFMT) !== (copy.mode & constants.S_IFMT)) return
+  if (!original.isDirectory()) {
+    const stepMs = copy.mtimeMs % 10 === 0 ? 2_000 : 1
+    const isSame = original.size === copy.size && Math.abs(original.mtimeMs - copy.mtimeMs) <= stepMs
+    if (isSame || original.isSymbolicLink()) await fs.unlink(from).catch(() => {})
+    return
+  }
+  await fs.chmod(to, original.mode & 0o7777).catch(() => {})
+  if (!(original.mode & 0o200)) await fs.chmod(from, original.mode | 0o200).catch(() => {})
+  for (const name of await namesIn(from).catch(() => [])) await removeCopied(join(from, name), join(to, name))
+  await fs.rmdir(from).catch(() => {})
+}
+
+export async function namesIn(directory: string): Promise<string[]> {
+  const { entries, misnamed } = await readFolder(directory)
+  return [...entries.map(({ name }) => name), ...misnamed]
+}
+
+function removeTree(path: string): Promise<void> {
+  return fs.rm(path, { recursive: true, force: true })
+}

@@ -1,0 +1,50 @@
+// The file systems that a folder lies on: that of its root, and those mounted inside it. Each is probed once while it stays mounted.
+
+import type { Clock } from '../../../base/clock.ts'
+import { times } from '../../../core/times.ts'
+import type { Capabilities } from '../../../content/files/system/capabilities.ts'
+import type { FolderMode, Volume } from '../../types.ts'
+import { folderOf } from '../index/file-index.ts'
+import type { Root } from './root.ts'
+import type { Seen, UserFiles } from './user-files.ts'
+
+interface VolumesDeps {
+  files: UserFiles
+  root: Root
+  mode: FolderMode
+  clock: Clock
+}
+
+export class Volumes {
+  readonly #deps: VolumesDeps
+  readonly #mounted = new Map<string, { device: number; atMs: number; capabilities: Capabilities }>()
+
+  constructor(deps: VolumesDeps) {
+    this.#deps = deps
+  }
+
+  get all(): Volume[] {
+    return Array.from(this.#mounted, ([path, { capabilities }]) => ({ path, ...capabilities }))
+  }
+
+  /** `path` is the root or a mount point. A disk that was full or read-only is probed again from time to time. */
+  async at(path: string, { device }: Seen): Promise<Capabilities> {
+    const { files, root, mode, clock } = this.#deps
+    const [cached, atMs] = [this.#mounted.get(path), clock.monotonicMs()]
+    if (cached?.device === device && (cached.capabilities.probed || atMs - cached.atMs < times.folderWatchAgainMs))
+      return cached.capabilities
+    const capabilities = await files.capabilities(root.at(path), { mayWrite: mode !== 'send' })
+    this.#mounted.set(path, { device, atMs, capabilities })
+    return capabilities
+  }
+
+  /** That of a directory, if it has been probed. */
+  containing(folder: string): Capabilities | undefined {
+    return this.#mounted.get(folder)?.capabilities ?? (folder === '' ? undefined : this.containing(folderOf(folder)))
+  }
+
+  /** The next disk at this path may have the same device number. */
+  forget(path: string): void {
+    this.#mounted.delete(path)
+  }
+}

@@ -1,0 +1,106 @@
+// Which paths of a folder belong to a list of selected subpaths. Pure.
+import { extname } from 'node:path'
+import { limits } from '../../../core/limits.ts'
+import { ruleFileNames } from '../../ignore/patterns.ts'
+import { originalOf } from '../../map/conflict-names.ts'
+
+/** Undefined: the whole folder. */
+export type Subpaths = readonly string[] | undefined
+
+/** `ancestor`: it leads to a selected path, and may contain others too. */
+export type Relation = 'selected' | 'ancestor' | 'unselected'
+
+interface TreeNode {
+  isSelected: boolean
+  children: Map<string, TreeNode>
+}
+
+/** The longest UTF-8 sequence: a name that was shortened to fit is within this of the limit. */
+const characterBytesMax = 4
+
+export class Selection {
+  subpaths: Subpaths
+  readonly #top: TreeNode
+
+  constructor(subpaths: Subpaths) {
+    this.subpaths = subpaths
+    this.#top = { isSelected: subpaths === undefined, children: new Map() }
+    // Ignore rules apply on every machine, so every machine can read and edit them.
+    this.#mark([...(subpaths ?? []), ...ruleFileNames])
+  }
+
+  /** The subpaths together with more, sorted and without nested ones. */
+  with(added: readonly string[]): string[] {
+    const all = new Selection([...new Set([...this.subpaths!, ...added])])
+    return all.subpaths!.filter((path) => all.#follow(path).depth === namesOf(path).length - 1).sort()
+  }
+
+  add(added: readonly string[]): void {
+    this.subpaths &&= this.with(added)
+    this.#mark(added)
+  }
+
+  #mark(paths: readonly string[]): void {
+    for (const path of paths) {
+      let node = this.#top
+      for (const name of namesOf(path))
+        node = node.children.get(name) ?? node.children.set(name, { isSelected: false, children: new Map() }).get(name)!
+      node.isSelected = true
+    }
+  }
+
+  /** A conflict copy is selected with its original, and with a directory that leads to a selected path. */
+  relation(path: string): Relation {
+    return this.#top.isSelected ? 'selected' : this.#follow(path).relation
+  }
+
+  has(path: string): boolean {
+    return this.relation(path) !== 'unselected'
+  }
+
+  /** The topmost unselected path at or above a path; undefined if there is none. */
+  unselectedRoot(path: string): string | undefined {
+    if (this.#top.isSelected) return undefined
+    const { relation, depth } = this.#follow(path)
+    return relation === 'unselected' ? path.split('/', depth + 1).join('/') : undefined
+  }
+
+  /** True if every path that the other selects is selected here. */
+  includes({ subpaths }: Selection): boolean {
+    return (subpaths ?? ['']).every((path) => this.relation(path) === 'selected')
+  }
+
+  union(other: Selection): Selection {
+    if (other.includes(this)) return other
+    return this.includes(other) ? this : new Selection([...new Set([...this.subpaths!, ...other.subpaths!])])
+  }
+
+  #follow(path: string): { relation: Relation; depth: number } {
+    const names = namesOf(path)
+    let node = this.#top
+    for (const [depth, name] of names.entries()) {
+      const child = node.children.get(name)
+      if (child?.isSelected) return { relation: 'selected', depth }
+      if (!child) {
+        const isCopy = depth === names.length - 1 && isCopyOfAny(name, node.children)
+        return { relation: isCopy ? 'selected' : 'unselected', depth }
+      }
+      node = child
+    }
+    return { relation: 'ancestor', depth: names.length }
+  }
+}
+
+/** Shells and file systems differ in the Unicode form that they give a name. */
+function namesOf(path: string): string[] {
+  return path === '' ? [] : path.normalize().split('/')
+}
+
+function isCopyOfAny(name: string, originals: ReadonlyMap<string, unknown>): boolean {
+  const original = originalOf(name)
+  if (original === undefined) return false
+  if (originals.has(original) || isCopyOfAny(original, originals)) return true
+  if (Buffer.byteLength(name) <= limits.nameBytesMax - characterBytesMax) return false
+  const stem = original.slice(0, original.length - extname(original).length)
+  return originals.keys().some((other) => other.startsWith(stem))
+}

@@ -1,0 +1,53 @@
+// Recognizes the journals of SQLite databases, for directories and for mounts. Pure.
+import { isWalHeader } from './wal.ts'
+
+const databaseMagic = Buffer.from('SQLite format 3\0').toString('hex')
+const rollbackMagic = 'd9d505f920a163d7'
+/** The version number that starts a `-shm` file, in either byte order. */
+const indexMagics = ['18e22d00', '002de218']
+const smallestPageBytes = 512
+
+/** The database that a path would belong to if it were a journal; undefined for any other name. */
+export function databaseOf(path: string): string | undefined {
+  return /[^/]-(wal|shm|journal)$/.test(path) ? path.slice(0, path.lastIndexOf('-')) : undefined
+}
+
+export function journalPaths(database: string): string[] {
+  return ['-wal', '-shm', '-journal'].map((suffix) => database + suffix)
+}
+
+export function hasDatabaseSize({ sizeBytes }: { sizeBytes: number }): boolean {
+  return sizeBytes % smallestPageBytes === 0
+}
+
+export interface Examined {
+  sizeBytes: number
+  /** The first 16 bytes. */
+  header(): Promise<Uint8Array>
+}
+
+/** For a path with the name of a journal, and the file beside it. The content decides: `travel-journal` is an ordinary file. */
+export async function isJournalOf(own: Examined | undefined, base: Examined | undefined): Promise<boolean> {
+  const header = (await own?.header()) ?? new Uint8Array(0)
+  if (hasJournalMagic(header)) return true
+  if (!base || !hasDatabaseSize(base)) return false
+  if (startsWith(await base.header(), databaseMagic)) return true
+  // A new or encrypted database has no magic number, and neither has a journal between transactions.
+  return own !== undefined && base.sizeBytes + own.sizeBytes > 0 && isCleared(header)
+}
+
+export function hasJournalMagic(header: Uint8Array): boolean {
+  return isWalHeader(header) || [rollbackMagic, ...indexMagics].some((magic) => startsWith(header, magic))
+}
+
+export const isCleared = (header: Uint8Array): boolean => header.subarray(0, 12).every((byte) => byte === 0)
+
+/** Its transaction has changed the database file, and has neither committed nor rolled back. */
+export const isHotJournal = (header: Uint8Array): boolean => startsWith(header, rollbackMagic)
+
+export const inTransactionText =
+  'the database is in the middle of a transaction; if its program has crashed, open it once'
+
+function startsWith(bytes: Uint8Array, hex: string): boolean {
+  return Buffer.from(bytes).toString('hex').startsWith(hex)
+}

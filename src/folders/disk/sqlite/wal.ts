@@ -1,0 +1,94 @@
+// Reads a SQLite database together with its write-ahead log, and yields the file that a checkpoint would produce. It takes no lock and
+// writes nothing. The format is described in https://www.sqlite.org/fileformat2.html#walformat.
+import type { OpenFile } from '../fs/user-files.ts'
+
+export const walHeaderBytes = 32
+const frameHeaderBytes = 24
+/** Frames are read in pieces of about this size. */
+const pieceBytes = 1024 * 1024
+
+/** The committed part of a log. */
+export interface WalIndex {
+  pageBytes: number
+  /** The size of the database after the last commit. */
+  pages: number
+  /** Where the latest content of a page is in the log, by page number from 1. */
+  offsets: ReadonlyMap<number, number>
+}
+
+type Checksum = readonly [number, number]
+
+export function isWalHeader(header: Uint8Array): boolean {
+  return header.byteLength >= 4 && viewOf(header).getUint32(0) >>> 1 === 0x377f0682 >>> 1
+}
+
+/** Undefined if the log holds no commit. As in SQLite's recovery, it ends at the first frame that is stale or torn. */
+export async function indexWal(wal: Pick<OpenFile, 'read'>, header: Uint8Array): Promise<WalIndex | undefined> {
+  if (header.byteLength < walHeaderBytes || !isWalHeader(header)) return undefined
+  const head = viewOf(header)
+  const [isLittle, pageBytes] = [head.getUint32(0) % 2 === 0, head.getUint32(8)]
+  let sum = checksum([0, 0], header.subarray(0, 24), isLittle)
+  const isPageSize = pageBytes >= 512 && pageBytes <= 65_536 && Number.isInteger(Math.log2(pageBytes))
+  if (!isPageSize || !isAt(head, 24, sum)) return undefined
+  const [offsets, uncommitted] = [new Map<number, number>(), new Map<number, number>()]
+  let pages = 0
+  for await (const { frame, offset } of framesOf(wal, frameHeaderBytes + pageBytes)) {
+    const view = viewOf(frame)
+    sum = checksum(checksum(sum, frame.subarray(0, 8), isLittle), frame.subarray(frameHeaderBytes), isLittle)
+    if (view.getBigUint64(8) !== head.getBigUint64(16) || !isAt(view, 16, sum)) break
+    uncommitted.set(view.getUint32(0), offset + frameHeaderBytes)
+    if (view.getUint32(4) === 0) continue
+    pages = view.getUint32(4)
+    for (const [page, at] of uncommitted) offsets.set(page, at)
+    uncommitted.clear()
+  }
+  return pages === 0 ? undefined : { pageBytes, pages, offsets }
+}
+
+/** `chunkBytes` is a multiple of every page size. The caller checks afterwards that no checkpoint ran meanwhile. */
+export async function* checkpointed(
+  { database, wal }: { database: OpenFile; wal: OpenFile },
+  { pageBytes, pages, offsets }: WalIndex,
+  chunkBytes: number,
+): AsyncGenerator<Uint8Array> {
+  const sizeBytes = pages * pageBytes
+  for (let start = 0; start < sizeBytes; start += chunkBytes) {
+    const chunk = new Uint8Array(Math.min(chunkBytes, sizeBytes - start))
+    chunk.set(await database.read(start, chunk.byteLength))
+    for (let at = 0; at < chunk.byteLength; at += pageBytes) {
+      const offset = offsets.get((start + at) / pageBytes + 1)
+      if (offset !== undefined) chunk.set(await wal.read(offset, pageBytes), at)
+    }
+    yield chunk
+  }
+}
+
+async function* framesOf(
+  wal: Pick<OpenFile, 'read'>,
+  frameBytes: number,
+): AsyncGenerator<{ frame: Uint8Array; offset: number }> {
+  const length = Math.ceil(pieceBytes / frameBytes) * frameBytes
+  for (let start = walHeaderBytes; ; start += length) {
+    const piece = await wal.read(start, length)
+    for (let at = 0; at + frameBytes <= piece.byteLength; at += frameBytes)
+      yield { frame: piece.subarray(at, at + frameBytes), offset: start + at }
+    if (piece.byteLength < length) return
+  }
+}
+
+function checksum([first, second]: Checksum, bytes: Uint8Array, isLittle: boolean): Checksum {
+  const view = viewOf(bytes)
+  for (let at = 0; at < bytes.byteLength; at += 8) {
+    first = (first + second + view.getInt32(at, isLittle)) | 0
+    second = (second + first + view.getInt32(at + 4, isLittle)) | 0
+  }
+  return [first, second]
+}
+
+function isAt(view: DataView, offset: number, [first, second]: Checksum): boolean {
+  return view.getInt32(offset) === first && view.getInt32(offset + 4) === second
+}
+
+function viewOf(bytes: Uint8Array): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+}

@@ -1,0 +1,42 @@
+// Merges the states that this machine has published in earlier runs. Usually its state includes them. After a rollback they have
+// writes that it has lost, and that no other machine may have merged yet.
+import type { CID } from 'multiformats/cid'
+import { withDeadline } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { times } from '../../core/times.ts'
+import { folderLimits } from '../limits.ts'
+import type { SharedState } from '../state/state.ts'
+
+export class EarlierStates {
+  readonly #clock: Clock
+  /** Those that are not merged yet, with the monotonic time of the next attempt. */
+  readonly #waiting = new Map<string, { root: CID; dueMs: number; attempts: number }>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  get areMerged(): boolean {
+    return this.#waiting.size === 0
+  }
+
+  note(root: CID): void {
+    if (this.#waiting.has(`${root}`) || this.#waiting.size >= folderLimits.earlierStatesMax) return
+    this.#waiting.set(`${root}`, { root, dueMs: 0, attempts: 0 })
+  }
+
+  async merge(state: Pick<SharedState, 'join'>, signal: AbortSignal): Promise<void> {
+    for (const [key, one] of this.#waiting) {
+      if (this.#clock.monotonicMs() < one.dueMs) continue
+      try {
+        const join = (signal: AbortSignal): Promise<void> => state.join(one.root, { signal })
+        const limitMs = folderLimits.absentHeadMs * Math.min(2 ** one.attempts, 16)
+        await withDeadline(this.#clock, limitMs, 'fetching a state', join, { signal })
+        this.#waiting.delete(key)
+      } catch {
+        signal.throwIfAborted()
+        one.dueMs = this.#clock.monotonicMs() + times.folderAgainMs * 2 ** ++one.attempts
+      }
+    }
+  }
+}

@@ -1,0 +1,338 @@
+// Follows the heads that other machines publish for a folder, and merges their states into this machine's.
+import type { CID } from 'multiformats/cid'
+import { SharedWork, withDeadline } from '../../base/abort.ts'
+import type { Activity } from '../../base/activity.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Membership } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import type { FolderSet } from '../../content/pins/folder-set.ts'
+import type { Arrival } from '../open/arrival.ts'
+import { EarlierStates } from './earlier-states.ts'
+import { FoldersError } from '../errors.ts'
+import { folderLimits } from '../limits.ts'
+import type { OpenFolderOptions } from '../registry/open-options.ts'
+import type { FolderRecords, Head } from '../registry/records.ts'
+import type { Retention } from '../versions/retention.ts'
+import type { SharedState } from '../state/state.ts'
+import type { Writers } from '../state/writers.ts'
+
+interface Deps {
+  records: FolderRecords
+  membership: Membership
+  clock: Clock
+  log: Log
+}
+
+interface Folder {
+  readonly options: OpenFolderOptions
+  readonly state: SharedState
+  readonly activity?: Activity | undefined
+  readonly arrival: Arrival
+  readonly retention: Retention
+  readonly others: readonly Head[]
+  readonly writers: Writers
+  readonly replication: { readonly set: Pick<FolderSet, 'heldStates'> }
+  readonly access: 'write' | 'read' | 'none'
+  readonly isPrivate: boolean
+}
+
+/** The heads whose states count, with those states as their roots. Of a private folder only grouped states of writers do. */
+export function mergeable(heads: Iterable<Head>): Head[] {
+  return [...heads].flatMap((head) => (head.grouped === null ? [] : [{ ...head, root: head.grouped ?? head.root }]))
+}
+
+const isUngrouped = ({ root, grouped }: Head): boolean => grouped?.equals(root) === false
+
+/** What a merge of all heads has missed. */
+export interface MergeGaps {
+  /** Members that count as present, and did not list their records. */
+  unreached: PeerId[]
+  /** Members whose state could not be fetched. */
+  unmerged: PeerId[]
+  /** Machines that are here and have not read all of their directory yet. */
+  scanning: PeerId[]
+}
+
+export class HeadSubscriber extends WakeableWorker {
+  readonly name: string
+  /** When the heads were last read, this machine's was lost, outdated or dated ahead. */
+  isOwnHeadWrong = false
+  readonly #deps: Deps
+  readonly #folder: Folder
+  readonly #heads: Map<PeerId, Head>
+  readonly #ids: ReadonlySet<string>
+  /** By machine, the state that was taken in last. */
+  readonly #joined = new Map<PeerId, string>()
+  /** By machine, the last state that `catchUp` could not get. Only the worker tries it again while the machine is away. */
+  readonly #unavailable = new Map<PeerId, string>()
+  /** By former member, the monotonic time at which its state is looked for again. */
+  readonly #formerDueMs = new Map<PeerId, number>()
+  /** Merges in progress, by state. */
+  readonly #joining = new Map<string, SharedWork<void>>()
+  readonly #earlier: EarlierStates
+  #keptAtMs = Number.NEGATIVE_INFINITY
+  #isAskDue = false
+  /** Only the worker's own listing confirms this machine's writers. */
+  #isConfirmed = false
+  #askedAtMs = Number.NEGATIVE_INFINITY
+  /** The events among the members before the last listing that reached all who were here. Only later ones can have lost a head. */
+  #listedEvents: number | undefined
+  #failure: string | undefined
+
+  constructor(deps: Deps, folder: Folder, heads: Map<PeerId, Head>, ids: ReadonlySet<string>) {
+    super()
+    this.name = `hearing of folder ${folder.options.name}`
+    this.#deps = deps
+    this.#folder = folder
+    this.#heads = heads
+    this.#ids = ids
+    this.#earlier = new EarlierStates(deps.clock)
+  }
+
+  status(): string {
+    return this.#failure ?? `knows what ${this.#joined.size} other machines have told`
+  }
+
+  /** Who has closed the folder says nothing of it: what comes from now on is not there. */
+  heard(peer: PeerId, head: Head | undefined, wake = this.wake): void {
+    if (peer === this.#deps.membership.self) return
+    if (head) this.#heads.set(peer, head)
+    else this.#heads.delete(peer)
+    if (!this.#folder.options.isPaused) wake()
+  }
+
+  askSoon(): void {
+    this.#isAskDue = true
+    this.wake()
+  }
+
+  async ask(signal: AbortSignal, wake = this.wake, unreached = new Set<PeerId>()): Promise<void> {
+    const { records, membership, clock } = this.#deps
+    const events = this.#folder.activity?.parentEvents
+    let own: Head | undefined
+    const silent = new Set(this.#heads.keys())
+    for (const id of this.#ids)
+      for (const head of await records.heads(id, { signal, unreached, onAny: (head) => this.#noteOwn(head) })) {
+        silent.delete(head.peer)
+        if (head.peer === membership.self) own ??= head
+        this.heard(head.peer, head, wake)
+      }
+    this.isOwnHeadWrong =
+      !own?.root.equals(this.#folder.state.cid) || own.atMs > clock.nowMs() + times.folderClockSlackMs
+    // Who cannot be asked now may have it open all the same.
+    for (const peer of silent)
+      for (const id of this.#ids) if (await records.hasClosed(id, peer, { signal })) this.heard(peer, undefined, wake)
+    await this.#folder.retention.refresh(this.#ids, { signal })
+    if (this.#isConfirmed && unreached.values().every((peer) => this.#isAway(peer))) this.#listedEvents = events
+  }
+
+  #noteOwn({ peer, root, grouped }: Head): void {
+    const { access, isPrivate } = this.#folder
+    const state = isPrivate ? grouped : root
+    if (state && peer === this.#deps.membership.self && access === 'write') this.#earlier.note(state)
+  }
+
+  /** Merges the newest states that can be reached. Throws FOLDER_PAUSED if there is a state and none can be. */
+  async catchUp(signal: AbortSignal): Promise<MergeGaps> {
+    const { clock, log, records, membership } = this.#deps
+    const { state, options } = this.#folder
+    // A machine that is cut off goes on with what it has.
+    const silent = new Set<PeerId>()
+    await this.ask(signal, this.wake, silent).catch((error: unknown) => {
+      if (signal.aborted || !state.cid) throw error
+      silent.add(membership.self)
+    })
+    const attempt = (root: CID, isAway: boolean): Promise<boolean> => {
+      const join = (signal: AbortSignal): Promise<void> => this.#join(root, signal)
+      const joining =
+        isAway && state.cid
+          ? withDeadline(clock, folderLimits.absentHeadMs, 'fetching a state', join, { signal })
+          : join(signal)
+      return joining.then(
+        () => true,
+        (error: unknown) => {
+          signal.throwIfAborted()
+          log.debug(`a state of the folder ${options.name} cannot be fetched: ${sentenceOf(error)}`)
+          return false
+        },
+      )
+    }
+    const heads = this.#headsInOrder()
+    let hasFailed = false
+    for (const { peer, root } of heads) {
+      const [text, isAway] = [root.toString(), this.#isAway(peer)]
+      if (this.#joined.get(peer) === text || (isAway && state.cid && this.#unavailable.get(peer) === text)) continue
+      const isJoined = await attempt(root, isAway)
+      ;(isJoined ? this.#joined : this.#unavailable).set(peer, text)
+      hasFailed ||= !isJoined
+    }
+    const isMissed = ({ peer, root }: Head): boolean =>
+      this.#unavailable.get(peer) === `${root}` && this.#joined.get(peer) !== `${root}` && !this.#hasLeft(peer)
+    const gaps = {
+      unreached: [...silent].filter((peer) => membership.member(peer)?.liveness !== 'dead'),
+      unmerged: heads.filter(isMissed).map(({ peer }) => peer),
+      scanning: heads.flatMap(({ peer, isScanning }) => (isScanning && !this.#isAway(peer) ? [peer] : [])),
+    }
+    if (!hasFailed && heads.length > 0) return gaps
+    const kept = await records.kept(this.#ids, { signal }).catch(() => [])
+    for (const root of [...(await this.#heldStates(signal)), ...kept]) await attempt(root, true)
+    if (!state.cid && heads.length + kept.length > 0) {
+      const why = `no machine that has the file list of the folder '${options.name}' can be reached`
+      throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
+    }
+    return gaps
+  }
+
+  /** The same, but it also waits a while for writers of a private folder that have yet to group their state. */
+  async catchUpFully(signal: AbortSignal): Promise<MergeGaps> {
+    const { clock } = this.#deps
+    const gaps = await this.catchUp(signal)
+    const isAwaited = ({ peer, root, grouped, acceptsPushes, isScanning }: Head): boolean => {
+      const isWorking = acceptsPushes === true && !isScanning && !this.#isAway(peer)
+      return isWorking && !this.#folder.state.told.has(root) && grouped!.equals(this.#heads.get(peer)?.grouped)
+    }
+    const awaited = this.#folder.others.filter(isUngrouped).filter(isAwaited)
+    const untilMs = clock.monotonicMs() + folderLimits.copiesStalledMs
+    while (awaited.some(isAwaited) && clock.monotonicMs() < untilMs)
+      await sleep(clock, folderLimits.copiesPollMs, signal)
+    return awaited.length > 0 ? await this.catchUp(signal) : gaps
+  }
+
+  #join(root: CID, signal: AbortSignal): Promise<void> {
+    const key = root.toString()
+    const running = this.#joining.get(key)
+    const work =
+      running?.isOver === false ? running : new SharedWork((signal) => this.#folder.state.join(root, { signal }))
+    this.#joining.set(key, work)
+    return work.wait({ signal }).finally(() => {
+      if (work.isOver && this.#joining.get(key) === work) this.#joining.delete(key)
+    })
+  }
+
+  #hasLeft(peer: PeerId): boolean {
+    return (this.#deps.membership.member(peer)?.state ?? 'left') === 'left'
+  }
+
+  #isAway(peer: PeerId): boolean {
+    return this.#deps.membership.member(peer)?.liveness !== 'alive'
+  }
+
+  /** With the state of each that is to be merged. */
+  #headsInOrder(): Head[] {
+    return mergeable(this.#heads.values()).sort((a, b) => Number(this.#isAway(a.peer)) - Number(this.#isAway(b.peer)))
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { arrival, state, options } = this.#folder
+    if (options.isPaused) {
+      await this.ask(signal)
+      return whileActive(times.folderHeadsEveryMs)
+    }
+    const result = await this.#joinAll(signal)
+    if (arrival.isComplete) return result
+    const isExpected =
+      this.#folder.others.length > 0 || (await this.#deps.records.kept(this.#ids, { signal })).length > 0
+    if (arrival.afterRound({ hasState: state.cid !== undefined, isExpected })) return result
+    // Reading heads wakes this worker, so reading them again at once would never end.
+    this.#isAskDue ||= this.#heads.size === 0
+    this.#keptAtMs = Number.NEGATIVE_INFINITY
+    return { next: 'later', delayMs: isExpected ? times.folderAgainMs : times.folderFirstStateMs }
+  }
+
+  async #joinAll(signal: AbortSignal): Promise<StepResult> {
+    const { clock, log } = this.#deps
+    // News may have been missed: while somebody seems to lack something it is asked more often.
+    const isCalm = () =>
+      !this.#failure &&
+      (this.#folder.arrival.isComplete || this.#formerDueMs.size === 0) &&
+      this.#folder.others.every(
+        ({ root, files, keeps, acceptsPushes }) =>
+          keeps === 'nothing' ||
+          (files === 0 && (acceptsPushes !== undefined || `${root}` === this.#folder.state.root)),
+      )
+    let unreached: Set<PeerId> | undefined
+    const events = this.#folder.activity?.parentEvents
+    const sinceMs = clock.monotonicMs() - this.#askedAtMs
+    const mayHaveMissed = events === undefined || events !== this.#listedEvents
+    if (
+      this.#isAskDue ||
+      (isCalm() ? mayHaveMissed && sinceMs >= times.folderHeadsEveryMs : sinceMs >= times.folderAgainMs)
+    ) {
+      this.#isAskDue = false
+      // A step that woke its own worker and then failed would be repeated without a pause.
+      let isHeard = false
+      const hear = (): void => {
+        isHeard = true
+      }
+      unreached = new Set()
+      await this.ask(signal, hear, unreached)
+      if (unreached.values().every((peer) => this.#isAway(peer))) this.#listedEvents = events
+      if (isHeard) this.wake()
+      this.#askedAtMs = clock.monotonicMs()
+    }
+    this.#failure = undefined
+    for (const { peer, root, machine } of this.#headsInOrder()) {
+      // The search for an absent machine's state is slow, and the first scan need not wait for it.
+      if (this.#isAway(peer) && this.#folder.state.cid) this.#folder.arrival.complete()
+      if (this.#joined.get(peer) === root.toString()) continue
+      if (clock.monotonicMs() < (this.#formerDueMs.get(peer) ?? 0) && this.#hasLeft(peer)) continue
+      try {
+        await this.#join(root, signal)
+        this.#joined.set(peer, root.toString())
+      } catch (error) {
+        signal.throwIfAborted()
+        this.#failure = `what ${machine} has told cannot be had now: ${sentenceOf(error)}`
+        log.debug(this.#failure)
+        if (this.#hasLeft(peer)) this.#formerDueMs.set(peer, clock.monotonicMs() + folderLimits.formerHeadMs)
+      }
+    }
+    if (this.#failure || this.#heads.size === 0 || !this.#folder.state.cid) await this.#joinKept(signal)
+    await this.#earlier.merge(this.#folder.state, signal)
+    if (unreached?.size === 0 && this.#hasMergedAll()) {
+      this.#folder.writers.confirm()
+      this.#isConfirmed = true
+    }
+    if (this.#failure) return { next: 'later', delayMs: times.folderAgainMs, idleMs: times.idlePollMs }
+    const askInMs = this.#askedAtMs + times.folderHeadsEveryMs - clock.monotonicMs()
+    const calmMs = askInMs > 0 ? askInMs : times.folderHeadsEveryMs
+    return whileActive(isCalm() ? calmMs : times.folderAgainMs, { unless: !this.#earlier.areMerged })
+  }
+
+  /** A machine that is alone may have been rolled back to a time before it had a cluster. */
+  #hasMergedAll(): boolean {
+    const { membership } = this.#deps
+    const others = membership.view().members.filter(({ peer }) => peer !== membership.self)
+    const isComplete = others.length > 0 && !others.some(({ peer }) => this.#isAway(peer))
+    // A state of a private folder cannot be merged before it is grouped, and may have edits that this machine has pushed.
+    const hasUngrouped = this.#folder.others.some(isUngrouped)
+    return isComplete && !hasUngrouped && !this.#failure && this.#earlier.areMerged
+  }
+
+  /** What the holders have of an absent writer whose newest state cannot be had. */
+  async #heldStates(signal: AbortSignal): Promise<CID[]> {
+    const { state, replication } = this.#folder
+    const heads = this.#headsInOrder()
+    const isMissed = heads.some(({ peer, root }) => this.#isAway(peer) && this.#joined.get(peer) !== `${root}`)
+    // As in a restore from a kit, an unsigned state is better than none.
+    const isLastResort = !state.cid && heads.every(({ peer }) => this.#hasLeft(peer))
+    if (!isMissed || !(this.#deps.records.trustsGroups || isLastResort)) return []
+    return (await replication.set.heldStates({ signal }).catch(() => void signal.throwIfAborted())) ?? []
+  }
+
+  /** A machine may be lost with its last change, or all have closed the folder: what members keep of it is there all the same. */
+  async #joinKept(signal: AbortSignal): Promise<void> {
+    const { records, clock, log } = this.#deps
+    // Each that nobody has takes as long as a search, and news wait meanwhile.
+    if (clock.monotonicMs() - this.#keptAtMs < times.folderHeadsEveryMs) return
+    for (const root of [...(await this.#heldStates(signal)), ...(await records.kept(this.#ids, { signal }))])
+      await this.#join(root, signal).catch((error: unknown) => {
+        signal.throwIfAborted()
+        log.debug(`what members keep of a folder cannot be had now: ${sentenceOf(error)}`)
+      })
+    this.#keptAtMs = clock.monotonicMs()
+  }
+}

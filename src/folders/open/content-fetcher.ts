@@ -1,0 +1,132 @@
+// Fetching content of a folder from the machines that may have it. Many files are fetched in one session, which opens with the
+// first and closes when nothing has been asked for a while.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { type Block, codecs } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerInfo } from '../../core/peer.ts'
+import type { BlockReader, BlockStore, DagOptions, Fetcher, FetchSession, Lease, Using } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import { Lanes } from '../../content/files/lanes.ts'
+
+export interface BringingDeps {
+  store: BlockStore & { readonly readable?: BlockStore }
+  fetcher: Fetcher
+  sources: () => PeerInfo[]
+  clock: Clock
+}
+
+interface Open {
+  session: FetchSession
+  lease: Lease
+  users: number
+}
+
+export class Bringing implements BlockReader {
+  readonly #deps: BringingDeps
+  #open: Open | undefined
+  #cancelClose: (() => void) | undefined
+
+  constructor(deps: BringingDeps) {
+    this.#deps = deps
+  }
+
+  /** One block, from the store or from others. Throws what fetching throws. */
+  async get(cid: CID, options: Abortable = {}): Promise<Block> {
+    return (await this.#here(cid, options)) ?? (await this.#use(cid, (session) => session.get(cid, options)))
+  }
+
+  async use(cid: CID, work: (block: Block) => Promise<void>, options: Using = {}): Promise<void> {
+    const here = await this.#here(cid, options)
+    if (here) return await work(here)
+    await this.#use(cid, async (session) => {
+      if (session.use) await session.use(cid, work, options)
+      else await work(await session.get(cid, options))
+    })
+  }
+
+  /** Undefined also for a block that has rotted, or whose file has changed. */
+  async #here(cid: CID, { signal }: Abortable): Promise<Block | undefined> {
+    const { readable = this.#deps.store } = this.#deps.store
+    if (!readable.has(cid)) return undefined
+    return await readable.get(cid, { signal }).catch(() => void signal?.throwIfAborted())
+  }
+
+  /** All blocks of it are in the store when it resolves. Throws what fetching throws. */
+  async bring(cid: CID, options: Abortable = {}): Promise<void> {
+    await this.bringAll([cid], options)
+  }
+
+  /** False for content of one block of which the store has a copy of its own. */
+  mayLack(cid: CID): boolean {
+    const { store } = this.#deps
+    return cid.code !== codecs.raw || !store.has(cid) || store.isReference?.(cid) === true
+  }
+
+  /** The same for many, which travel together: one that nobody has makes all of them fail. */
+  async bringAll(all: readonly CID[], options: DagOptions = {}): Promise<void> {
+    const cids = all.filter((cid) => this.mayLack(cid))
+    if (cids.length > 0)
+      await this.#use(cids[0]!, (session) =>
+        session.bringAll(cids, { ...options, copiesReferences: options.isKept !== false }),
+      )
+  }
+
+  /** The same, but what can be had comes whatever cannot. Throws after it has tried all. */
+  async bringMost(cids: readonly CID[], { signal }: Abortable = {}): Promise<void> {
+    try {
+      return await this.bringAll(cids, { signal })
+    } catch {
+      signal?.throwIfAborted()
+    }
+    await using lanes = new Lanes(limits.folderFetchesInFlight, { signal })
+    let failure: unknown
+    for (const cid of cids)
+      await lanes.start(async () => {
+        await this.bring(cid, { signal: lanes.signal }).catch((error: unknown) => {
+          lanes.signal.throwIfAborted()
+          failure ??= error
+        })
+      })
+    await lanes.idle()
+    if (failure) throw failure
+  }
+
+  async #use<T>(cid: CID, work: (session: FetchSession) => Promise<T>): Promise<T> {
+    this.#cancelClose?.()
+    const open = this.#open ?? this.#begin(cid)
+    this.#open = open
+    open.users++
+    try {
+      return await work(open.session)
+    } catch (error) {
+      // What ended the session ends all that it is asked for later.
+      if (this.#open === open) this.#open = undefined
+      throw error
+    } finally {
+      open.users--
+      if (this.#open !== open && open.users === 0) await end(open)
+      else if (open.users === 0)
+        this.#cancelClose = this.#deps.clock.timer(times.folderSessionMs, () => void this.close())
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#cancelClose?.()
+    const open = this.#open
+    this.#open = undefined
+    if (open?.users === 0) await end(open)
+  }
+
+  #begin(cid: CID): Open {
+    const { store, fetcher, sources } = this.#deps
+    const lease = store.lease('content of a folder')
+    return { session: fetcher.session(cid, lease, { hints: sources() }), lease, users: 0 }
+  }
+}
+
+async function end({ session, lease }: Open): Promise<void> {
+  await session[Symbol.asyncDispose]()
+  lease[Symbol.dispose]()
+}

@@ -1,0 +1,22 @@
+// The sentences that explain held files in a folder's status. They are shown by the command line and the page, and
+// nothing parses them.
+import { shellWord } from '../../base/shell-word.ts'
+import type { Held, HoldReason, Problem } from '../types.ts'
+
+export const holdExplanations: Record<HoldReason, string> = {
+  deleted: 'it was deleted from the folder, and was already in this directory',
+  outdated: 'it is an earlier version, and was already in this directory',
+  different: 'it differs from the folder, and was already in this directory',
+  suspect: 'its content changed although its size and times did not, so it may be damaged',
+  rolledBack: 'this disk is older than when it was last synchronized',
+}
+
+export function heldProblems(held: Held | undefined): Problem[] {
+  return held?.paths.map(({ path, reason }) => ({ path, why: `held: ${holdExplanations[reason]}` })) ?? []
+}
+
+export function heldSummary(name: string, { files }: Held): string {
+  const folder = shellWord(name)
+  const subject = files === 1 ? '1 file is' : `${files} files are`
+  return `${subject} held; 'potluck folder accept ${folder}' shares what is on this disk, 'potluck folder revert ${folder}' follows the folder`
+}

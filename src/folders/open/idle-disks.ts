@@ -1,0 +1,33 @@
+// Disks that do nothing: that of a folder without a local directory, and that of a paused folder.
+import { FoldersError } from '../errors.ts'
+import type { DiskStatus, FolderDisk } from '../types.ts'
+
+const idle: DiskStatus = { state: 'watching', missing: { files: 0, bytes: 0 }, extraBytes: 0, problems: [] }
+
+export const noDisk: FolderDisk = {
+  workers: [],
+  status: () => idle,
+  scan: async () => {},
+  forget: async () => {},
+  [Symbol.asyncDispose]: async () => {},
+}
+
+/** Other machines show this reason too. */
+const pausedReason = "it was paused on request; 'potluck folder resume' continues it"
+
+/** The caller still owns `disk` and disposes of it. */
+export function pausedDisk(disk: FolderDisk, why = pausedReason): FolderDisk {
+  const refuse = (): Promise<never> => Promise.reject(new FoldersError('FOLDER_PAUSED', why))
+  return {
+    ...noDisk,
+    status: () => {
+      const { extraBytes, referencedBytes } = disk.status()
+      return { ...idle, state: 'paused', why, extraBytes, referencedBytes }
+    },
+    scan: refuse,
+    accept: refuse,
+    revert: refuse,
+    hasRoot: async () => (await disk.hasRoot?.()) ?? false,
+    forget: () => disk.forget(),
+  }
+}

@@ -1,0 +1,75 @@
+// The subpaths that a partial folder keeps on this machine: reading them as users type them, and matching them to the folder's names.
+
+import { limits } from '../../core/limits.ts'
+import { FoldersError } from '../errors.ts'
+import { folderLimits } from '../limits.ts'
+import { isName } from '../map/names.ts'
+import type { Nodes } from '../map/nodes.ts'
+import type { Directory } from '../map/types.ts'
+
+/** Sorted, without duplicates and nested paths. Undefined if one of them is the whole folder. Throws SELECTION_INVALID. Pure. */
+export function parseSelection(subpaths: readonly string[]): string[] | undefined {
+  if (!Array.isArray(subpaths) || subpaths.some((subpath) => typeof subpath !== 'string'))
+    throw refusal('the selection must be a list of paths')
+  if (subpaths.length === 0) throw refusal("select at least one path; 'potluck folder close' keeps nothing here")
+  const paths = new Set(subpaths.map(parseSubpath))
+  if (paths.has('')) return undefined
+  const outermost = [...paths].filter((path) => !parentsOf(path).some((parent) => paths.has(parent)))
+  if (outermost.length > folderLimits.subpathsMax)
+    throw refusal(`at most ${folderLimits.subpathsMax} paths can be selected; select their parent directories instead`)
+  return outermost.sort()
+}
+
+function parseSubpath(subpath: string): string {
+  if (subpath === '') throw refusal("a selected path is empty; '.' is the whole folder")
+  const shown = `'${subpath.length > 80 ? `${subpath.slice(0, 80)}…` : subpath}'`
+  if (subpath.startsWith('/'))
+    throw refusal(`${shown} is absolute; give a path from the top of the folder, such as 2026/summer`)
+  const names = subpath.split('/').filter((name) => name !== '' && name !== '.')
+  if (names.includes('..')) throw refusal(`${shown} contains '..'; give a path from the top of the folder`)
+  if (
+    names.length > limits.folderLevelsMax ||
+    !names.every((name) => isName(name) && name.length <= limits.nameUnitsMax)
+  )
+    throw refusal(`${shown} cannot be a path in a folder`)
+  return names.join('/')
+}
+
+function parentsOf(path: string): string[] {
+  return Array.from(path.matchAll(/\//g), ({ index }) => path.slice(0, index))
+}
+
+function refusal(why: string): FoldersError {
+  return new FoldersError('SELECTION_INVALID', why)
+}
+
+/** Respells names that exist only in another Unicode form, and reports the paths that do not exist. */
+export async function matchSelection(
+  nodes: Nodes,
+  top: Directory | undefined,
+  selection: readonly string[],
+): Promise<{ only: string[]; missing: string[] }> {
+  const found = await Promise.all(selection.map((path) => spellingOf(nodes, top, path)))
+  return {
+    only: parseSelection(found.map(({ path }) => path))!,
+    missing: found.filter(({ exists }) => !exists).map(({ path }) => path),
+  }
+}
+
+async function spellingOf(
+  nodes: Nodes,
+  top: Directory | undefined,
+  path: string,
+): Promise<{ path: string; exists: boolean }> {
+  const names = path.split('/')
+  let directory = top
+  for (const [level, typed] of names.entries()) {
+    const forms = [...new Set([typed, typed.normalize('NFC'), typed.normalize('NFD')])]
+    const shown = await nodes.shownAtAll(directory, forms)
+    const name = forms.find((form) => shown.has(form))
+    if (name === undefined) return { path: names.join('/'), exists: false }
+    names[level] = name
+    directory = shown.get(name)!.below
+  }
+  return { path: names.join('/'), exists: true }
+}

@@ -1,0 +1,231 @@
+// Fetches the blocks of a private folder by their plaintext CIDs, without ever sending one. Each is looked up in the folder's
+// index, asked for by its sealed name, verified, decrypted, verified again and stored under its hidden name.
+import type { CID } from 'multiformats/cid'
+import { type Abortable, abortable } from '../../base/abort.ts'
+import { eachOf } from '../../base/parallel.ts'
+import { type Block, CoreError, keyOfBlock, requireKnownHash } from '../../core/block.ts'
+import type {
+  BlockStore,
+  BlockWriter,
+  DagOptions,
+  Fetcher,
+  FetchOptions,
+  FetchReport,
+  FetchSession,
+  Lease,
+  LinksOf,
+  Using,
+} from '../../core/ports.ts'
+import { sealedCid } from '../../core/sealed.ts'
+import { Arrivals, type Awaiting, type Listener } from '../../network/exchange/arrivals.ts'
+import { ExchangeError } from '../../network/exchange/errors.ts'
+import { type Exchange, forgetful } from '../../network/exchange/exchange.ts'
+import { fetchDags } from '../../network/exchange/fetch-dags.ts'
+import type { Session } from '../../network/exchange/fetch-session.ts'
+import { blockFromHere } from '../../network/exchange/local.ts'
+import { Tally } from '../../network/exchange/tally.ts'
+import type { Pool } from '../../content/pins/pool.ts'
+import type { FolderSealing } from './folder-sealing.ts'
+import { privateLimits } from './limits.ts'
+
+interface FetcherDeps {
+  exchange: Pick<Exchange, 'sessionInto'>
+  sealing: FolderSealing
+  /** Has the ciphertext that this machine stores as a holder. */
+  held: BlockStore
+  groups: Pool['groups']
+  linksOf: LinksOf
+}
+
+export class OpeningFetcher implements Fetcher {
+  readonly #deps: FetcherDeps
+
+  constructor(deps: FetcherDeps) {
+    this.#deps = deps
+  }
+
+  session(_root: CID, lease: Lease | undefined, options: FetchOptions = {}): FetchSession {
+    return new OpeningSession(this.#deps, lease, options)
+  }
+}
+
+interface Wanted {
+  cid: CID
+  /** Names that are tried if the present one turns out to be false. */
+  others: CID[]
+  fail: ((error: unknown) => void)[]
+}
+
+class OpeningSession implements FetchSession {
+  readonly #deps: FetcherDeps
+  readonly #store: BlockStore
+  readonly #writer: BlockWriter
+  readonly #inner: Session
+  readonly #signal: AbortSignal | undefined
+  readonly #arrivals = new Arrivals()
+  /** By the plaintext's multihash, and by the sealed block's that is awaited for it. */
+  readonly #wanted = new Map<string, Wanted>()
+  readonly #awaited = new Map<string, Wanted[]>()
+  #unnamed: Wanted[] = []
+  #naming: Promise<void> | undefined
+  #isClosed = false
+
+  constructor(deps: FetcherDeps, lease: Lease | undefined, options: FetchOptions) {
+    const { exchange, sealing, groups } = deps
+    this.#deps = deps
+    this.#signal = options.signal
+    this.#store = sealing.store.readable
+    const writer = lease ? this.#store.writer(lease) : forgetful(this.#store)
+    this.#writer = { ...writer, flush: async (more) => void (await Promise.all([writer.flush(more), sealing.flush()])) }
+    // The session waits for `put`, so a slow disk slows the network down.
+    const opening: BlockWriter = {
+      ...forgetful(this.#store),
+      lend: (sizeBytes) => writer.lend?.(sizeBytes),
+      put: (block) => this.#take(block),
+      flush: () => this.#writer.flush(),
+    }
+    const hints = options.hints?.length ? options.hints : groups.reachable()
+    this.#inner = exchange.sessionInto(opening, sealedCid(new Uint8Array(32)), { ...options, hints })
+  }
+
+  report(): FetchReport {
+    return this.#inner.report()
+  }
+
+  async get(cid: CID, options: Abortable = {}): Promise<Block> {
+    let found: Block | undefined
+    const keep = async (block: Block): Promise<void> => {
+      found = block.lasting()
+    }
+    await this.use(cid, keep, options)
+    return found!
+  }
+
+  async use(cid: CID, work: (block: Block) => Promise<void>, options: Using = {}): Promise<void> {
+    const { signal, isKept, skipsLacking } = options
+    requireKnownHash(cid)
+    signal?.throwIfAborted()
+    const here = await blockFromHere({ store: this.#store, writer: this.#writer }, cid, signal, { isKept })
+    if (here) return await work(here)
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    const onLacking = skipsLacking ? (): void => reject(unavailable(cid)) : undefined
+    let isOver = false
+    const begin = (block: Block): void => {
+      if (isOver) return
+      block.memory?.hold()
+      resolve(work(block).finally(() => block.memory?.letGo()))
+    }
+    this.#want(cid, begin, { isKept, onLacking }, reject)
+    await this.#inner.until(promise, signal).finally(() => {
+      isOver = true
+    })
+  }
+
+  fetchDag(root: CID, options: DagOptions = {}): Promise<void> {
+    return this.bringAll([root], options)
+  }
+
+  async bringAll(roots: readonly CID[], options: DagOptions = {}): Promise<void> {
+    const failed = new AbortController()
+    const signal = AbortSignal.any([failed.signal, ...(options.signal ? [options.signal] : [])])
+    const fail = (error: unknown): void => void (options.skipsLacking || failed.abort(error))
+    const want = (cid: CID, listener: Listener, how: Awaiting): void => this.#want(cid, listener, how, fail)
+    const until = (promise: Promise<void>): Promise<void> => this.#inner.until(promise, signal)
+    const parts = { store: this.#store, writer: this.#writer, linksOf: this.#deps.linksOf, tally: new Tally() }
+    await fetchDags({ ...parts, want, until }, roots, options)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isClosed = true
+    await this.#inner[Symbol.asyncDispose]()
+    await this.#writer[Symbol.asyncDispose]()
+  }
+
+  #want(cid: CID, listener: Listener, how: Awaiting, fail: (error: unknown) => void): void {
+    this.#arrivals.add(cid, listener, how)
+    const known = this.#wanted.get(keyOfBlock(cid))
+    if (known) return void known.fail.push(fail)
+    const wanted = { cid, others: [], fail: [fail] }
+    this.#wanted.set(keyOfBlock(cid), wanted)
+    this.#unnamed.push(wanted)
+    this.#naming ??= this.#nameAll()
+  }
+
+  /** Wants come in bursts, and are looked up together. */
+  async #nameAll(): Promise<void> {
+    await Promise.resolve()
+    while (this.#unnamed.length > 0 && !this.#isClosed) {
+      const some = this.#unnamed
+      this.#unnamed = []
+      await this.#name(some).catch((error: unknown) => {
+        for (const wanted of some) this.#giveUp(wanted, error)
+      })
+    }
+    this.#naming = undefined
+  }
+
+  async #name(some: readonly Wanted[]): Promise<void> {
+    const { sealing, groups, held } = this.#deps
+    const options = { signal: this.#signal }
+    const names = await abortable(
+      sealing.namesOf(
+        some.map(({ cid }) => cid),
+        options,
+      ),
+      this.#signal,
+    )
+    // A name under an earlier key may have been released.
+    const ambiguous = names.filter(({ length }) => length > 1).flat()
+    const absent = new Set(ambiguous.length > 0 ? (await groups.probe(ambiguous, options)).absent : [])
+    const local: Wanted[] = []
+    for (const [at, wanted] of some.entries()) {
+      wanted.others = names[at]!.toSorted((a, b) => Number(absent.has(a)) - Number(absent.has(b)))
+      if (wanted.others[0] && held.has(wanted.others[0])) local.push(wanted)
+      else this.#ask(wanted, unavailable)
+    }
+    await eachOf(local, privateLimits.blocksAtOnce, async (wanted) => {
+      const sealed = await held.get(wanted.others[0]!, options).catch(() => undefined)
+      if (this.#isClosed) return
+      if (!sealed || !(await this.#deliver(wanted, sealed))) this.#ask(wanted, unavailable)
+    })
+  }
+
+  #ask(wanted: Wanted, errorOf: (cid: CID) => Error): void {
+    const name = wanted.others.shift()
+    if (!name) return void this.#giveUp(wanted, errorOf(wanted.cid))
+    this.#awaited.set(keyOfBlock(name), [...(this.#awaited.get(keyOfBlock(name)) ?? []), wanted])
+    this.#inner.want(name, () => {}, { onLacking: () => this.#arrivals.lacking(wanted.cid) })
+  }
+
+  async #take(sealed: Block): Promise<void> {
+    const all = this.#awaited.get(keyOfBlock(sealed.cid)) ?? []
+    this.#awaited.delete(keyOfBlock(sealed.cid))
+    for (const wanted of all) if (!(await this.#deliver(wanted, sealed))) this.#ask(wanted, undecryptable)
+  }
+
+  async #deliver({ cid }: Wanted, sealed: Block): Promise<boolean> {
+    const block = this.#deps.sealing.open(sealed, cid, this.#writer)
+    if (!block) return false
+    using _held = { [Symbol.dispose]: () => block.memory?.letGo() }
+    if (this.#arrivals.isKept(cid)) await this.#writer.put(block)
+    this.#wanted.delete(keyOfBlock(cid))
+    this.#arrivals.tell(block)
+    return true
+  }
+
+  #giveUp(wanted: Wanted, error: unknown): void {
+    if (this.#wanted.get(keyOfBlock(wanted.cid)) !== wanted) return
+    this.#wanted.delete(keyOfBlock(wanted.cid))
+    this.#arrivals.lacking(wanted.cid)
+    for (const fail of wanted.fail) fail(error)
+  }
+}
+
+function unavailable(cid: CID): Error {
+  const why = `no machine that is here lists block ${cid} of this private folder`
+  return new ExchangeError('NO_PROVIDERS', why, { retryable: true })
+}
+
+function undecryptable(cid: CID): Error {
+  return new CoreError('MISMATCH', `the encrypted copy of block ${cid} was altered or made wrongly, and is not used`)
+}

@@ -1,0 +1,326 @@
+// The plain and the private folders of this machine behind one set of names. A name means the folder that is open here, or else
+// the only one of that name that this machine knows; a folder can also be named by its ID.
+
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { Turns } from '../../base/turns.ts'
+import { CoreError } from '../../core/block.ts'
+import { requireName } from '../../content/records/names.ts'
+import type { Conversions } from '../conversion/conversions.ts'
+import type { Definition } from './definitions.ts'
+import type { EndOptions } from './trash.ts'
+import { FoldersError, unknownFolder } from '../errors.ts'
+import type { Folders } from './folders.ts'
+import type { ShareOptions } from './folders-deps.ts'
+import { ambiguousName, type Namesake, plainIdIn, takenByNamesake } from './namesakes.ts'
+import type { OpenFolder } from '../open/open-folder.ts'
+import { requireApart, type Wish } from './open-options.ts'
+import type { PrivateFolder } from '../private/private-folder.ts'
+import type { PrivateFolders } from '../private/private-folders.ts'
+import type { Ended, FolderRecords, RetentionSetting } from './records.ts'
+import type { RetentionChange } from '../versions/retention.ts'
+import type { Unopened } from './unopened.ts'
+
+interface Route {
+  folders: Folders
+  name: string
+  private?: PrivateFolder
+}
+
+export class AllFolders implements AsyncDisposable {
+  readonly plain: Folders
+  readonly private: PrivateFolders
+  readonly conversions: Conversions
+  /** Of the plain folders. */
+  readonly #records: FolderRecords
+  /** Two folders must not take one name or one directory at the same moment. */
+  readonly #opening = new Turns()
+
+  constructor(plain: Folders, records: FolderRecords, privateFolders: PrivateFolders, conversions: Conversions) {
+    this.conversions = conversions
+    this.#records = records
+    this.plain = plain
+    this.private = privateFolders
+  }
+
+  all(): OpenFolder[] {
+    const shown = this.private.all().filter(({ id }) => !this.conversions.isHidden(id))
+    return [...this.plain.all(), ...shown.flatMap(({ folders }) => folders.all())]
+  }
+
+  unopened(): Unopened[] {
+    return [this.plain, ...this.private.all().map(({ folders }) => folders)].flatMap((folders) =>
+      folders.unopened.all(),
+    )
+  }
+
+  get(name: string): OpenFolder | undefined {
+    const route = this.#openRoute(name)
+    return route?.folders.get(route.name)
+  }
+
+  /** The content of a folder that is open here, without asking anybody. */
+  pictureHere(name: string): { root: CID; space: PrivateFolder | undefined } | undefined {
+    const root = this.get(name)?.state.state.top?.picture
+    return root && { root, space: this.#openRoute(name)?.private }
+  }
+
+  /** Throws FOLDER_UNKNOWN. */
+  need(name: string): OpenFolder {
+    return this.get(name) ?? this.plain.need(name)
+  }
+
+  readonly read: Folders['read'] = (name, signal, options) => this.#on(name, { signal }, 'read', [signal, options])
+  readonly requireNotClosed: Folders['requireNotClosed'] = (name, options) =>
+    this.#on(name, options, 'requireNotClosed', [options])
+  readonly attach: Folders['attach'] = async (name, signal) => {
+    const route = await this.#route(name, { signal })
+    this.#requireNameStays(route)
+    return await route.folders.attach(route.name, signal)
+  }
+  readonly convertedNames: FolderRecords['convertedNames'] = (options) => this.#records.convertedNames(options)
+  readonly configure: Folders['configure'] = (name, changes, options = {}) =>
+    this.#on(name, options, 'configure', [changes, options])
+  readonly relocate: Folders['relocate'] = (name, ...rest) => this.#on(name, {}, 'relocate', rest)
+  readonly picture: Folders['picture'] = (name, options = {}) => this.#on(name, options, 'picture', [options])
+  readonly top: Folders['top'] = (name, options = {}) => this.#on(name, options, 'top', [options])
+  readonly close: Folders['close'] = (name, options) => this.#on(name, {}, 'close', [options])
+
+  async write<T>(name: string, signal: AbortSignal, change: (folder: OpenFolder) => Promise<T>): Promise<T> {
+    const route = await this.#writable(name, { signal })
+    this.#requireNameStays(route)
+    return await route.folders.write(route.name, signal, change)
+  }
+
+  async setRetention(name: string, change: RetentionChange, options: Abortable = {}): Promise<RetentionSetting> {
+    const route = await this.#writable(name, options)
+    return await route.folders.setRetention(route.name, change, options)
+  }
+
+  async end(name: string, options: EndOptions = {}): Promise<void> {
+    const route = await this.#writable(name, options)
+    const open = route.private ? undefined : this.plain.get(route.name)
+    if (open && this.conversions.obstacleOf(open.options.id)) throw beingConverted(name)
+    await route.folders.history.requireUnlocked(route.name, options)
+    await route.folders.end(route.name, options)
+  }
+
+  readonly history: Pick<Folders['history'], 'purge' | 'evidence'> = {
+    purge: async (name, names, signal) => {
+      const route = await this.#writable(name, { signal })
+      this.#requireNameStays(route)
+      return await route.folders.history.purge(route.name, names, signal)
+    },
+    evidence: (folder, ...rest) => this.#withId(folder.options.id).history.evidence(folder, ...rest),
+  }
+
+  readonly ended: Pick<Folders['ended'], 'list' | 'restore'> = {
+    list: async (options) => {
+      const lists = await Promise.all((await this.#sets()).map(({ ended }) => ended.list(options)))
+      return lists.flat().sort((a, b) => b.atMs - a.atMs)
+    },
+    restore: async (ended: Ended, options) => {
+      await this.#withId(ended.ids[0]!).ended.restore(ended, options)
+    },
+  }
+
+  async *known(options: Abortable = {}): AsyncGenerator<Definition> {
+    for (const folders of await this.#sets()) yield* folders.known(options)
+  }
+
+  /** True if the members know a plain folder of this name. */
+  async isPlain(name: string, options: Abortable): Promise<boolean> {
+    return (await this.#plainDefinition(name, options)) !== undefined
+  }
+
+  /** Asks the members, since the news may not have arrived. Throws FOLDER_UNKNOWN, or FOLDER_PAUSED if its name has been used again. */
+  readonly requireCurrent = async ({ options: { id, name } }: OpenFolder, signal: AbortSignal): Promise<void> => {
+    const known = this.#withId(id) === this.plain ? await this.#records.get(name, { signal }) : undefined
+    if (known) this.plain.names.heard(known)
+    if (known?.converted.some(({ ids }) => ids.includes(id))) throw beingConverted(name)
+    if (known?.isEnded) throw new FoldersError('FOLDER_UNKNOWN', `the folder '${name}' has been removed`)
+    if (known && !known.ids.includes(id))
+      throw new FoldersError('FOLDER_PAUSED', `the folder '${name}' was replaced; try again`, { retryable: true })
+  }
+
+  /** Throws QUORUM_UNAVAILABLE if a plain folder of this name could be made known only to a minority. */
+  requireMajority(name: string, options: Abortable): Promise<void> {
+    return this.#records.requireMajority(name, options)
+  }
+
+  /** Throws FOLDER_EXISTS and ROLE_REFUSED. */
+  share(wish: ShareOptions): Promise<OpenFolder> {
+    return this.#opening.run(async () => {
+      await this.#requireNew(wish, { isPrivate: false })
+      return await this.plain.share(wish)
+    })
+  }
+
+  /** `open` does the rest, once the folder has its ID and its first key. Throws FOLDER_EXISTS and ROLE_REFUSED. */
+  createPrivate<T>(wish: Wish & Abortable, open: (folder: PrivateFolder) => Promise<T>): Promise<T> {
+    return this.#opening.run(async () => {
+      requireName(wish.name)
+      await this.#requireNew(wish, { isPrivate: true })
+      const id = await this.private.deps.keys.create(wish.name.normalize('NFC'))
+      return await open((await this.private.current()).find((folder) => folder.id === id)!)
+    })
+  }
+
+  join(wish: Wish & Abortable): Promise<OpenFolder> {
+    return this.#opening.run(async () => {
+      const { folders, name } = await this.#route(wish.name, wish)
+      // It may be the name of a private folder whose keys are still on their way.
+      if (folders === this.plain && this.private.awaitsKeys && !(await this.isPlain(name, wish)))
+        throw unknownFolder(name)
+      const taken = this.get(name)?.options
+      if (taken && (taken.path !== undefined || !folders.get(name)) && (await this.#namesakes(name, wish)).length > 1)
+        throw takenByNamesake(name, taken)
+      await this.requireUnambiguous(wish.name, wish)
+      for (const open of this.all()) if (open !== folders.get(name)) requireApart({ ...wish, name }, open.options)
+      return await folders.join({ ...wish, name })
+    })
+  }
+
+  /** For operations that must not assume that the folder which is open here is meant. Throws FOLDER_EXISTS. */
+  async requireUnambiguous(name: string, options: Abortable): Promise<void> {
+    const namesakes = await this.#namesakes(name.normalize('NFC'), options)
+    if (namesakes.length > 1) throw ambiguousName(name, namesakes)
+  }
+
+  /** The name of the plain folder with this name or ID; undefined if the members know none. */
+  async plainName(typed: string, options: Abortable): Promise<string | undefined> {
+    return (await this.#plainDefinition(typed, options))?.name
+  }
+
+  /** Undefined for a plain folder, and for an unknown one. */
+  async privateOf(name: string, options: Abortable = {}): Promise<PrivateFolder | undefined> {
+    return (await this.#route(name, options)).private
+  }
+
+  /** The private folder that has this block, or lists it. */
+  privateWith(cid: CID): PrivateFolder | undefined {
+    return this.private
+      .all()
+      .find(({ store, sealing }) => store.readable.has(cid) || sealing.index.known(cid).length > 0)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.conversions[Symbol.asyncDispose]()
+    await this.private[Symbol.asyncDispose]()
+    await this.plain[Symbol.asyncDispose]()
+  }
+
+  async #on<K extends 'read' | 'requireNotClosed' | 'configure' | 'relocate' | 'picture' | 'top' | 'close'>(
+    typed: string,
+    options: Abortable,
+    method: K,
+    rest: unknown[],
+  ): Promise<Awaited<ReturnType<Folders[K]>>> {
+    const { folders, name } = await this.#route(typed, options)
+    return await Reflect.apply(folders[method], folders, [name, ...rest])
+  }
+
+  async #sets(): Promise<Folders[]> {
+    const readable = (await this.private.current()).filter(
+      ({ access, id }) => access !== 'none' && !this.conversions.isHidden(id),
+    )
+    return [this.plain, ...readable.map(({ folders }) => folders)]
+  }
+
+  #withId(id: string): Folders {
+    return this.private.all().find((folder) => folder.id === id)?.folders ?? this.plain
+  }
+
+  /** It lists them all: asking for the name would tell it to the members. */
+  async #plainDefinition(typed: string, options: Abortable): Promise<Definition | undefined> {
+    const [name, id] = [typed.normalize('NFC'), plainIdIn(typed)]
+    let named: Definition | undefined
+    for await (const folder of this.#records.list(options)) {
+      if (id === undefined ? folder.name === name : folder.ids.includes(id)) return folder
+      if (folder.name === name) named = folder
+    }
+    return named
+  }
+
+  /** Empty unless a private folder has this name, because plain names are unique. */
+  async #namesakes(name: string, options: Abortable): Promise<Namesake[]> {
+    const found: Namesake[] = []
+    for (const one of await this.private.current())
+      if (one.name === name && one.access !== 'none' && !this.conversions.isHidden(one.id))
+        if (one.folders.get(name) || (await isDefined(one, options)))
+          found.push({ id: one.id, path: one.folders.get(name)?.options.path })
+    const plain = found.length > 0 && (await this.#plainDefinition(name, options))
+    return plain ? [...found, { id: plain.ids[0]!, path: this.plain.get(name)?.options.path }] : found
+  }
+
+  /** Opening a plain folder by its ID must not redirect what is written to a private one by name. Throws FOLDER_EXISTS. */
+  #requireNameStays({ folders, name }: Route): void {
+    const open = folders === this.plain && !folders.get(name) && this.get(name)
+    if (open && open.options.path === undefined) throw takenByNamesake(name, open.options)
+  }
+
+  /** Keys and links store the name of a plain folder, so that comes first, unless only a private one has a directory. */
+  #openRoute(name: string): Route | undefined {
+    const id = plainIdIn(name)
+    const plain = id === undefined ? undefined : this.plain.all().find(({ ids }) => ids.includes(id))
+    if (plain) return { folders: this.plain, name: plain.options.name }
+    const named = this.private.all().filter((one) => one.folders.get(one.id === name ? one.name : name))
+    const routes: Route[] = named.map((one) => ({ folders: one.folders, name: one.name, private: one }))
+    if (this.plain.get(name)) routes.unshift({ folders: this.plain, name })
+    return routes.find((one) => one.folders.get(one.name)?.options.path !== undefined) ?? routes[0]
+  }
+
+  /** Throws FOLDER_EXISTS for an ambiguous name, and ROLE_REFUSED for a folder that this machine may not read any more. */
+  async #route(name: string, options: Abortable): Promise<Route> {
+    const all = await this.private.current()
+    const plain = { folders: this.plain, name }
+    const byId = plainIdIn(name) && (this.#openRoute(name)?.name ?? (await this.plainName(name, options)))
+    if (byId && byId !== name) return { ...plain, name: byId }
+    const named = all.filter((one) => one.id === name || one.name === name.normalize('NFC'))
+    const open = named.length > 0 ? this.#openRoute(name) : plain
+    if (open) return open
+    const defined: PrivateFolder[] = []
+    for (const one of named) if (one.access !== 'none' && (await isDefined(one, options))) defined.push(one)
+    const plainIds = (await this.#plainDefinition(name, options))?.ids.slice(0, 1) ?? []
+    const [hasPlain, namesakes] = [plainIds.length > 0, [...defined, ...plainIds.map((id) => ({ id }))]]
+    if (namesakes.length > 1) throw ambiguousName(name, namesakes)
+    if (defined[0]) return { folders: defined[0].folders, name: defined[0].name, private: defined[0] }
+    if (!hasPlain && named.some(({ access }) => access === 'none')) throw noAccess(name)
+    return hasPlain ? plain : { folders: named[0]!.folders, name: named[0]!.name }
+  }
+
+  async #writable(name: string, options: Abortable): Promise<Route> {
+    const route = await this.#route(name, options)
+    const access = route.private?.access ?? 'write'
+    if (access === 'write') return route
+    throw access === 'none'
+      ? noAccess(name)
+      : new CoreError('ROLE_REFUSED', `this machine can only read the folder '${name}'`)
+  }
+
+  async #requireNew(wish: Wish & Abortable, { isPrivate }: { isPrivate: boolean }): Promise<void> {
+    const name = wish.name.normalize('NFC')
+    let exists = isPrivate && (await this.isPlain(name, wish))
+    for (const one of await this.private.current())
+      exists ||= one.name === name && one.access !== 'none' && (await isDefined(one, wish))
+    if (exists)
+      throw new FoldersError('FOLDER_EXISTS', `the folder '${name}' exists already; --name takes another name`)
+    // The plain folders check themselves, and know better advice.
+    for (const open of this.all()) if (isPrivate || !this.plain.all().includes(open)) requireApart(wish, open.options)
+  }
+}
+
+async function isDefined(
+  { records, name }: { records: FolderRecords; name: string },
+  options: Abortable,
+): Promise<boolean> {
+  return (await records.get(name, options))?.isEnded === false
+}
+
+function beingConverted(name: string): FoldersError {
+  return new FoldersError('FOLDER_PAUSED', `the folder '${name}' is being made private; try again`, { retryable: true })
+}
+
+function noAccess(name: string): CoreError {
+  return new CoreError('ROLE_REFUSED', `this machine no longer has access to the private folder '${name}'`)
+}

@@ -1,0 +1,164 @@
+// What this machine has in its store of folders that are not open here any more: all their versions. It stays for some days, since people
+// notice a mistake within a week, and then goes if the folder has ended or others have the same. What members kept for a folder that
+// has ended goes to the trash.
+
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { lazy } from '../../base/lazy.ts'
+import type { Turns } from '../../base/turns.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import { limits } from '../../core/limits.ts'
+import type { Table, TableOperation } from '../../core/ports.ts'
+import { equalRights, may } from '../../core/rights.ts'
+import type { Reason } from '../../core/roots.ts'
+import { count, flag, message, row, type TypeOf, text } from '../../core/shapes.ts'
+import { times } from '../../core/times.ts'
+import { isSubject, proversOf } from '../../content/pins/safety/verdict.ts'
+import { closedIndex } from '../disk/index/closed-index.ts'
+import { restorableMs } from './trash.ts'
+import { invalid } from '../errors.ts'
+import type { FoldersDeps } from './folders-deps.ts'
+import { includes } from '../map/join.ts'
+import type { Ended } from './records.ts'
+import { releaseIntentKeys } from '../versions/release-intent.ts'
+import { compactionKey } from '../replication/hooks.ts'
+import { retentionKey } from '../versions/retention.ts'
+import { LocalRoots } from '../snapshots/local.ts'
+import { snapshotsKey } from '../snapshots/removals.ts'
+import { readState } from '../state/state.ts'
+import { dropState, keptState } from '../state/roots.ts'
+import { expiryKeys } from '../versions/expiry.ts'
+
+const left = row('left folder', {
+  id: text('id', limits.folderWriterCharactersMax),
+  name: text('name', Number.POSITIVE_INFINITY),
+  atMs: count('time'),
+  /** It was ended, and not only closed. Records do not tell: in another cluster a folder of this name is another one. */
+  hasEnded: flag,
+})
+type Left = TypeOf<typeof left>
+const rows = message(left, { refuse: invalid })
+const prefix = 'left/'
+
+/** Written when a folder is closed. */
+export function nowLeft(clock: Clock, { id, name }: Pick<Left, 'id' | 'name'>, hasEnded: boolean): TableOperation {
+  return { put: prefix + id, value: rows.encode({ id, name, hasEnded, atMs: Math.max(0, Math.round(clock.nowMs())) }) }
+}
+
+/** Written when it is opened again. */
+export const notLeft = (id: string): TableOperation => ({ delete: prefix + id })
+
+export function leftFolders(table: Table): Left[] {
+  return Array.from(table.range({ from: prefix, to: 'left0' }), ([, value]) => rows.decode(value))
+}
+
+/** Drops all that this machine keeps of a folder that is not open. */
+export async function forgetFolder(
+  { table, store, pins }: Pick<FoldersDeps, 'table' | 'store' | 'pins'>,
+  id: string,
+  reason: Reason,
+): Promise<void> {
+  await pins.pool.forget(id, reason)
+  await dropState(store.pins, id, reason)
+  await new LocalRoots(store, id).drop(reason)
+  if (reason.kind === 'ended') await closedIndex(table, id).clear()
+  const keys = [compactionKey(id), snapshotsKey(id), retentionKey(id), ...releaseIntentKeys(id), ...expiryKeys(id)]
+  await table.write([notLeft(id), ...keys.map((key) => ({ delete: key }))])
+}
+
+export class LeftFolders extends WakeableWorker {
+  readonly name = 'closed folders'
+  readonly #deps: FoldersDeps
+  /** Those in which folders are opened. */
+  readonly #turns: Turns
+
+  constructor(deps: FoldersDeps, turns: Turns) {
+    super()
+    this.#deps = deps
+    this.#turns = turns
+  }
+
+  /** Something has been closed. */
+  look(): void {
+    this.wake()
+  }
+
+  status(): string {
+    return `${leftFolders(this.#deps.table).length} folders were closed here lately`
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { table, records, log } = this.#deps
+    const allEnded = lazy(() => records.ended({ signal }))
+    let isDone = true
+    for (const one of leftFolders(table)) {
+      await this.#letGo(one, allEnded, { signal }).catch((error: unknown) => {
+        signal.throwIfAborted()
+        isDone = false
+        log.debug(`what is kept of the closed folder ${one.name} stays for now: ${sentenceOf(error)}`)
+      })
+    }
+    return { next: 'later', delayMs: isDone ? times.folderLeftEveryMs : times.folderHeadsEveryMs }
+  }
+
+  async #letGo(
+    { id, name, atMs, hasEnded: hadEnded }: Left,
+    allEnded: () => Promise<Ended[]>,
+    options: Abortable,
+  ): Promise<void> {
+    const { records, pins, table } = this.#deps
+    // It may have been brought back since, and ended once more.
+    const hasEnded = hadEnded && (await records.lacksId(name, id, options))
+    if (hasEnded === undefined) return
+    const ended = hasEnded ? (await allEnded()).find(({ ids }) => ids.includes(id)) : undefined
+    if (ended?.sparedMs && ended.atMs > pins.passed.expiredBeforeMs(ended.sparedMs)) return
+    if (hasEnded) {
+      const pinned = await records.pinned(id, options)
+      for (const cid of pinned) await pins.unpin(CID.parse(cid), { ...options, isAutomatic: true })
+      if (pinned.length > 0) await records.setPinned(id, [], options)
+      await pins.pool.remove(id, options)
+    } else await this.#turns.run(async () => table.get(prefix + id) && (await pins.pool.resign(id, options)))
+    const expiredMs = pins.passed.expiredBeforeMs(times.trashMs)
+    if (atMs > expiredMs) return
+    if (ended && ended.atMs > pins.passed.expiredBeforeMs(restorableMs(ended))) return
+    const { rights = equalRights, membership } = this.#deps
+    if (ended && may(rights, membership.self, 'removeFolder')) await records.forgetEnded(ended, options)
+    const reason: Reason | undefined = hasEnded ? { kind: 'ended' } : await this.#proofElsewhere(id, name, options)
+    if (!reason) return
+    await this.#turns.run(async () => {
+      // Opened again meanwhile.
+      if (table.get(prefix + id) === undefined) return
+      await forgetFolder(this.#deps, id, reason)
+    })
+  }
+
+  /** Undefined unless all that this machine knows of the folder is in groups with their copies, or at another that has it open and proves it. */
+  async #proofElsewhere(id: string, name: string, options: Abortable): Promise<Reason | undefined> {
+    const { store, records, fetcher, membership, pins } = this.#deps
+    const kept = keptState(store.pins, id)
+    if (!kept) return { kind: 'leftover' }
+    using set = pins.pool.open(id)
+    await set.refresh(options)
+    const isGrouped = await set.makesRedundant(options)
+    const states = await set.states(options)
+    const grouped: Reason = { kind: 'grouped', provers: proversOf(states) }
+    if (isGrouped && set.covered?.equals(kept)) return grouped
+    const own = await readState(store, kept, options)
+    const { ids = [id] } = (await records.get(name, options)) ?? {}
+    const heads = (await Promise.all(ids.map((id) => records.heads(id, options)))).flat()
+    for (const { peer, root, isWhole } of heads) {
+      const member = membership.member(peer)
+      const isInGroups = isGrouped && isSubject(states, root)
+      if (peer === membership.self || !member || !(isWhole || isInGroups) || pins.awayMs(peer) > 0) continue
+      await using session = fetcher.session(root, undefined, { ...options, hints: [member] })
+      const its = await readState(session, root, options).catch(() => undefined)
+      // A head says what its machine had when it was written.
+      if (!its || !includes(its, own)) continue
+      if (isInGroups) return grouped
+      if (await pins.pool.groups.proves(peer, root, options)) return { kind: 'proven', root, provers: [peer] }
+    }
+    return undefined
+  }
+}

@@ -1,0 +1,286 @@
+// Keeps the folders that are open here in agreement with the members' definitions: it follows a rename or a merge, and closes a
+// folder that has ended. Unrelated folders that meet under one name, after a join or a partition, get distinct names here.
+
+import type { Abortable } from '../../base/abort.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { Turns } from '../../base/turns.ts'
+import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
+import { limits } from '../../core/limits.ts'
+import { times } from '../../core/times.ts'
+import type { Defined, Definition, Origin } from './definitions.ts'
+import { FoldersError, unknownFolder } from '../errors.ts'
+import type { FoldersDeps } from './folders-deps.ts'
+import type { FolderGuard } from './guard.ts'
+import { writerPrefix } from '../map/entries.ts'
+import type { OpenFolder } from '../open/open-folder.ts'
+import { whereIs } from './open-options.ts'
+import { isWithdrawn, relisted, type Withdrawn, withdrawnFolders } from './withdrawn.ts'
+
+interface Folders {
+  all(): OpenFolder[]
+  get(name: string): OpenFolder | undefined
+  close(name: string, options?: { hasEnded: boolean }): Promise<void>
+  rename(folder: OpenFolder, name: string): Promise<void>
+  readonly guard: FolderGuard
+}
+
+/** For a folder whose period was lost with its record. The default could end versions that it was meant to keep. */
+const unknownKeepMs = 100 * 365 * 86_400_000
+
+export class FolderNames implements Worker {
+  readonly name = 'names of folders'
+  /** By former name, the folders that got another one since this peer went online. */
+  readonly renamed = new Map<string, string>()
+  /** Hears of records that tell of a conversion. */
+  onConverted: (found: Definition) => void = () => {}
+  readonly #deps: FoldersDeps
+  readonly #folders: Folders
+  readonly #turns = new Turns()
+  /** The members at the last step, and the folders whose records were found since one was lost; undefined before that. */
+  #members: ReadonlySet<string> = new Set()
+  #found: Set<string> | undefined
+
+  constructor(deps: FoldersDeps, folders: Folders) {
+    this.#deps = deps
+    this.#folders = folders
+  }
+
+  status(): string {
+    return `${this.#folders.all().length} folders are open here`
+  }
+
+  /** For the definition of a folder that this machine shares now. */
+  origin(hasEntries: boolean): Origin {
+    const { clock, machine } = this.#deps
+    return { atMs: Math.max(0, Math.round(clock.nowMs())), machine: writerPrefix(machine()), hasEntries }
+  }
+
+  /** Rereads the definitions, because a notification may have been missed. */
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { records, table } = this.#deps
+    const { guard } = this.#folders
+    const isListed = await this.relist({ signal })
+    await this.#restoreLost({ signal })
+    const all = this.#folders.all()
+    for (const folder of all) {
+      const { name } = folder.options
+      const known = await records.find(name, { signal })
+      // What was known before it was shared anew would close it.
+      if (this.#folders.get(name) !== folder || known === 'unreached' || isWithdrawn(table, name)) continue
+      if (known) this.heard(known)
+      else if ((await this.#turns.run(() => this.#followRename(folder, { signal }))) === true) continue
+      // In another cluster, no other machine has a head of it.
+      else if (guard.isRestricted && (folder.isKnown || folder.others.length > 0))
+        await guard.confirmEnd(folder.options, undefined, { signal })
+      else if (!folder.isKnown) folder.isKnown = false
+    }
+    if (!isListed) return { next: 'later', delayMs: times.folderBusyMs }
+    const areKnown = all.every(({ isKnown }) => isKnown)
+    return areKnown ? whileActive(times.folderHeadsEveryMs) : { next: 'later', delayMs: times.folderAgainMs }
+  }
+
+  /** A folder's record may be lost with its owners while its groups survive. Without it nobody could open or remove them. */
+  async #restoreLost(options: Abortable): Promise<void> {
+    const { records, membership, pins } = this.#deps
+    const members = new Set<string>(membership.view().members.map(({ peer }) => peer))
+    if (!this.#members.isSubsetOf(members)) this.#found = new Set()
+    this.#members = members
+    for (const { id, name, by } of pins.pool.coordinatedFolders()) {
+      if (this.#found ? this.#found.has(id) : members.has(by)) continue
+      const found = (await records.find(name, options)) ?? (await records.renamed(id, options))
+      if (found === 'unreached') continue
+      if (!found && !(await records.ended(options)).some(({ ids }) => ids.includes(id)))
+        await this.restore({ id, name }, options)
+      this.#found = (this.#found ?? new Set()).add(id)
+    }
+  }
+
+  /** Writes the record of a folder that has groups, unless it has one. It gets another name if its own is taken. */
+  async restore({ id, name }: { id: string; name: string }, options: Abortable): Promise<void> {
+    const { records, log } = this.#deps
+    const all = await Array.fromAsync(records.list(options))
+    if (all.some(({ ids }) => ids.includes(id))) return
+    const origin = { ...this.origin(true), machine: 'restored' }
+    const to = all.some((other) => other.name === name)
+      ? await this.#freeName(name, { id, keepMs: 0, origin }, options)
+      : name
+    log.warn(`the record of the folder '${to}' was lost; it is written again`)
+    await records.set(to, { id, keepMs: unknownKeepMs }, (await records.get(to, options))?.version, options)
+  }
+
+  /** What the members know of a folder now. */
+  heard(found: Definition): void {
+    const { name, ids, rivals } = found
+    const folder = isWithdrawn(this.#deps.table, name) ? undefined : this.#folders.get(name)
+    if (found.converted.length > 0) this.onConverted(found)
+    if (folder && found.converted.some((one) => one.ids.includes(folder.options.id))) {
+      // It stays open until the private folder takes over, and sends nothing unencrypted any more.
+      folder.isKnown = false
+      return
+    }
+    const isListed = folder !== undefined && ids.includes(folder.options.id)
+    if (isListed) {
+      folder.isKnown = true
+      folder.follow(ids)
+    }
+    const mustSeparate = rivals.some(({ author }) => folder !== undefined || author === this.#deps.membership.self)
+    if (!mustSeparate && (!folder || isListed)) return
+    this.#turns
+      .run(async () => {
+        if (mustSeparate) await this.#separate(name)
+        if (folder && !isListed) await this.#followOrClose(folder, found)
+      })
+      .catch((error: unknown) => this.#deps.log.warn(`the folder '${name}' is not updated: ${sentenceOf(error)}`))
+  }
+
+  /** Publishes the definitions that were withdrawn for a join, each under a free name. False if some have to wait. */
+  async relist(options: Abortable): Promise<boolean> {
+    const { table, isJoining } = this.#deps
+    if (withdrawnFolders(table).length === 0) return true
+    if (isJoining?.()) return false
+    return await this.#turns.run(async () => {
+      for (const one of withdrawnFolders(table)) if (!(await this.#relist(one, options))) return false
+      return true
+    })
+  }
+
+  /** True if the folder was waiting to be published, which now never happens. Its name may mean another folder to the members. */
+  async drop(name: string): Promise<boolean> {
+    const { table } = this.#deps
+    const isWaiting = (): boolean => isWithdrawn(table, name.normalize('NFC'))
+    if (!isWaiting()) return false
+    return await this.#turns.run(async () => {
+      if (!isWaiting())
+        throw new FoldersError('FOLDER_PAUSED', "the folder may have a new name; see 'potluck folder ls'")
+      await table.write([relisted(name.normalize('NFC'))])
+      return true
+    })
+  }
+
+  async #relist({ name, ids, keepMs }: Withdrawn, options: Abortable): Promise<boolean> {
+    const { records, table } = this.#deps
+    const found = await records.find(name, options)
+    if (found === 'unreached') return false
+    // This machine may be returning to a cluster that knows the folder, or has removed it.
+    const isOwn = ({ ids: others }: { ids: readonly string[] }): boolean => ids.some((id) => others.includes(id))
+    const all = [...(found ? [found] : []), ...(await Array.fromAsync(records.list(options)))]
+    let to = all.find(isOwn)?.name ?? (found?.isEnded && (await records.ended(options)).some(isOwn) ? name : undefined)
+    if (to === undefined) {
+      const origin = this.origin(false)
+      const isFree = !all.some((other) => other.name === name && !other.isEnded)
+      to = isFree ? name : await this.#freeName(name, { id: ids[0]!, keepMs, origin }, options)
+      for (const id of to === name ? [] : ids) await records.setRenamed(id, { name: to, isMerged: false }, options)
+      for (const id of ids)
+        await records.set(to, { id, keepMs, ...(ids.length === 1 && { origin }) }, undefined, options)
+    }
+    const folder = this.#folders.get(name)
+    if (to !== name) await this.#beforeRename(name, to)
+    if (to !== name && folder && ids.includes(folder.options.id)) await this.#folders.rename(folder, to)
+    await table.write([relisted(name)])
+    const listed = this.#folders.get(to) && (await records.get(to, options))
+    if (listed) this.heard(listed)
+    return true
+  }
+
+  /** Any machine may do this, also several at once: they choose the same names. */
+  async #separate(name: string): Promise<void> {
+    const { records, membership } = this.#deps
+    const found = await records.get(name)
+    if (!found?.rivals[0]) return
+    for (const { author, ...rival } of found.rivals) {
+      const before = await records.renamed(rival.id)
+      const to =
+        typeof before === 'object' && before.name !== name ? before.name : await this.#freeName(name, rival, {})
+      await records.set(to, rival, undefined)
+      await records.setRenamed(rival.id, { name: to, isMerged: false })
+      if (author === membership.self) await this.#beforeRename(name, to)
+    }
+    await records.set(name, { id: found.ids[0]!, keepMs: found.keepMs, origin: found.origin }, found.version)
+  }
+
+  async #freeName(name: string, { id, origin }: Defined, options: Abortable): Promise<string> {
+    for (let number = 1; ; number++) {
+      const candidate = distinctName(name, origin?.machine ?? '', number)
+      const taken = await this.#deps.records.get(candidate, options)
+      const isOwn = taken?.ids.includes(id)
+      const isUsedHere = isWithdrawn(this.#deps.table, candidate) || this.#folders.get(candidate) !== undefined
+      if (isOwn || (!taken?.ids[0] && !isUsedHere)) return candidate
+    }
+  }
+
+  async #followOrClose(folder: OpenFolder, found: Definition): Promise<void> {
+    const { guard } = this.#folders
+    const { name, id } = folder.options
+    const isOpen = (): boolean => this.#folders.get(name)?.options.id === id
+    if (!isOpen()) return
+    const followed = await this.#followRename(this.#folders.get(name)!, {})
+    if (followed === true || (followed === 'unreached' && !found.isEnded)) return
+    if (found.rivals.some((rival) => rival.id === id)) return
+    if (guard.isRestricted && !(await guard.confirmEnd(folder.options, found))) return
+    if (!isOpen()) return
+    this.#deps.log.info(`the folder '${name}'${whereIs(folder.options)} has been ended; its files stay`)
+    await this.#folders.close(name, { hasEnded: found.isEnded && folder.isKnown === true })
+  }
+
+  /** Makes one folder of two on all machines. It can be repeated after an interruption. Throws FOLDER_UNKNOWN and FOLDER_PAUSED. */
+  merge(name: string, into: string, options: Abortable): Promise<void> {
+    const { records } = this.#deps
+    return this.#turns.run(async () => {
+      const [source, target] = [await records.get(name, options), await records.get(into, options)]
+      if (!source?.ids[0] || !target?.ids[0]) throw unknownFolder(source?.ids[0] ? into : name)
+      if (source.rivals[0] || target.rivals[0])
+        throw new FoldersError('FOLDER_PAUSED', 'a folder of this name is being renamed; try again', {
+          retryable: true,
+        })
+      for (const id of source.ids) {
+        await records.set(into, { id, keepMs: source.keepMs }, undefined, options)
+        await records.setRenamed(id, { name: into, isMerged: true }, options)
+      }
+      await records.end(name, options)
+      const folder = this.#folders.get(name)
+      if (folder) await this.#followRename(folder, options)
+    })
+  }
+
+  async #followRename(folder: OpenFolder, options: Abortable): Promise<boolean | 'unreached'> {
+    const { records } = this.#deps
+    const { name, id, path } = folder.options
+    const renamed = await records.renamed(id, options)
+    if (renamed === 'unreached') return renamed
+    if (!renamed || renamed.name === name) return false
+    const found = await records.find(renamed.name, options)
+    if (found === 'unreached') return found
+    if (!found?.ids.includes(id)) return false
+    if (!renamed.isMerged) await this.#beforeRename(name, found.name)
+    const other = this.#folders.get(found.name)
+    if (other && !found.ids.includes(other.options.id)) return 'unreached'
+    // After a merge this machine has the folder twice. The other directory keeps its files.
+    const [kept, closed] = other?.options.path === undefined && path !== undefined ? [folder, other] : [other, folder]
+    if (kept && closed) {
+      await closed.disk.scan(options).catch(() => {})
+      if (closed.state.cid) await kept.state.join(closed.state.cid, options)
+      await this.#folders.close(closed.options.name)
+    }
+    if (!other || kept === folder) await this.#folders.rename(folder, found.name)
+    this.heard(found)
+    return true
+  }
+
+  async #beforeRename(from: string, to: string): Promise<void> {
+    await this.#deps.beforeRename?.(from, to)
+    if (this.renamed.get(from) === to) return
+    this.renamed.set(from, to)
+    this.#deps.log.warn(`the cluster has another folder '${from}', so this one is called '${to}' from now on`)
+  }
+}
+
+/** `photos-ben`, then `photos-ben-2`. The ending is valid in the name of an S3 bucket. Pure. */
+export function distinctName(name: string, machine: string, number: number): string {
+  const letters = writerPrefix(machine)
+    .toLowerCase()
+    .match(/[a-z\d]+/g) ?? ['machine']
+  const ending = `-${letters.join('-')}${number > 1 ? `-${number}` : ''}`
+  const stem = [...name]
+  while (Buffer.byteLength(stem.join('') + ending) > limits.nameKeyBytesMax) stem.pop()
+  return stem.join('') + ending
+}

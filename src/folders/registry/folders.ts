@@ -1,0 +1,425 @@
+// All folders of this machine: sharing one, opening one that others share, and closing it. What is open is kept in a table and opened
+// again with the peer.
+
+import type { CID } from 'multiformats/cid'
+import { type Abortable, withDeadline } from '../../base/abort.ts'
+import { Scope } from '../../base/scope.ts'
+import { Turns, TurnsByKey } from '../../base/turns.ts'
+import { runWorkers, WorkerLoop } from '../../base/worker.ts'
+import type { TableOperation } from '../../core/ports.ts'
+import { type Definition, replacedBySharing } from './definitions.ts'
+import { type Relocation, setRelocation } from '../disk/index/closed-index.ts'
+import { EndedFolders, type EndOptions } from './trash.ts'
+import { FoldersError, unknownFolder } from '../errors.ts'
+import { FolderNames } from './folder-names.ts'
+import type { FoldersDeps, ShareOptions } from './folders-deps.ts'
+import { FolderGuard } from './guard.ts'
+import { FolderHistory } from '../versions/history.ts'
+import { LeftFolders, notLeft, nowLeft } from './closed-folders.ts'
+import { folderLimits } from '../limits.ts'
+import { includes } from '../map/join.ts'
+import type { State } from '../map/types.ts'
+import { MapRepair } from '../state/map-repair.ts'
+import { OpenFolder } from '../open/open-folder.ts'
+import {
+  type LocalOptions,
+  nameTaken,
+  type OpenFolderOptions,
+  requireApart,
+  requireUpgraded,
+  sameLocalOptions,
+  type Wish,
+} from './open-options.ts'
+import { deleteOpenRow, newWriter, openRows, putOpenRow } from './open-rows.ts'
+import { publishedStates, storeEmptyDirectory } from './published.ts'
+import type { RetentionSetting } from './records.ts'
+import { type RetentionChange, retentionKey } from '../versions/retention.ts'
+import { SpaceWatch } from '../space/watch.ts'
+import { isStateLost, withoutState } from '../state/start-over.ts'
+import { dropState, keptState } from '../state/roots.ts'
+import { UnopenedFolders } from './unopened.ts'
+import { type FolderHandle, FolderViews, type ViewOptions } from './views.ts'
+
+export class Folders implements AsyncDisposable {
+  readonly ended: EndedFolders
+  readonly guard: FolderGuard
+  readonly history: FolderHistory
+  readonly names: FolderNames
+  readonly unopened: UnopenedFolders
+  readonly #deps: FoldersDeps
+  readonly #open = new Map<string, OpenFolder>()
+  readonly #scope = new Scope()
+  readonly #names: WorkerLoop
+  readonly #left: LeftFolders
+  readonly #views: FolderViews
+  /** By folder name: writes through the API, and reopening with other options. Taken before `#turns`. */
+  readonly #writes = new TurnsByKey<string>()
+  /** Opening and closing: two at once would look after the same files of the disk. */
+  readonly #turns = new Turns()
+  #isClosed = false
+
+  private constructor(deps: FoldersDeps) {
+    this.#deps = deps
+    const { records } = deps
+    this.names = new FolderNames(deps, this)
+    this.#names = new WorkerLoop({ ...deps, worker: this.names })
+    this.#views = this.#scope.use(new FolderViews(deps))
+    this.guard = new FolderGuard(deps)
+    this.history = new FolderHistory(deps, this)
+    this.ended = new EndedFolders(deps, this.guard)
+    this.#left = new LeftFolders(deps, this.#turns)
+    this.unopened = new UnopenedFolders(deps, { open: this.#open, turns: this.#turns, names: this.#names })
+    runWorkers(this.#scope, deps, [this.#left])
+    this.#scope.defer(() =>
+      this.#turns.run(async () => {
+        this.#isClosed = true
+        await Promise.all(this.all().map((folder) => folder[Symbol.asyncDispose]()))
+      }),
+    )
+    const space = deps.headroom ? [new SpaceWatch(this, { ...deps, headroom: deps.headroom })] : []
+    runWorkers(this.#scope, deps, [this.#scope.use(new MapRepair(deps, this)), ...space])
+    this.#scope.defer(() => this.#names.stop())
+    this.#scope.defer(records.onFolder((folder) => this.names.heard(folder)))
+  }
+
+  /** Opens what was open here before. One that cannot be opened now is reported, and tried again. */
+  static async open(deps: FoldersDeps): Promise<Folders> {
+    const folders = new Folders(deps)
+    await folders.#views.recover()
+    await folders.unopened.openAll()
+    folders.#names.start()
+    if (folders.unopened.all().length > 0) runWorkers(folders.#scope, deps, [folders.unopened])
+    return folders
+  }
+
+  all(): OpenFolder[] {
+    return [...this.#open.values()]
+  }
+
+  get(name: string): OpenFolder | undefined {
+    return this.#open.get(name.normalize('NFC'))
+  }
+
+  /** Throws FOLDER_UNKNOWN. */
+  need(name: string): OpenFolder {
+    const folder = this.get(name)
+    if (folder) return folder
+    this.unopened.refuse(name)
+    const why = `no folder '${name}' is open here; 'potluck folder ls' shows all, and 'potluck folder open' opens one`
+    throw new FoldersError('FOLDER_UNKNOWN', why)
+  }
+
+  /** Any folder of the cluster in the newest state that can be reached. Throws FOLDER_UNKNOWN, FOLDER_PAUSED and UPGRADE_NEEDED. */
+  async read(name: string, signal: AbortSignal, { isKnown }: ViewOptions = {}): Promise<FolderHandle> {
+    const open = this.get(name)
+    const handle = open ? { folder: open, [Symbol.dispose]: () => {} } : await this.#view(name, signal)
+    try {
+      if (!(await isKnown?.(handle.folder))) await handle.folder.catchUp(signal)
+      return handle
+    } catch (error) {
+      handle[Symbol.dispose]()
+      throw error
+    }
+  }
+
+  async #view(name: string, signal: AbortSignal): Promise<FolderHandle> {
+    const known = await this.#definition(name, { signal })
+    await requireUpgraded(this.#deps.pins, { path: undefined }, { signal })
+    return await this.#views.acquire(known)
+  }
+
+  /** Throws FOLDER_UNKNOWN for a folder that was closed on this machine, for as long as its last state is kept. */
+  async requireNotClosed(name: string, options: Abortable): Promise<void> {
+    if (this.get(name)) return
+    const { ids } = await this.#definition(name, options)
+    // During a rename or a merge, it is still open under its former name.
+    if (this.all().some(({ options }) => ids.includes(options.id))) return
+    if (ids.some((id) => keptState(this.#deps.store.pins, id))) this.need(name)
+  }
+
+  /** Opens a folder without a directory, unless it is open. Throws FOLDER_UNKNOWN and UPGRADE_NEEDED. */
+  async attach(name: string, signal: AbortSignal): Promise<OpenFolder> {
+    const wish: Wish = { name, path: undefined, mode: 'both' }
+    return this.get(name) ?? (await this.#turns.run(async () => this.get(name) ?? (await this.#join(wish, { signal }))))
+  }
+
+  /** Runs one change at a time on the newest state, and publishes the result. Throws what `read` throws. */
+  async write<T>(name: string, signal: AbortSignal, change: (folder: OpenFolder) => Promise<T>): Promise<T> {
+    const { folder, result } = await this.#writes.run(name.normalize('NFC'), async () => {
+      const folder = await this.attach(name, signal)
+      folder.requireRunning()
+      await folder.catchUp(signal)
+      return { folder, result: await change(folder) }
+    })
+    await folder.publish()
+    return result
+  }
+
+  /** Stores other options for a folder that is open here, and applies them. Throws FOLDER_UNKNOWN and UPGRADE_NEEDED. */
+  async configure(name: string, changes: LocalOptions, options: Abortable = {}): Promise<OpenFolder> {
+    await requireUpgraded(this.#deps.pins, { path: '', ...changes }, options)
+    return await this.#exclusively(name, async () => {
+      const folder = this.need(name)
+      const next = { ...folder.options, ...changes }
+      return sameLocalOptions(folder.options, next) ? folder : await this.#reopen(folder, next)
+    })
+  }
+
+  /** Gives a folder another directory. `whileClosed` runs before anything is recorded; if it throws, nothing changes. */
+  relocate(name: string, move: Omit<Relocation, 'step'>, whileClosed?: () => Promise<void>): Promise<OpenFolder> {
+    return this.#exclusively(name, async () => {
+      const folder = this.need(name)
+      if (folder.options.path !== move.from) throw unknownFolder(name)
+      this.#requireFree({ ...folder.options, path: move.to }, folder)
+      return await this.#reopen(folder, { ...folder.options, path: move.to }, async () => {
+        await whileClosed?.()
+        await folder.state.leaveDisk()
+        return [setRelocation(folder.options.writer, { ...move, step: 'save' })]
+      })
+    })
+  }
+
+  /** The UnixFS directory of a folder as it is now, open here or not; undefined if there is none. Throws FOLDER_PAUSED. */
+  async picture(name: string, options: Abortable = {}): Promise<CID | undefined> {
+    const open = this.get(name)
+    if (open && open.options.path === undefined && !open.state.cid) {
+      await open.catchUp(options.signal ?? new AbortController().signal)
+      // It was created, and nothing has been written yet.
+      if (!open.state.cid) return await storeEmptyDirectory(this.#deps.store, options)
+    }
+    return (await this.top(name, options))?.picture
+  }
+
+  /** The same with its map. */
+  async top(name: string, { signal = new AbortController().signal }: Abortable = {}): Promise<State['top']> {
+    const { clock, records } = this.#deps
+    const open = this.get(name)
+    // Right after `folder share`, a small folder is read within moments.
+    if (open?.arrival.isComplete && !open.state.state.top && open.disk.status().state === 'scanning') {
+      const scan = (signal: AbortSignal): Promise<void> => open.disk.scan({ signal })
+      await withDeadline(clock, folderLimits.firstScanMs, 'reading the folder', scan, { signal }).catch(() => {})
+    }
+    const known = open ? undefined : await records.get(name, { signal })
+    if (!open && (!known || known.isEnded)) return undefined
+    const [first, ...others] = known ? await publishedStates(this.#deps, known.ids, { signal }) : []
+    let top = first?.top
+    // Concurrent states that no machine has merged yet are merged here.
+    if (open || (first && !others.every((other) => includes(first, other)))) {
+      using handle = await this.read(name, signal).catch(() => void signal.throwIfAborted())
+      top = handle?.folder.state.state.top ?? top
+    }
+    if (top) return top
+    const why = `nothing of the folder '${name}' is known yet: it is empty, is being read for the first time, or its machines are away`
+    throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
+  }
+
+  known(options: Abortable = {}): AsyncIterable<Definition> {
+    return this.#deps.records.list(options)
+  }
+
+  /** Throws FOLDER_EXISTS, and what writing a record throws. */
+  share({ keepMs, id: given, hasEntries = false, signal, ...wish }: ShareOptions): Promise<OpenFolder> {
+    const [{ name }, { records, random }] = [wish, this.#deps]
+    return this.#turns.run(async () => {
+      await requireUpgraded(this.#deps.pins, wish, { signal })
+      const known = await records.get(name, { signal })
+      if (known && !known.isEnded) throw nameTaken(wish, this.get(name)?.options.path)
+      // Before others hear of it.
+      this.#requireFree(wish)
+      const id = given ?? Buffer.from(random.bytes(12)).toString('base64url')
+      if (this.guard.hasRoles) await this.#deps.pins.history.statePeriod(id, keepMs, { signal })
+      const origin = wish.path === undefined ? undefined : this.names.origin(hasEntries)
+      await records.set(name, { id, keepMs, origin }, replacedBySharing(known), { signal })
+      return await this.#begin({ ...wish, id, keepMs }, [id], { isNew: true })
+    })
+  }
+
+  /** Also gives a directory to a folder that is open without one. Throws FOLDER_UNKNOWN, FOLDER_EXISTS and UPGRADE_NEEDED. */
+  join({ signal, ...wish }: Wish & Abortable): Promise<OpenFolder> {
+    return this.#exclusively(wish.name, async () => {
+      const open = this.get(wish.name)
+      if (!open || open.options.path !== undefined) return await this.#join(wish, { signal })
+      await requireUpgraded(this.#deps.pins, wish, { signal })
+      this.#requireFree(wish, open)
+      // A new writer starts with an empty record of its disk, also after a failed attempt at another path.
+      const { name, writer, author = writer } = open.options
+      const next = { ...open.options, ...wish, only: wish.only, name, author, isPaused: undefined }
+      return await this.#reopen(open, { ...next, writer: newWriter(this.#deps.machine(), this.#deps.random) })
+    })
+  }
+
+  async #join(wish: Wish, options: Abortable): Promise<OpenFolder> {
+    const { ids, keepMs } = await this.#definition(wish.name, options)
+    await requireUpgraded(this.#deps.pins, wish, options)
+    return await this.#begin({ ...wish, id: ids[0]!, keepMs }, ids)
+  }
+
+  async #definition(name: string, options: Abortable): Promise<Definition> {
+    const known = await this.#deps.records.get(name, options)
+    if (!known || known.isEnded) throw unknownFolder(name)
+    return known
+  }
+
+  /** Changes the retention period on all machines; the folder need not be open here. Throws FOLDER_UNKNOWN and ROLE_REFUSED. */
+  async setRetention(name: string, change: RetentionChange, options: Abortable = {}): Promise<RetentionSetting> {
+    const [known, open] = [await this.#definition(name, options), this.get(name)]
+    const setting = await this.guard.changeRetention(known, change, { ...options, open })
+    await open?.retention.refresh(known.ids, options)
+    return setting
+  }
+
+  /** No machine keeps it in step any more; the files stay on all. Throws FOLDER_UNKNOWN and ROLE_REFUSED. */
+  async end(name: string, { signal, sparedMs }: EndOptions = {}): Promise<void> {
+    this.guard.requireRight('removeFolder')
+    const { records } = this.#deps
+    const wasWithdrawn = await this.names.drop(name)
+    const known = wasWithdrawn ? undefined : await records.get(name, { signal })
+    const ids = known && !known.isEnded ? known.ids : await this.ended.stopSparing(name, { signal })
+    if (ids.length === 0 && !this.get(name) && !wasWithdrawn) throw unknownFolder(name)
+    if (known && !known.isEnded) {
+      await this.ended.add(known, { signal, sparedMs })
+      await records.end(name, { signal })
+    }
+    if (this.get(name)) return await this.close(name, { hasEnded: true })
+    // Perhaps nobody has it open, and members keep copies.
+    await this.#deps.table.write(ids.map((id) => nowLeft(this.#deps.clock, { id, name }, true)))
+    this.#left.look()
+  }
+
+  /** Changes the name under which a folder is open here. */
+  rename({ options: { name, id } }: OpenFolder, to: string): Promise<void> {
+    return this.#exclusively(name, async () => {
+      const folder = this.get(name)
+      if (folder?.options.id !== id) return
+      this.#requireFree({ ...folder.options, name: to }, folder)
+      await this.#reopen(folder, { ...folder.options, name: to }, async () => [deleteOpenRow(name)])
+      this.#open.delete(name)
+    })
+  }
+
+  /** The files stay. Throws FOLDER_UNKNOWN. */
+  async close(name: string, { hasEnded = false } = {}): Promise<void> {
+    const { id } = this.get(name)?.options ?? this.unopened.get(name) ?? this.need(name).options
+    const { records, table, membership } = this.#deps
+    await this.#turns.run(async () => {
+      // Whoever ends a folder closes it, and so does whoever hears of that.
+      const folder = this.get(name)
+      const closing = folder?.options ?? this.unopened.get(name)
+      if (closing?.id !== id) return
+      this.#open.delete(closing.name)
+      this.unopened.giveUp(closing.name)
+      await folder?.[Symbol.asyncDispose]()
+      try {
+        // The others count on this machine until they hear of it: after a crash before that it is open again.
+        await records.untell(id, membership.self)
+      } finally {
+        await table.write([
+          deleteOpenRow(closing.name),
+          { delete: retentionKey(id) },
+          nowLeft(this.#deps.clock, closing, hasEnded),
+        ])
+        this.#left.look()
+        await folder?.disk.forget()
+        await folder?.state.leaveDisk()
+      }
+    })
+  }
+
+  /** Closes a folder whose directory goes to another set of folders. Its head, state and index stay. */
+  handOver(name: string, rowsOf: (options: OpenFolderOptions) => TableOperation[]): Promise<void> {
+    return this.#exclusively(name, async () => {
+      const folder = this.need(name)
+      await this.#deps.table.write([deleteOpenRow(name), ...rowsOf(folder.options)])
+      this.#open.delete(name)
+      await folder[Symbol.asyncDispose]()
+    })
+  }
+
+  /** Gives a folder that is open without a directory one that was handed over, whose index is in this table by now. */
+  adopt(options: OpenFolderOptions): Promise<OpenFolder> {
+    return this.#exclusively(options.name, () => this.#reopen(this.need(options.name), options))
+  }
+
+  /** Opens a folder again as a new writer without a state. Its files stay, and are compared with the states of others. */
+  startOver(folder: OpenFolder): Promise<void> {
+    const { name } = folder.options
+    return this.#exclusively(name, async () => {
+      if (this.get(name) !== folder || this.#isClosed) return
+      await folder[Symbol.asyncDispose]()
+      try {
+        await withoutState(this.#deps, folder.options, folder.disk)
+      } finally {
+        // The row says how far it came.
+        const row = openRows(this.#deps.table).find((row) => row.name === name)!
+        this.#open.delete(name)
+        this.#open.set(name, await OpenFolder.open(this.#deps, row, folder.ids))
+      }
+    })
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#scope.close()
+  }
+
+  async #begin(
+    given: Omit<OpenFolderOptions, 'writer' | 'author'>,
+    ids: readonly string[],
+    { isNew = false } = {},
+  ): Promise<OpenFolder> {
+    const { table, random, machine } = this.#deps
+    const name = given.name.normalize('NFC')
+    this.#requireFree(given)
+    this.#requireRunning()
+    const one = { ...given, name, writer: newWriter(machine(), random), author: undefined }
+    if (await isStateLost(this.#deps, one.id)) await dropState(this.#deps.store.pins, one.id, { kind: 'damaged' })
+    // First of all: what it takes in from its first moment on must be found again after a crash.
+    await table.write([putOpenRow(one), notLeft(one.id)])
+    try {
+      const folder = await OpenFolder.open(this.#deps, one, ids, { isNew })
+      folder.isKnown = true
+      this.#open.set(name, folder)
+      return folder
+    } catch (error) {
+      await table.write([deleteOpenRow(name), nowLeft(this.#deps.clock, one, false)])
+      throw error
+    }
+  }
+
+  #exclusively<T>(name: string, work: () => Promise<T>): Promise<T> {
+    return this.#writes.run(name.normalize('NFC'), () => this.#turns.run(work))
+  }
+
+  /** If the folder cannot be opened with the new options, it keeps the old ones. `between` gives rows to write with them. */
+  async #reopen(
+    folder: OpenFolder,
+    next: OpenFolderOptions,
+    between?: () => Promise<TableOperation[]>,
+  ): Promise<OpenFolder> {
+    this.#requireRunning()
+    const open = async (options: OpenFolderOptions): Promise<OpenFolder> => {
+      const opened = await OpenFolder.open(this.#deps, options, folder.ids, { before: folder })
+      this.#open.set(options.name, opened)
+      return opened
+    }
+    await folder.state.storeRoot()
+    if (!between) await this.#deps.table.write([putOpenRow(next)])
+    try {
+      await folder[Symbol.asyncDispose]()
+      if (between) await this.#deps.table.write([...(await between()), putOpenRow(next)])
+      return await open(next)
+    } catch (error) {
+      this.#open.delete(next.name)
+      await this.#deps.table.write([deleteOpenRow(next.name), putOpenRow(folder.options)])
+      await open(folder.options)
+      throw error
+    }
+  }
+
+  #requireRunning(): void {
+    if (this.#isClosed) throw new FoldersError('FOLDER_PAUSED', 'this peer has stopped, or left its cluster, meanwhile')
+  }
+
+  #requireFree(wish: Wish, except?: OpenFolder): void {
+    for (const folder of this.all()) if (folder !== except) requireApart(wish, folder.options)
+  }
+}

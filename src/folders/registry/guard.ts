@@ -1,0 +1,80 @@
+// What roles mean for folders: which changes need an admin, and what the holders are told about them.
+// In a cluster without roles it refuses nothing and writes nothing.
+
+import type { Abortable } from '../../base/abort.ts'
+import { type Action, equalRights, may, type Rights, requireRight } from '../../core/rights.ts'
+import type { Definition } from './definitions.ts'
+import type { FoldersDeps } from './folders-deps.ts'
+import type { RetentionSetting } from './records.ts'
+import { ReleaseIntent } from '../versions/release-intent.ts'
+import { chooseRetention, type Retention, type RetentionChange } from '../versions/retention.ts'
+
+export class FolderGuard {
+  readonly #deps: FoldersDeps
+  readonly #rights: Rights
+
+  constructor(deps: FoldersDeps) {
+    this.#deps = deps
+    this.#rights = deps.rights ?? equalRights
+  }
+
+  get hasRoles(): boolean {
+    return this.#rights.hasRoles
+  }
+
+  get isRestricted(): boolean {
+    return this.#rights.isRestricted
+  }
+
+  may(action: Action): boolean {
+    return may(this.#rights, this.#deps.membership.self, action)
+  }
+
+  /** Throws ROLE_REFUSED. */
+  requireRight(action: Action): void {
+    requireRight(this.#rights, this.#deps.membership.self, action)
+  }
+
+  /** `open`: the folder, if it is open here. Throws ROLE_REFUSED. */
+  async changeRetention(
+    { ids, keepMs: initialMs }: Definition,
+    change: RetentionChange,
+    { open, signal }: Abortable & { open: { options: { id: string }; retention: Retention } | undefined },
+  ): Promise<RetentionSetting> {
+    const { records, pins, clock } = this.#deps
+    const local = open?.retention ?? { keepMs: initialMs, historyMaxBytes: undefined }
+    const present = chooseRetention(await records.retention(ids, { signal }), local.keepMs, this.#rights) ?? local
+    const { keepMs = present.keepMs, historyMaxBytes = present.historyMaxBytes } = change
+    const isShorter = keepMs < present.keepMs
+    if (this.hasRoles) {
+      if (isShorter || change.historyMaxBytes !== undefined) this.requireRight('shortenRetention')
+      for (const id of ids) await pins.history.statePeriod(id, keepMs, { signal })
+      if (isShorter && open) await new ReleaseIntent(this.#deps, open.options.id).awaitExpiry(keepMs)
+    }
+    const setting = {
+      keepMs,
+      historyMaxBytes: historyMaxBytes || undefined,
+      atMs: Math.max(0, Math.round(clock.nowMs())),
+    }
+    await records.setRetention(ids, setting, { signal })
+    return setting
+  }
+
+  /**
+   * The record of a folder that is open here does not list it. True if it is to be closed. Unless an admin has ended it, its
+   * definition is written again, beside whatever replaced it.
+   */
+  async confirmEnd(
+    { name, id, keepMs }: { name: string; id: string; keepMs: number },
+    found: Definition | undefined,
+    options: Abortable = {},
+  ): Promise<boolean> {
+    const { records, pins } = this.#deps
+    if (found?.isEnded && found.authors.some((peer) => may(this.#rights, peer, 'removeFolder'))) return true
+    const isReleased = await pins.history.isFolderReleased(id, options)
+    // The second is for a folder that was removed before the cluster had roles.
+    if (isReleased || (await records.ended(options)).some(({ ids }) => ids.includes(id))) return true
+    if (isReleased === false) await records.set(name, { id, keepMs }, undefined, options)
+    return false
+  }
+}

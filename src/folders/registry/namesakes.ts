@@ -1,0 +1,40 @@
+// Folders that have the same name. Only readers know a private folder's name, so the cluster cannot keep it unique, and each folder
+// also has an ID that users can type. Pure.
+import { isPrivateId } from '../../network/rights/statement.ts'
+import { FoldersError } from '../errors.ts'
+
+const plainPrefix = 'plain-'
+const plainId = /^plain-[\w-]{16}$/
+
+/** A plain folder's ID gets a prefix, because it can begin with a hyphen. */
+export const typedIdOf = (id: string): string => (isPrivateId(id) ? id : plainPrefix + id)
+
+export const plainIdIn = (typed: string): string | undefined =>
+  plainId.test(typed) ? typed.slice(plainPrefix.length) : undefined
+
+export interface Namesake {
+  id: string
+  /** Its directory on this machine. */
+  path?: string | undefined
+}
+
+export function ambiguousName(name: string, folders: readonly Namesake[]): FoldersError {
+  const choices = folders.map(
+    ({ id, path }) => `${typedIdOf(id)} (${path === undefined ? 'no directory here' : `at ${path}`})`,
+  )
+  return new FoldersError(
+    'FOLDER_EXISTS',
+    `several folders are called '${name}'; use an ID in place of the name: ${choices.join(' or ')}`,
+  )
+}
+
+/** A private folder is usually the original, so only a plain one is proposed for removal. */
+export function takenByNamesake(name: string, { id, path }: Namesake): FoldersError {
+  const advice = isPrivateId(id)
+    ? `Use the other on a machine that has it open, or run 'potluck folder close ${id}' first`
+    : `If that one was shared by mistake, run 'potluck folder rm ${typedIdOf(id)}' on an admin, which keeps its files; 'potluck folder open' then merges them into the other`
+  return new FoldersError(
+    'FOLDER_EXISTS',
+    `several folders are called '${name}', and ${typedIdOf(id)} is open here${path === undefined ? '' : ` at ${path}`}. ${advice}`,
+  )
+}

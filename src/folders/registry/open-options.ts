@@ -1,0 +1,85 @@
+// The options with which a folder is open on this machine, and the checks between them.
+import { join, resolve } from 'node:path'
+import type { Abortable } from '../../base/abort.ts'
+import { shellWord } from '../../base/shell-word.ts'
+import type { Keeps } from '../../content/pins/folder-set.ts'
+import type { Pins } from '../../content/pins/pins.ts'
+import { FoldersError } from '../errors.ts'
+import type { DiskOptions } from '../types.ts'
+
+/** They never change on an open folder: it is closed, and opened with the new ones. Only `only` grows when a selected path is renamed. */
+export interface OpenFolderOptions extends Omit<DiskOptions, 'id' | 'path' | 'shared' | 'keeper' | 'room' | 'passed'> {
+  name: string
+  /** Of the folder. */
+  id: string
+  /** The local directory. Undefined: this machine reads and writes the folder without one. */
+  path: string | undefined
+  keepMs: number
+  writer: string
+  /** Under which this machine writes since its home was restored or the folder got a directory; before that it is `writer`. */
+  author: string | undefined
+  /** Nothing is scanned, written or fetched. */
+  isPaused?: boolean | undefined
+  /** It is lean only because the disk of the home was full. */
+  isShort?: boolean | undefined
+  /** Opened temporarily for reading. It has no row, publishes no head and runs no workers. */
+  isView?: boolean | undefined
+}
+
+/** What a user chooses when opening a folder. */
+export type Wish = Pick<OpenFolderOptions, 'name' | 'path' | 'mode' | 'only' | 'lean'>
+
+/** What a user can change afterwards. */
+export type LocalOptions = Pick<OpenFolderOptions, 'only' | 'lean' | 'isPaused' | 'isShort'>
+
+export function keepsOf({ path, only, lean }: OpenFolderOptions): Keeps {
+  if (path === undefined) return 'nothing'
+  return only || lean ? 'files' : 'all'
+}
+
+export function sameLocalOptions(a: LocalOptions, b: LocalOptions): boolean {
+  const flags = ['lean', 'isPaused', 'isShort'] as const
+  return flags.every((name) => !a[name] === !b[name]) && a.only?.join('\0') === b.only?.join('\0')
+}
+
+/** Throws FOLDER_EXISTS if an open folder has the same name, or a directory that overlaps. */
+export function requireApart({ name, path }: Wish, open: OpenFolderOptions): void {
+  if (open.name === name.normalize('NFC'))
+    throw new FoldersError('FOLDER_EXISTS', `the folder '${open.name}' is open here already,${whereIs(open)}`)
+  if (path === undefined || open.path === undefined) return
+  if (resolve(open.path) === resolve(path))
+    throw new FoldersError('FOLDER_EXISTS', `'${path}' is the folder '${open.name}' already`)
+  if (isWithin(open.path, path) || isWithin(path, open.path))
+    throw new FoldersError(
+      'FOLDER_EXISTS',
+      `'${path}' and '${open.path}' of the folder '${open.name}' are one in the other: a file has one folder`,
+    )
+}
+
+function isWithin(path: string, folder: string): boolean {
+  return `${resolve(path)}/`.startsWith(join(resolve(folder), '/'))
+}
+
+/** For messages; it starts with a space. */
+export function whereIs({ path }: Pick<Wish, 'path'>): string {
+  return path === undefined ? ' without a directory' : ` at ${path}`
+}
+
+/** `here`: the directory that the existing folder has on this machine. */
+export function nameTaken({ name, path }: Wish, here: string | undefined): FoldersError {
+  if (path === undefined) return new FoldersError('FOLDER_EXISTS', `the folder '${name}' exists already`)
+  const joining = `potluck folder open ${shellWord(name)} ${shellWord(path)}`
+  const why = here ? `is open here already, at ${here}` : `is there already: '${joining}' joins it`
+  return new FoldersError('FOLDER_EXISTS', `the folder '${name}' ${why}; --name takes another name`)
+}
+
+/** Throws UPGRADE_NEEDED. */
+export async function requireUpgraded(
+  pins: Pick<Pins, 'requireUpgraded'>,
+  { path, only, lean }: Omit<Wish, 'name' | 'mode'>,
+  options: Abortable,
+): Promise<void> {
+  if (path === undefined) await pins.requireUpgraded('using a folder without a local directory', options)
+  if (only) await pins.requireUpgraded('keeping part of a folder', options)
+  if (lean) await pins.requireUpgraded('lean mode', options)
+}

@@ -1,0 +1,56 @@
+// Reads the published states of a folder that is not open on this machine, without fetching their file lists.
+// A folder that has no state yet is shown as an empty directory.
+import type { CID } from 'multiformats/cid'
+import { type Abortable, withDeadline } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { BlockStore, Fetcher, FetchOptions, Membership } from '../../core/ports.ts'
+import { directoryBlocks } from '../../content/files/unixfs/directory.ts'
+import { defaultProfile } from '../../content/files/unixfs/profiles.ts'
+import { mergeable } from '../heads/subscriber.ts'
+import { folderLimits } from '../limits.ts'
+import type { State } from '../map/types.ts'
+import { peersOf } from '../open/open-folder.ts'
+import type { FolderRecords } from './records.ts'
+import { readState } from '../state/state.ts'
+
+interface Deps {
+  records: FolderRecords
+  membership: Membership
+  fetcher: Fetcher
+  clock: Clock
+}
+
+export async function storeEmptyDirectory(store: BlockStore, options: Abortable): Promise<CID> {
+  const [block] = directoryBlocks(defaultProfile, [])
+  using lease = store.lease('an empty folder')
+  await using writer = store.writer(lease)
+  await writer.put(block!)
+  await writer.flush(options)
+  return block!.cid
+}
+
+/** The states of the heads that can be fetched, or else those that members keep; the one with the most writes first. */
+export async function publishedStates(deps: Deps, ids: readonly string[], options: Abortable): Promise<State[]> {
+  const { records, membership } = deps
+  const heads = (await Promise.all(ids.map((id) => records.heads(id, options)))).flat()
+  const roots = mergeable(heads).map(({ root }) => root)
+  const states = await readStates(deps, roots, { ...options, hints: peersOf(membership, heads) })
+  return states[0]?.top ? states : await readStates(deps, await records.kept(ids, options), options)
+}
+
+async function readStates({ fetcher, clock }: Deps, roots: readonly CID[], options: FetchOptions): Promise<State[]> {
+  if (roots.length === 0) return []
+  await using session = fetcher.session(roots[0]!, undefined, options)
+  const found: State[] = []
+  const reads = roots.map(async (root) => found.push(await readState(session, root, options)))
+  await Promise.any(reads).catch(() => {})
+  // The search for an absent machine's state is slow.
+  const rest = (): Promise<unknown> => Promise.allSettled(reads)
+  await withDeadline(clock, folderLimits.absentHeadMs, 'fetching states', rest, options).catch(() => {})
+  options.signal?.throwIfAborted()
+  return found.toSorted((a, b) => writesIn(b) - writesIn(a))
+}
+
+function writesIn({ vector }: State): number {
+  return [...vector.values()].reduce((sum, count) => sum + count, 0)
+}

@@ -1,0 +1,417 @@
+// What the members' records say of folders: which there are, and, for each machine that has one open, which state it has and what it
+// lacks. Their keys have prefixes of their own, which names cannot touch.
+
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { cid, count, flag, list, map, maybe, message, sentence, type TypeOf, text, word } from '../../core/shapes.ts'
+import { times } from '../../core/times.ts'
+import { lastDateMs } from '../../core/units.ts'
+import type { Keeps } from '../../content/pins/folder-set.ts'
+import { prefixOfSet } from '../../content/pins/group-keys.ts'
+import { pinOf } from '../../content/pins/pin.ts'
+import { requireName } from '../../content/records/names.ts'
+import type { Records } from '../../content/records/records.ts'
+import type { Found } from '../../content/records/types.ts'
+import {
+  type Defined,
+  type Definition,
+  decoded,
+  definitionOf,
+  definitions,
+  folderPrefix,
+  type MayConvert,
+  type Renamed,
+  renames,
+} from './definitions.ts'
+import { invalid } from '../errors.ts'
+
+const headShape = map('head', {
+  root: cid('CID'),
+  machine: text('name of a machine', limits.folderWriterCharactersMax),
+  atMs: count('time'),
+  /** What is not on its disk yet. */
+  files: count('number of files'),
+  bytes: count('size'),
+  why: maybe(sentence('reason', limits.folderReasonCharactersMax)),
+  /** It has all of its state, every version included. */
+  isWhole: flag,
+  /** Why its disk may have something else than its state. */
+  trouble: maybe(sentence('reason', limits.folderReasonCharactersMax)),
+  /** Absent in releases that cannot change a folder's retention period. */
+  readsRetention: maybe(flag),
+  keeps: maybe(word<Keeps>('kind of copy', ['all', 'files', 'nothing'])),
+  /** It is still reading its directory for the first time since it started, so more changes may follow. */
+  isScanning: maybe(flag),
+  acceptsPushes: maybe(flag),
+  // Only of private folders.
+  grouped: maybe(cid('CID')),
+  sequence: maybe(count('sequence number')),
+  isClosed: maybe(flag),
+})
+
+const retention = map('retention', {
+  keepMs: count('time'),
+  atMs: count('time'),
+  historyMaxBytes: maybe(count('size')),
+})
+export type RetentionSetting = TypeOf<typeof retention>
+export type AuthoredRetention = RetentionSetting & { author: PeerId }
+export const retentionSettings = message(retention, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
+
+const heads = message(headShape, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
+
+const states = list('list of CIDs', text('CID', limits.cidCharactersMax), limits.folderWritersMax)
+const pinned = message(states, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
+
+const ended = map('ended folder', {
+  name: text('name', limits.recordKeyBytesMax),
+  ids: list('list of ids', text('id', limits.folderWriterCharactersMax), limits.recordSiblingsHeldMax),
+  keepMs: count('time'),
+  atMs: count('time', lastDateMs - times.trashMs),
+  /** The last ones that any machine had. */
+  states,
+  /** How long it keeps its copies before its time in the trash begins. */
+  sparedMs: maybe(count('time')),
+})
+export type Ended = TypeOf<typeof ended>
+const endings = message(ended, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
+
+/** What a machine that has the folder open says. */
+export interface Head {
+  peer: PeerId
+  root: CID
+  machine: string
+  atMs: number
+  files: number
+  bytes: number
+  why: string | undefined
+  isWhole: boolean
+  trouble?: string | undefined
+  readsRetention?: boolean | undefined
+  /** Absent in releases without groups, which keep everything. */
+  keeps?: Keeps | undefined
+  isScanning?: boolean | undefined
+  /** Absent before 0.4.0. Those releases expect every head at once. */
+  acceptsPushes?: boolean | undefined
+  /** Of a private folder: the last state that is completely in groups. Only that is merged, and nothing if it is null. */
+  grouped?: CID | null | undefined
+  /** Of a private folder: grows with each head of a machine. */
+  sequence?: number | undefined
+  /** Of a private folder: the machine does not have it open any more. */
+  isClosed?: boolean | undefined
+}
+
+export function encodeHead({
+  peer: _,
+  trouble,
+  keeps,
+  isScanning,
+  grouped,
+  sequence,
+  isClosed,
+  ...head
+}: Head): Uint8Array {
+  const later = { trouble, keeps, isScanning, grouped: grouped ?? undefined, sequence, isClosed }
+  return heads.encode({ readsRetention: true, ...head, ...later } as TypeOf<typeof headShape>)
+}
+
+/** Throws FOLDER_INVALID. */
+export function decodeHead(peer: PeerId, bytes: Uint8Array): Head {
+  return { peer, ...heads.decode(bytes) }
+}
+
+/** The longest retention period in the values of a folder's retention record, or else of its definition. */
+export function keepMsIn(defined: readonly Uint8Array[], changed: readonly Uint8Array[]): number | undefined {
+  const settings = changed.flatMap((value) => decoded(retentionSettings, value))
+  const periods = settings.length > 0 ? settings : defined.flatMap((value) => decoded(definitions, value))
+  return periods.length > 0 ? Math.max(...periods.map(({ keepMs }) => keepMs)) : undefined
+}
+
+export interface HeadsOptions extends Abortable {
+  /** Members that did not answer are added. */
+  unreached?: Set<PeerId> | undefined
+  /** Also gets the heads that are not a machine's last. */
+  onAny?: (head: Head) => void
+}
+
+export type RecordAccess = Pick<Records, 'get' | 'put' | 'remove' | 'list' | 'watch' | 'isOwner' | 'beforeListing'>
+
+/** The version of a record that nobody has written. */
+const nothingSeen = 'none'
+
+const renamedPrefix = 'folder-renamed/'
+const headPrefix = 'folder-head/'
+const endedPrefix = 'folder-ended/'
+const retentionPrefix = 'folder-retention/'
+const pinnedPrefix = 'folder-pinned/'
+
+export class FolderRecords {
+  readonly #records: RecordAccess
+  readonly #mayConvert: MayConvert
+  /** By key, the version that this peer wrote last. */
+  readonly #versions = new Map<string, string>()
+  /** By key, heads of this peer that `tell` has replaced without having written them, until `heads` reports them. */
+  readonly #replaced = new Map<string, Head[]>()
+
+  constructor(records: RecordAccess, mayConvert: MayConvert = () => false) {
+    this.#records = records
+    this.#mayConvert = mayConvert
+  }
+
+  get access(): RecordAccess {
+    return this.#records
+  }
+
+  /** Undefined if nothing is known of it. Throws KEY_INVALID and what reading a record throws. */
+  async get(name: string, options: Abortable = {}): Promise<Definition | undefined> {
+    return definitionOf(await this.#records.get(keyOf(name), options), this.#mayConvert)
+  }
+
+  /** The same, and `unreached` if too few members answered to tell that it does not exist. */
+  async find(name: string, options: Abortable = {}): Promise<Definition | 'unreached' | undefined> {
+    const found = await this.#records.get(keyOf(name), options)
+    return found.stale && found.siblings.length === 0 ? 'unreached' : definitionOf(found, this.#mayConvert)
+  }
+
+  /** Throws QUORUM_UNAVAILABLE unless a majority of the machines that keep this name answers. */
+  async requireMajority(name: string, options: Abortable = {}): Promise<void> {
+    await this.#records.get(keyOf(name), { ...options, r: 'quorum', amongVoters: true })
+  }
+
+  /**
+   * In place of what had been read of it. What others have shared under this name meanwhile stays beside it: a folder whose id is
+   * gone would be closed where it is open.
+   */
+  async set(
+    name: string,
+    { id, keepMs, origin, converted }: Defined,
+    before: string | undefined,
+    options: Abortable = {},
+  ): Promise<void> {
+    const context = before ?? nothingSeen
+    await this.#records.put(keyOf(name), definitions.encode({ id, keepMs, origin, converted }), { ...options, context })
+  }
+
+  /** The name that a folder got in place of the one under which it was shared. */
+  async renamed(id: string, options: Abortable = {}): Promise<Renamed | 'unreached' | undefined> {
+    const { stale, siblings } = await this.#records.get(renamedPrefix + id, options)
+    const all = siblings.flatMap(({ value }) => (value ? decoded(renames, value) : []))
+    return all.toSorted((a, b) => (a.name < b.name ? -1 : 1))[0] ?? (stale ? 'unreached' : undefined)
+  }
+
+  async setRenamed(id: string, renamed: Renamed, options: Abortable = {}): Promise<void> {
+    const { context } = await this.#records.get(renamedPrefix + id, options)
+    await this.#records.put(renamedPrefix + id, renames.encode(renamed), { ...options, context })
+  }
+
+  /** None if it was never changed; several after concurrent changes. */
+  async retention(ids: Iterable<string>, options: Abortable = {}): Promise<AuthoredRetention[]> {
+    const found = await Promise.all(Array.from(ids, (id) => this.#records.get(retentionPrefix + id, options)))
+    return found
+      .flatMap(({ siblings }) => siblings)
+      .flatMap(({ value, author }) =>
+        (value ? decoded(retentionSettings, value) : []).map((one) => ({ ...one, author })),
+      )
+  }
+
+  async setRetention(ids: Iterable<string>, setting: RetentionSetting, options: Abortable = {}): Promise<void> {
+    for (const id of ids) await this.#records.put(retentionPrefix + id, retentionSettings.encode(setting), options)
+  }
+
+  onRetention(id: string, listener: () => void): () => void {
+    return this.#records.watch(retentionPrefix + id, listener)
+  }
+
+  async end(name: string, options: Abortable = {}): Promise<void> {
+    await this.#records.remove(keyOf(name), options)
+  }
+
+  async *list({ signal }: Abortable = {}): AsyncGenerator<Definition> {
+    for await (const found of this.#all(folderPrefix, signal)) {
+      const folder = definitionOf(found, this.#mayConvert)
+      if (folder && !folder.isEnded) yield folder
+    }
+  }
+
+  /** The IDs of the plain folders that have been made private. */
+  async converted({ signal }: Abortable = {}): Promise<string[]> {
+    const all = await Array.fromAsync(this.#all(folderPrefix, signal), (found) => definitionOf(found, this.#mayConvert))
+    return all.flatMap((folder) => folder?.converted.flatMap(({ ids }) => ids) ?? [])
+  }
+
+  /** By ID, the names of the private folders that were plain before. */
+  async convertedNames({ signal }: Abortable = {}): Promise<Map<string, string>> {
+    const all = await Array.fromAsync(this.#all(folderPrefix, signal), (found) => definitionOf(found, this.#mayConvert))
+    return new Map(all.flatMap((folder) => folder?.converted.map(({ to }) => [to, folder.name] as const) ?? []))
+  }
+
+  async ended({ signal }: Abortable = {}): Promise<Ended[]> {
+    const found = await Array.fromAsync(this.#all(endedPrefix, signal))
+    const all = found.flatMap(({ siblings }) =>
+      siblings.flatMap(({ value }) => (value ? decoded(endings, value) : [])).slice(0, 1),
+    )
+    return all.filter(({ ids, states }) => ids.length > 0 && states.length > 0 && states.every(isCid))
+  }
+
+  async setEnded(one: Ended, options: Abortable = {}): Promise<void> {
+    await this.#records.put(endedPrefix + one.ids[0], endings.encode(one), options)
+  }
+
+  async forgetEnded({ ids }: Ended, options: Abortable = {}): Promise<void> {
+    await this.#records.remove(endedPrefix + ids[0], options)
+  }
+
+  /** True if the folder does not have this ID. Undefined if too few members answered to tell. */
+  async lacksId(name: string, id: string, options: Abortable = {}): Promise<boolean | undefined> {
+    const found = await this.find(name, options)
+    if (found === 'unreached') return undefined
+    if (found?.ids.includes(id) || found?.rivals.some((rival) => rival.id === id)) return false
+    const renamed = await this.renamed(id, options)
+    if (typeof renamed === 'object' && renamed.name !== name) return await this.lacksId(renamed.name, id, options)
+    return renamed === 'unreached' ? undefined : true
+  }
+
+  /** What all machines say that have it open. */
+  async heads(id: string, { signal, unreached, onAny }: HeadsOptions = {}): Promise<Head[]> {
+    const found: Head[] = []
+    for await (const record of this.#all(`${headPrefix}${id}/`, signal, unreached)) {
+      found.push(...headsIn(record).slice(0, 1))
+      if (!onAny) continue
+      for (const head of [...headsIn(record), ...(this.#replaced.get(record.key) ?? [])]) onAny(head)
+      this.#replaced.delete(record.key)
+    }
+    return found
+  }
+
+  /** True if a machine has said that it does not have the folder open any more. */
+  async hasClosed(id: string, peer: PeerId, options: Abortable = {}): Promise<boolean> {
+    return isClosed(await this.#records.get(`${headPrefix}${id}/${peer}`, options))
+  }
+
+  /** Returns the heads of earlier runs that it has replaced. */
+  async tell(id: string, head: Head, options: Abortable = {}): Promise<Head[]> {
+    const key = `${headPrefix}${id}/${head.peer}`
+    const put = async (context: string | undefined) => {
+      const written = await this.#records.put(key, encodeHead(head), {
+        ...options,
+        ...(context && { context }),
+      })
+      this.#versions.set(key, written.version)
+      return written.siblings.length
+    }
+    if (this.#versions.has(key) && (await put(this.#versions.get(key))) <= 1) return []
+    // What it said before a crash or a rollback would stand beside it for ever.
+    const found = await this.#records.get(key, options)
+    const replaced = headsIn(found)
+    this.#replaced.set(key, [...replaced, ...(this.#replaced.get(key) ?? [])].slice(0, limits.recordSiblingsMax))
+    if ((await put(found.context)) > 1) this.#versions.delete(key)
+    return replaced
+  }
+
+  /** True if every listing of the heads gets this machine's from itself, so that it can be written only then. */
+  listsOwnHead(id: string, self: PeerId): boolean {
+    return this.#records.isOwner(`${headPrefix}${id}/${self}`)
+  }
+
+  beforeListingHeads(id: string, prepare: () => Promise<unknown> | undefined): () => void {
+    return this.#records.beforeListing(`${headPrefix}${id}/`, prepare)
+  }
+
+  async untell(id: string, peer: PeerId, options: Abortable = {}): Promise<void> {
+    await this.#records.remove(`${headPrefix}${id}/${peer}`, options)
+  }
+
+  /** States of the folder that members keep for it. */
+  async pinned(id: string, options: Abortable = {}): Promise<readonly string[]> {
+    const { siblings } = await this.#records.get(pinnedPrefix + id, options)
+    const cids = siblings.flatMap(({ value }) => (value ? decoded(pinned, value).flat() : []))
+    return [...new Set(cids)].filter(isCid)
+  }
+
+  /** The states that members keep under all its ids, pinned or in groups; the oldest first. */
+  async kept(ids: Iterable<string>, options: Abortable = {}): Promise<CID[]> {
+    const statesOf = async (id: string) => [...(await this.pinned(id, options)), ...(await this.#grouped(id, options))]
+    const all = await Promise.all(Array.from(ids, statesOf))
+    return Array.from(new Set(all.flat()), (text) => CID.parse(text))
+  }
+
+  /** False if a machine that may not write could have put a state into the groups. */
+  get trustsGroups(): boolean {
+    return true
+  }
+
+  async #grouped(id: string, { signal }: Abortable): Promise<string[]> {
+    const pins = await Array.fromAsync(this.#all(prefixOfSet(id), signal), pinOf)
+    const kept = pins.filter((pin) => pin?.wishes.length).sort((a, b) => (a?.label?.atMs ?? 0) - (b?.label?.atMs ?? 0))
+    return kept.flatMap((pin) => pin?.group?.subject ?? []).filter(isCid)
+  }
+
+  async setPinned(id: string, cids: readonly string[], options: Abortable = {}): Promise<void> {
+    await this.#records.put(pinnedPrefix + id, pinned.encode(cids), options)
+  }
+
+  /**
+   * Calls back whenever a machine says something new of the folder, without a head if it has closed it; the returned function stops
+   * that.
+   */
+  onHead(id: string, listener: (peer: PeerId, head: Head | undefined) => void): () => void {
+    return this.#records.watch(`${headPrefix}${id}/`, (found) => {
+      for (const head of headsIn(found).slice(0, 1)) listener(head.peer, head)
+      if (isClosed(found)) listener(peerOf(found), undefined)
+    })
+  }
+
+  onFolder(listener: (folder: Definition) => void): () => void {
+    return this.#records.watch(folderPrefix, (found) => {
+      const folder = definitionOf(found, this.#mayConvert)
+      if (folder) listener(folder)
+    })
+  }
+
+  async *#all(prefix: string, signal: AbortSignal | undefined, unreached?: Set<PeerId>): AsyncGenerator<Found> {
+    let after: string | undefined
+    do {
+      const page = await this.#records.list(prefix, { signal, ...(after !== undefined && { after }) })
+      for (const peer of page.unreached) unreached?.add(peer)
+      yield* page.entries
+      after = page.next
+    } while (after !== undefined)
+  }
+}
+
+function keyOf(name: string): string {
+  requireName(name)
+  return folderPrefix + name.normalize('NFC')
+}
+
+/** What a machine said, the last first; what another one says in its name would count as a copy that nobody has. */
+function headsIn(found: Found): Head[] {
+  const peer = peerOf(found)
+  const all = ownIn(found).flatMap(({ value }) =>
+    value ? decoded(heads, value).map((head) => ({ peer, ...head })) : [],
+  )
+  return all.sort((a, b) => b.atMs - a.atMs)
+}
+
+function isClosed(found: Found): boolean {
+  const own = ownIn(found)
+  return own.length > 0 && own.every(({ value }) => value === undefined)
+}
+
+function ownIn(found: Found): Found['siblings'] {
+  return found.siblings.filter(({ author }) => author === peerOf(found))
+}
+
+function peerOf({ key }: Pick<Found, 'key'>): PeerId {
+  return key.slice(key.lastIndexOf('/') + 1) as PeerId
+}
+
+function isCid(text: string): boolean {
+  try {
+    return Boolean(CID.parse(text))
+  } catch {
+    return false
+  }
+}

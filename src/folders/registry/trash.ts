@@ -1,0 +1,75 @@
+// Folders in the trash. A folder that was ended can be brought back for some days, with all its versions: for so long the machines that
+// had it open keep its state (left.ts), members keep their copies, and a record says what it was.
+
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { times } from '../../core/times.ts'
+import type { Definition } from './definitions.ts'
+import { FoldersError } from '../errors.ts'
+import type { FoldersDeps } from './folders-deps.ts'
+import type { FolderGuard } from './guard.ts'
+import type { Ended } from './records.ts'
+import { keptState } from '../state/roots.ts'
+
+export type EndOptions = Abortable & Partial<Pick<Ended, 'sparedMs'>>
+
+export const restorableMs = ({ sparedMs = 0 }: Ended): number => sparedMs + times.trashMs
+
+export class EndedFolders {
+  readonly #deps: FoldersDeps
+  readonly #guard: FolderGuard
+
+  constructor(deps: FoldersDeps, guard: FolderGuard) {
+    this.#guard = guard
+    this.#deps = deps
+  }
+
+  /** Before it ends, since machines take back what they said of it then. */
+  async add({ name, ids, keepMs }: Definition, { sparedMs, ...options }: EndOptions): Promise<void> {
+    const { records, store, clock } = this.#deps
+    const states = new Set<string>()
+    for (const id of ids) {
+      const told = (await records.heads(id, options)).map(({ root }) => root)
+      for (const state of [keptState(store.pins, id), ...told, ...(await records.kept([id], options))])
+        if (state) states.add(state.toString())
+    }
+    const atMs = Math.max(0, Math.round(clock.nowMs()))
+    if (states.size > 0) await records.setEnded({ name, ids, keepMs, atMs, states: [...states], sparedMs }, options)
+    if (this.#guard.hasRoles) for (const id of ids) await this.#deps.pins.history.releaseFolder(id, options)
+  }
+
+  /** Moves the spared folders of this name to the trash now, and returns their IDs. */
+  async stopSparing(name: string, options: Abortable): Promise<string[]> {
+    const { records, clock } = this.#deps
+    const spared = (await this.list(options)).filter((one) => one.name === name.normalize('NFC') && one.sparedMs)
+    const atMs = Math.max(0, Math.round(clock.nowMs()))
+    for (const one of spared) await records.setEnded({ ...one, atMs, sparedMs: undefined }, options)
+    return spared.flatMap(({ ids }) => ids)
+  }
+
+  /** Those that can be brought back, the last one first. */
+  async list(options: Abortable): Promise<Ended[]> {
+    const { records, pins } = this.#deps
+    const all = await records.ended(options)
+    return all
+      .filter((one) => one.atMs > pins.passed.expiredBeforeMs(restorableMs(one)))
+      .sort((a, b) => b.atMs - a.atMs)
+  }
+
+  /** It can be opened again. No machine does that by itself: other things may be at its path by now. Throws FOLDER_EXISTS and ROLE_REFUSED. */
+  async restore(ended: Ended, options: Abortable): Promise<void> {
+    const { records, pins } = this.#deps
+    const { name, ids, keepMs, states } = ended
+    this.#guard.requireRight('restoreFolder')
+    const known = await records.get(name, options)
+    if (known?.ids.some((id) => !ids.includes(id)))
+      throw new FoldersError('FOLDER_EXISTS', `another folder is called '${name}' by now; it would have to end first`)
+    if (this.#guard.hasRoles) for (const id of ids) await pins.history.retainFolder(id, options)
+    for (const id of ids) await records.set(name, { id, keepMs }, known?.version, options)
+    // Whoever opens it takes these in, also where it never was.
+    await records.setPinned(ids[0]!, states, options)
+    for (const state of states) await pins.restore(CID.parse(state), options)
+    for (const id of ids) await pins.pool.restore(id, options)
+    await records.forgetEnded(ended, options)
+  }
+}

@@ -1,0 +1,43 @@
+// Before a machine meets another cluster, the definitions of its folders are taken out of its records. Otherwise they would arrive
+// beside those of the same names, and a member of 0.2.0 would merge the folders. folder-names.ts publishes them again.
+import { limits } from '../../core/limits.ts'
+import type { Table, TableOperation } from '../../core/ports.ts'
+import { count, list, message, row, type TypeOf, text } from '../../core/shapes.ts'
+import { deleteLocalRecords, localRecords } from '../../content/records/local-records.ts'
+import { type Definition, definitionOf, folderPrefix } from './definitions.ts'
+import { invalid } from '../errors.ts'
+
+const withdrawn = row('withdrawn folder', {
+  name: text('name', limits.recordKeyBytesMax),
+  ids: list('list of ids', text('id', limits.folderWriterCharactersMax), limits.recordSiblingsHeldMax),
+  keepMs: count('time'),
+})
+export type Withdrawn = TypeOf<typeof withdrawn>
+const rows = message(withdrawn, { refuse: invalid })
+const prefix = 'withdrawn/'
+
+/** The folders that this machine's own records define, read without a running peer. */
+export function locallyDefined(records: Table): Definition[] {
+  const found = localRecords(records, folderPrefix).map((record) => definitionOf({ ...record, context: '' }))
+  return found.filter((one): one is Definition => one?.isEnded === false)
+}
+
+/** The records must not be open. Can be repeated after a crash. */
+export async function withdrawFolders({ records, folders }: { records: Table; folders: Table }): Promise<void> {
+  for (const { name, ids, keepMs } of locallyDefined(records)) {
+    await folders.write([{ put: prefix + name, value: rows.encode({ name, ids: [...ids], keepMs }) }])
+    await deleteLocalRecords(records, folderPrefix + name)
+  }
+}
+
+export function withdrawnFolders(table: Table): Withdrawn[] {
+  return Array.from(table.range({ from: prefix, to: 'withdrawn0' }), ([, value]) => rows.decode(value))
+}
+
+export function isWithdrawn(table: Table, name: string): boolean {
+  return table.get(prefix + name) !== undefined
+}
+
+export function relisted(name: string): TableOperation {
+  return { delete: prefix + name }
+}

@@ -1,0 +1,57 @@
+// Where the nodes of a folder's map are read from and written to during one change of its state.
+import type { Abortable } from '../../base/abort.ts'
+import type { Breaks } from '../../base/breaks.ts'
+import type { BlockReader, BlockStore, BlockWriter } from '../../core/ports.ts'
+import { Nodes } from '../map/nodes.ts'
+
+export interface Changing {
+  nodes: Nodes
+  writer: BlockWriter
+}
+
+export class StateBlocks {
+  readonly nodes: Nodes
+  readonly #store: BlockStore
+  readonly #purpose: string
+  #reader: BlockReader
+  #writer: BlockWriter | undefined
+  #signal: AbortSignal | undefined
+
+  constructor(store: BlockStore, breaks: Breaks, id: string) {
+    this.#store = store
+    this.#purpose = `folder ${id}`
+    this.#reader = store
+    this.nodes = new Nodes({
+      reader: { get: (cid, options) => this.#reader.get(cid, options) },
+      local: store,
+      writer: {
+        flush: () => this.#writer!.flush({ signal: this.#signal }),
+        put: async (block) => {
+          await breaks.due({ signal: this.#signal })
+          await this.#writer!.put(block)
+        },
+      },
+    })
+  }
+
+  /** One change at a time. What it writes is kept from collection until it ends. `given`: the caller's writer, under its lease. */
+  async during<T>(
+    {
+      reader = this.#store,
+      signal,
+      given,
+    }: Abortable & { reader?: BlockReader | undefined; given?: BlockWriter | undefined },
+    work: (changing: Changing) => Promise<T>,
+  ): Promise<T> {
+    using lease = this.#store.lease(this.#purpose)
+    await using own = given ? undefined : this.#store.writer(lease)
+    const writer = given ?? own!
+    ;[this.#reader, this.#writer, this.#signal] = [reader, writer, signal]
+    try {
+      return await work({ nodes: this.nodes, writer })
+    } finally {
+      this.nodes.forgetWritten()
+      ;[this.#reader, this.#writer, this.#signal] = [this.#store, undefined, undefined]
+    }
+  }
+}

@@ -1,0 +1,25 @@
+// What the shared state of a folder needs from the rest of the peer. Types only; the state itself is in state.ts, and the parts
+// that work on its store use the same type for it.
+
+import type { Abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import type { PeerInfo } from '../../core/peer.ts'
+import type { BlockStore, Fetcher } from '../../core/ports.ts'
+import type { NamedRoots } from '../../core/roots.ts'
+import type { CostStore } from '../open/storage-cost.ts'
+import type { Put } from '../map/put.ts'
+import type { State } from '../map/types.ts'
+
+export interface StateDeps {
+  store: BlockStore & CostStore & { readonly pins: NamedRoots; readonly readable?: BlockStore }
+  fetcher: Fetcher
+  /** Machines that may have what is not here. */
+  sources: () => PeerInfo[]
+  /** True if as many other machines as were asked for have all that this state has seen. */
+  isSafe: (state: State) => Promise<boolean>
+  clock: Clock
+  log: Log
+  /** Throws if the content of a write was stored for another folder, where nothing would keep it. */
+  requireContent?: (puts: readonly Put[], options: Abortable) => Promise<void>
+}

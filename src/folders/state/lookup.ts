@@ -1,0 +1,151 @@
+// What a disk looks up in the shared state before it reports anything: the folder's ignore files, and the versions a path has had.
+
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { limits } from '../../core/limits.ts'
+import { readFile } from '../../content/files/read/read.ts'
+import type { Arrival } from '../open/arrival.ts'
+import { FoldersError } from '../errors.ts'
+import { ruleFileNames } from '../ignore/patterns.ts'
+import { machineOfCopy, mayBeCopyName, originalOf } from '../map/conflict-names.ts'
+import { hasSeen, machineOf } from '../map/entries.ts'
+import type { Nodes } from '../map/nodes.ts'
+import { shownIn } from '../map/shown.ts'
+import { parseTag, tagOf } from '../map/tags.ts'
+import type { Directory, Entry, Row, State, Version } from '../map/types.ts'
+import { markerName } from '../objects/keys.ts'
+import { isMarker } from '../objects/markers.ts'
+import type { Edit, FolderState, Item, PathVersion, SharedLookup, SharedRuleFile } from '../types.ts'
+
+type Source = Pick<FolderState, 'reader' | 'bring'> & { readonly nodes: Nodes; readonly state: State }
+
+/** Content that the caller has kept, because a lean store may not have it any more. */
+type SavedContent = (cid: CID) => Uint8Array | undefined
+
+export class StateLookup implements SharedLookup {
+  readonly folderId: string
+  readonly #arrival: Pick<Arrival, 'isComplete'>
+  readonly untilListed: SharedLookup['untilListed']
+  readonly #source: Source
+  /** The rows of ignore files and of their conflict copies, as of one top directory. */
+  #ruleRows: { names: CID; rows: ReadonlyMap<string, Row> } | undefined
+
+  constructor(
+    source: Source,
+    folderId: string,
+    arrival: Pick<Arrival, 'isComplete'>,
+    untilListed: SharedLookup['untilListed'] = async () => {},
+  ) {
+    this.untilListed = untilListed
+    this.#arrival = arrival
+    this.#source = source
+    this.folderId = folderId
+  }
+
+  async ruleFiles({ saved, ...options }: Abortable & { saved?: SavedContent }): Promise<SharedRuleFile[]> {
+    if (!this.#arrival.isComplete)
+      throw new FoldersError('FOLDER_PAUSED', 'waiting for its file list and ignore rules from a machine that has it')
+    const { top } = this.#source.state
+    const files: SharedRuleFile[] = []
+    for (const { name, item, entries } of top ? shownIn([...(await this.#ruleRowsIn(top))]) : []) {
+      if (item.type === 'folder') continue
+      const machine = machineOfCopy(name) ?? machineOf(entries[0]!.dot)
+      const content = await this.#contentOf(item, saved, options).catch((error: unknown) => {
+        options.signal?.throwIfAborted()
+        throw new FoldersError('FOLDER_PAUSED', `waiting for '${name}' from ${machine}: ${sentenceOf(error)}`)
+      })
+      files.push({ name, machine, cid: item.cid, content })
+    }
+    return files
+  }
+
+  async #ruleRowsIn({ names }: Directory): Promise<ReadonlyMap<string, Row>> {
+    const { nodes } = this.#source
+    const before = this.#ruleRows
+    if (!before && (await nodes.rowsOf(names, ruleFileNames)).size === 0) return new Map()
+    const update = async (from: typeof before): Promise<Map<string, Row>> => {
+      const rows = new Map(from?.rows)
+      for await (const some of nodes.differences(from?.names, names))
+        for (const [name, , row] of some) {
+          if (row && ruleFileNames.includes(originalOf(name) ?? name)) rows.set(name, row)
+          else rows.delete(name)
+        }
+      return rows
+    }
+    // Garbage collection may have deleted the earlier directory.
+    const rows = await update(before).catch(() => update(undefined))
+    this.#ruleRows = { names, rows }
+    return rows
+  }
+
+  async #contentOf(
+    item: Exclude<Item, { type: 'folder' }>,
+    saved: SavedContent | undefined,
+    options: Abortable,
+  ): Promise<Uint8Array | Error> {
+    if (item.type === 'link') return new Error('it is a symbolic link; replace it with a file')
+    if (item.sizeBytes > limits.folderRulesBytesMax) return new Error('it is too large; shorten it')
+    return saved?.(item.cid) ?? (await readContent(this.#source, item, options))
+  }
+
+  async versionsIn(directory: string, names: readonly string[]): Promise<Map<string, PathVersion[]>> {
+    const { nodes, state } = this.#source
+    let below = state.top
+    for (const name of directory === '' ? [] : directory.split('/'))
+      below = (await nodes.row(below?.names, name))?.below
+    // A conflict copy is stored in the row of its original until one of the two is edited.
+    const rowNames = (name: string): string[] => [...new Set([name, originalOf(name) ?? name])]
+    const rows = await nodes.rowsOf(below?.names, new Set(names.flatMap(rowNames)))
+    const copies = await nodes.shownAtAll(below, names.filter(mayBeCopyName))
+    const versions = (name: string): PathVersion[] => {
+      const copy = copies.get(name)
+      const shown = copy ? [{ item: copy.item, tag: tagOf(copy), isCurrent: true }] : []
+      return [...shown, ...rowNames(name).flatMap((row) => versionsOf(row, rows.get(row), name))]
+    }
+    return new Map(names.map((name) => [name, versions(name)]))
+  }
+
+  async markerDeletions(directories: readonly string[]): Promise<Edit[]> {
+    const { nodes, state } = this.#source
+    const shown = await nodes.shownAtAll(
+      state.top,
+      directories.map((path) => `${path}/${markerName}`),
+    )
+    return [...shown].flatMap(([path, one]) =>
+      isMarker(path, one.item) ? [{ path, before: tagOf(one), now: undefined }] : [],
+    )
+  }
+
+  hasSeen(tag: string): boolean {
+    return [...parseTag(tag).dots].every((key) => {
+      const at = key.lastIndexOf('.')
+      return hasSeen(this.#source.state.vector, { writer: key.slice(0, at), count: Number(key.slice(at + 1)) })
+    })
+  }
+}
+
+function versionsOf(rowName: string, row: Row | undefined, name: string): PathVersion[] {
+  if (!row) return []
+  const versions = [...row.live, ...row.past].map((entry: Entry | Version, index) => ({
+    item: entry.item,
+    tag: tagOf({ entries: [entry], row: rowName }),
+    isCurrent: index < row.live.length && rowName === name,
+    ended: 'by' in entry && entry.by ? { machine: machineOf(entry.by), atMs: entry.untilMs } : undefined,
+  }))
+  if (!row.below) return versions
+  // A directory can exist through its contents alone.
+  const tag = tagOf({ entries: [], row: rowName })
+  return [...versions, { item: { type: 'folder', mode: 0o755 }, tag, isCurrent: row.below.items > 0 }]
+}
+
+/** A file of the folder, fetched if necessary. The caller limits its size. */
+export async function readContent(
+  state: Pick<FolderState, 'reader' | 'bring'>,
+  { cid, sizeBytes }: { cid: CID; sizeBytes: number },
+  { signal }: Abortable,
+): Promise<Buffer> {
+  await state.bring(cid, { signal })
+  const chunks = readFile(state.reader, cid, { signal, length: sizeBytes })
+  return Buffer.concat(await Array.fromAsync(chunks, (chunk) => Buffer.from(chunk)))
+}

@@ -1,0 +1,123 @@
+// Repairs the maps of open folders after the store has lost blocks. Missing nodes are fetched from other members. If every
+// member is here and none has them, the folder could neither be edited nor merged again, so it starts over from another state.
+
+import type { CID } from 'multiformats/cid'
+import { backOffMs } from '../../base/backoff.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import { type Block, codecs } from '../../core/block.ts'
+import { times } from '../../core/times.ts'
+import { walkBlocks } from '../../core/walk.ts'
+import { linksOf } from '../../content/files/unixfs/links.ts'
+import type { FoldersDeps } from '../registry/folders-deps.ts'
+import { currentLinksOf } from '../map/snapshots.ts'
+import type { OpenFolder } from '../open/open-folder.ts'
+
+interface Folders {
+  all(): OpenFolder[]
+  /** Opens it again as a new writer without a state. */
+  startOver(folder: OpenFolder): Promise<void>
+}
+
+const mapLinksOf = (block: Block): CID[] => linksOf(block).filter(({ code }) => code === codecs.dagCbor)
+
+export class MapRepair extends WakeableWorker implements Disposable {
+  readonly name = 'repairing the file lists of folders'
+  readonly #deps: FoldersDeps
+  readonly #folders: Folders
+  readonly #stopListening: () => void
+  /** Monotonic time of the next pass; undefined if none is needed. The last process may have left losses. */
+  #dueMs: number | undefined
+  #attempts = 0
+  #damaged: string[] = []
+
+  constructor(deps: FoldersDeps, folders: Folders) {
+    super()
+    this.#deps = deps
+    this.#folders = folders
+    this.#stopListening = deps.store.onLost(() => this.#checkWithin(times.recheckAfterMs))
+    this.#checkWithin(times.recheckAfterMs)
+  }
+
+  [Symbol.dispose](): void {
+    this.#stopListening()
+  }
+
+  status(): string {
+    return this.#damaged.length > 0 ? `parts of ${this.#damaged.join(', ')} cannot be had now` : 'none is damaged'
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { clock, store } = this.#deps
+    if (this.#dueMs !== undefined && clock.monotonicMs() >= this.#dueMs) {
+      this.#dueMs = undefined
+      const damaged: string[] = []
+      for (const folder of store.hasLosses || this.#damaged.length > 0 ? this.#folders.all() : [])
+        if (!(await this.#repair(folder, signal).catch(() => signal.throwIfAborted())))
+          damaged.push(folder.options.name)
+      this.#damaged = damaged
+      this.#attempts = damaged.length > 0 ? this.#attempts + 1 : 0
+      const waits = { firstMs: times.recheckAfterMs, mostMs: times.pinsConfirmedMs }
+      if (damaged.length > 0) this.#checkWithin(backOffMs(this.#attempts, waits))
+    }
+    return {
+      next: 'later',
+      delayMs: this.#dueMs === undefined ? times.pinsConfirmedMs : this.#dueMs - clock.monotonicMs(),
+    }
+  }
+
+  #checkWithin(delayMs: number): void {
+    this.#dueMs = Math.min(this.#dueMs ?? Number.POSITIVE_INFINITY, this.#deps.clock.monotonicMs() + delayMs)
+    this.wake()
+  }
+
+  /** True if nothing more is to be done for it. */
+  async #repair(folder: OpenFolder, signal: AbortSignal): Promise<boolean> {
+    const { state, options } = folder
+    if (options.isPaused) return false
+    await state.storeRoot()
+    const { cid, state: current } = state
+    if (!cid) return true
+    const lost = await this.#fetchMap(folder, cid, signal)
+    if (lost === undefined || lost.length === 0) return lost !== undefined
+    // Whatever can still be read is better than nothing.
+    const isReadable = !lost.some((node) => node.equals(current.top?.names))
+    if (isReadable && !(await this.#hasSoundState(folder, signal))) return false
+    if (state.cid !== cid) return false
+    await this.#folders.startOver(folder)
+    return true
+  }
+
+  /** Fetches the missing nodes below a state. Returns those that no member has; undefined if an absent member may have some. */
+  async #fetchMap({ state, others }: OpenFolder, root: CID, signal: AbortSignal): Promise<CID[] | undefined> {
+    const { store, pins, membership } = this.#deps
+    const { groups } = pins.pool
+    using _lease = store.lease('repair a file list')
+    const nowhere = new Set<CID>()
+    const fetch = async (nodes: CID[]): Promise<void> => {
+      const { absent, isComplete } = await groups.probe(nodes, { first: others.map(({ peer }) => peer), signal })
+      if (isComplete) for (const node of absent) nowhere.add(node)
+      const elsewhere = nodes.filter((node) => !absent.includes(node))
+      await state.bringAll(elsewhere, { linksOf: () => [], signal })
+    }
+    const unreadable: CID[] = []
+    const visit = (node: CID, kind: string): undefined => void (kind === 'unreadable' && unreadable.push(node))
+    const deps = { ...this.#deps, readable: store }
+    await walkBlocks({ ...deps, linksOf: currentLinksOf(root, mapLinksOf) }, root, visit, { fetch, signal })
+    // Snapshots are repaired too, but a damaged one is no reason to give up the state.
+    if (root === state.cid && state.state.snapshots)
+      await walkBlocks({ ...deps, linksOf: mapLinksOf }, root, () => undefined, { fetch, signal })
+    const isAnyAway = membership.members().some(({ peer }) => groups.isAway(peer))
+    return unreadable.length > 0 && (isAnyAway || !unreadable.every((node) => nowhere.has(node)))
+      ? undefined
+      : unreadable
+  }
+
+  async #hasSoundState(folder: OpenFolder, signal: AbortSignal): Promise<boolean> {
+    // A state in the groups may be much older. Only a complete directory still has what was written since.
+    const { path, only } = folder.options
+    const kept = path !== undefined && !only ? await this.#deps.records.kept(folder.ids, { signal }) : []
+    for (const root of [...folder.others.map((head) => head.root), ...kept.reverse()])
+      if ((await this.#fetchMap(folder, root, signal))?.length === 0) return true
+    return false
+  }
+}

@@ -1,0 +1,73 @@
+// Renames a file or directory in a folder's state. Only the map is read: the content need not be on this machine.
+import { limits } from '../../core/limits.ts'
+import { FilesError } from '../../content/files/errors.ts'
+import { FoldersError } from '../errors.ts'
+import type { Nodes } from '../map/nodes.ts'
+import type { Put } from '../map/put.ts'
+import { type Shown, shownIn } from '../map/shown.ts'
+import { tagOf } from '../map/tags.ts'
+import type { Directory } from '../map/types.ts'
+
+type Names = readonly string[]
+
+/**
+ * The puts of a move, to be applied in one change, and how many files they move. Each removes only the write that it copies, so
+ * an edit that arrives in between is not lost. Throws FOLDER_PATH_UNKNOWN, TARGET_EXISTS, OPTION_CONFLICT
+ * and NAME_INVALID.
+ */
+export async function planMove(
+  nodes: Nodes,
+  top: Directory | undefined,
+  { from, to }: { from: Names; to: Names },
+): Promise<{ puts: Put[]; files: number }> {
+  const [source, target] = [from.join('/'), to.join('/')]
+  const moved = await nodes.shownAt(top, from)
+  if (!moved) throw new FoldersError('FOLDER_PATH_UNKNOWN', `there is no '${source}' in the folder now`)
+  if (`${target}/`.startsWith(`${source}/`))
+    throw new FilesError('OPTION_CONFLICT', `'${source}' cannot be moved ${source === target ? 'onto' : 'into'} itself`)
+  const existing = await nodes.shownAt(top, to)
+  if (existing) {
+    const hint = existing.item.type === 'folder' ? `to move into it, give '${target}/${moved.name}'` : 'delete it first'
+    throw new FilesError('TARGET_EXISTS', `'${target}' exists already; ${hint}`)
+  }
+  await requireParents(nodes, top, to)
+  const puts: Put[] = []
+  const waiting: [below: Names, Shown][] = [[[], moved]]
+  for (let next = waiting.pop(); next; next = waiting.pop()) {
+    const [below, shown] = next
+    // A disk can have deeper paths, which may be renamed and moved up.
+    if (to.length > from.length) requireDepth(to.length + below.length)
+    // A conflict copy that is given another name is an ordinary file.
+    const copyOfMs = shown.isCopy && shown.name === (below.at(-1) ?? to.at(-1)) ? shown.entries[0]?.atMs : undefined
+    const [names, tag] = [[...from, ...below], tagOf(shown)]
+    puts.push({ names, item: undefined, before: tag })
+    puts.push({
+      names: [...to, ...below],
+      item: shown.item,
+      before: null,
+      copyOfMs,
+      from: { path: names.join('/'), tag },
+    })
+    for (const child of shown.below ? shownIn(await nodes.rows(shown.below.names)) : [])
+      waiting.push([[...below, child.name], child])
+  }
+  return { puts, files: puts.filter(({ item }) => item && item.type !== 'folder').length }
+}
+
+/** Throws NAME_INVALID. A folder's map is walked recursively, so a very deep path would stop the folder on every machine. */
+export function requireDepth(levels: number, levelsMax: number = limits.pathDepthMax): void {
+  if (levels > levelsMax)
+    throw new FilesError('NAME_INVALID', `a path in a folder can have at most ${levelsMax} levels, not ${levels}`)
+}
+
+/** Throws TARGET_EXISTS if a file is where a parent directory of the path has to be. */
+export async function requireParents(nodes: Nodes, top: Directory | undefined, names: Names): Promise<void> {
+  let directory = top
+  for (const [level, name] of names.slice(0, -1).entries()) {
+    const shown = await nodes.shownAt(directory, [name])
+    if (!shown) return
+    if (shown.item.type !== 'folder')
+      throw new FilesError('TARGET_EXISTS', `'${names.slice(0, level + 1).join('/')}' is a file already`)
+    directory = shown.below
+  }
+}

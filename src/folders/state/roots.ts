@@ -1,0 +1,147 @@
+// The roots with which a folder's state is protected from garbage collection. A machine with the whole folder keeps
+// everything below them. A lean, partial or directory-less one keeps only metadata, and its own writes until they are in groups.
+
+import type { CID } from 'multiformats/cid'
+import { Block, codecs } from '../../core/block.ts'
+import { encodeCbor } from '../../core/cbor.ts'
+import { type NamedRoots, type Reason, type RootsChange, releasesOf, superseded } from '../../core/roots.ts'
+import type { Keeps } from '../../content/pins/folder-set.ts'
+import { dropOfflineRoots } from '../offline/roots.ts'
+
+export interface RootsOptions {
+  /** Of the folder. */
+  id: string
+  /** Names what is known of this machine's disk. */
+  writer: string
+  /** Default: all. */
+  keeps?: Keeps
+}
+
+export class StateRoots {
+  readonly keeps: Keeps
+  readonly #pins: NamedRoots
+  readonly #names: Record<'state' | 'whole' | 'next' | 'done' | 'written', string>
+  readonly #scope: { metadataOnly: boolean }
+  #isAdapted = false
+
+  constructor(pins: NamedRoots, { id, writer, keeps = 'all' }: RootsOptions) {
+    this.#pins = pins
+    this.keeps = keeps
+    this.#scope = { metadataOnly: this.keeps !== 'all' }
+    // A folder that is opened again, perhaps elsewhere, has nothing on its disk yet: it is another writer.
+    this.#names = {
+      state: `folder/${id}`,
+      whole: `folder-whole/${id}`,
+      written: `folder-written/${id}/`,
+      next: `folder-next/${writer}`,
+      done: `folder-done/${writer}`,
+    }
+  }
+
+  get state(): CID | undefined {
+    return this.#pins.kept(this.#names.state)
+  }
+
+  /** The last state that the disk had completely, and the one that it is being brought to. */
+  get done(): CID | undefined {
+    return this.#pins.kept(this.#names.done)
+  }
+
+  get next(): CID | undefined {
+    return this.#pins.kept(this.#names.next)
+  }
+
+  /** The last state whose content was all here. Kept only for members of earlier releases, which count on that. */
+  get whole(): CID | undefined {
+    return this.#pins.kept(this.#names.whole)
+  }
+
+  get isWhole(): boolean {
+    const { state } = this
+    return this.keeps === 'all' && (!state || this.whole?.equals(state) === true)
+  }
+
+  /** The roots that keep this machine's own writes, by name. */
+  written(): Map<string, CID> {
+    return new Map(this.#pins.names(this.#names.written).map((name) => [name, this.#pins.kept(name)!]))
+  }
+
+  /** A block that links to written content, if that needs a root of its own. */
+  listOf(contents: readonly CID[]): Block | undefined {
+    return this.keeps !== 'all' && contents.length > 0 ? Block.of(codecs.dagCbor, encodeCbor(contents)) : undefined
+  }
+
+  async keepWritten(list: CID): Promise<void> {
+    await this.#pins.keep(this.#names.written + list, list)
+  }
+
+  /** `isOwn`: its content is here as far as that of the last state was. `writer` has its new blocks. */
+  async keepState(
+    state: CID,
+    {
+      next,
+      written,
+      isOwn,
+      ...how
+    }: { next: CID | undefined; written: CID | undefined; isOwn: boolean } & Pick<RootsChange, 'writer' | 'isDeferred'>,
+  ): Promise<void> {
+    const isWhole = isOwn && this.isWhole
+    if (this.keeps !== 'all') await this.adapt()
+    const edits = [
+      { name: this.#names.written + written, root: written },
+      { name: this.#names.next, root: next, ...this.#scope },
+      { name: this.#names.state, root: state, ...this.#scope },
+      { name: this.#names.whole, root: isWhole ? state : undefined },
+    ]
+    await this.#pins.change({ edits: edits.filter(({ root }) => root), reason: superseded, ...how })
+  }
+
+  async keepWhole(state: CID | undefined): Promise<void> {
+    if (state) await this.#pins.keep(this.#names.whole, state)
+    else if (this.whole) await this.#pins.release([this.#names.whole], superseded)
+  }
+
+  /** An older state that stayed would keep what has been purged since. If a crash loses this, the whole disk is compared. */
+  async keepDone(state: CID): Promise<void> {
+    await this.#pins.keep(this.#names.done, state, { ...this.#scope, drops: this.#names.next, isDeferred: true })
+  }
+
+  /** The options may have changed. The content that is here may exist nowhere else, so it counts as written here. */
+  async adapt(): Promise<void> {
+    const { state } = this
+    if (this.#isAdapted) return
+    if (state && this.keeps !== 'all') {
+      await this.#pins.keep(this.#names.written + state, state)
+      await this.keepWhole(undefined)
+    }
+    for (const name of [this.#names.state, this.#names.next, this.#names.done]) {
+      const kept = this.#pins.kept(name)
+      if (kept) await this.#pins.keep(name, kept, this.#scope)
+    }
+    this.#isAdapted = true
+  }
+
+  /** Groups keep these writes now. */
+  async releaseWritten(names: readonly string[]): Promise<void> {
+    await this.#pins.change({ edits: releasesOf(names), reason: { kind: 'grouped' }, isDeferred: true })
+  }
+
+  async leaveDisk(): Promise<void> {
+    await this.#pins.release([this.#names.done, this.#names.next], superseded)
+  }
+
+  async drop(reason: Reason): Promise<void> {
+    await this.#pins.release([...this.written().keys(), this.#names.whole, this.#names.state], reason)
+  }
+}
+
+/** The last state of a folder that is or was open here. */
+export function keptState(pins: NamedRoots, id: string): CID | undefined {
+  return new StateRoots(pins, { id, writer: '' }).state
+}
+
+/** All of it may be collected: it must not be open. */
+export async function dropState(pins: NamedRoots, id: string, reason: Reason): Promise<void> {
+  await dropOfflineRoots(pins, id)
+  await new StateRoots(pins, { id, writer: '' }).drop(reason)
+}

@@ -1,0 +1,125 @@
+// Chooses the writer ID under which this machine changes a folder. A home that was rolled back cannot know how far it had counted,
+// and other machines would take a repeated dot for a write that they have replaced. So each run of the process adds a random suffix
+// to its ID, unless all members have confirmed in this run that they know of no later write.
+import type { Clock } from '../../base/clock.ts'
+import type { Random } from '../../base/random.ts'
+import { SleepWatch } from '../../base/sleep.ts'
+import { limits } from '../../core/limits.ts'
+import { folderLimits } from '../limits.ts'
+import type { Author } from '../map/edits.ts'
+import { hasSeen, writerPrefix } from '../map/entries.ts'
+import type { Dot, Vector } from '../map/types.ts'
+import type { OpenFolderOptions } from '../registry/open-options.ts'
+import { unusedWriter } from './remote-states.ts'
+
+interface WritersDeps {
+  machine: () => string
+  random: Random
+  clock: Clock
+}
+
+type Identity = Pick<OpenFolderOptions, 'writer' | 'author'>
+
+/** Empty: an edit on the disk. `r`: a change that is not on the disk yet, such as a restore. `s`: a draft. */
+export type WriteKind = '' | 'r' | 's'
+
+/** The random part that identifies the machine; the name before it follows when the machine is renamed. */
+const tailOf = ({ writer, author = writer }: Identity): string => author.replace(/^.*~/, '~')
+
+/** Undefined for another machine's writer. */
+function parseWriter(identity: Identity, writer: string): { run: string; kind: string } | undefined {
+  const tail = tailOf(identity)
+  const at = writer.lastIndexOf(tail)
+  const parts = at < 0 ? null : /^(=[\w-]{6})?([rs]?)(?:-\d+)?$/.exec(writer.slice(at + tail.length))
+  return parts ? { run: parts[1] ?? '', kind: parts[2]! } : undefined
+}
+
+/** Of any machine. */
+export function isCommit({ writer }: Dot): boolean {
+  return /~[\w-]{8}(=[\w-]{6})?s(-\d+)?$/.test(writer)
+}
+
+export function isOwnWriter(identity: Identity, writer: string): boolean {
+  return parseWriter(identity, writer) !== undefined
+}
+
+/** True if a writer stands for edits on this machine's disk, in any run. */
+export function isDiskWriter(identity: Identity, writer: string): boolean {
+  return parseWriter(identity, writer)?.kind === ''
+}
+
+export class Writers {
+  readonly #deps: WritersDeps
+  readonly #identity: Identity
+  readonly #jumps: SleepWatch
+  /** By writer that this run has used, its count before that. */
+  readonly #countsBefore = new Map<string, number>()
+  /** What the state had seen when it was opened. */
+  #opened: Vector | undefined
+  #run: string | undefined
+  #isConfirmed = false
+
+  constructor(deps: WritersDeps, identity: Identity) {
+    this.#deps = deps
+    this.#identity = identity
+    this.#jumps = new SleepWatch(deps.clock, folderLimits.writerJumpMs)
+  }
+
+  /** True if the next write needs no new writer ID. */
+  get isConfirmed(): boolean {
+    if (this.#jumps.take()) [this.#isConfirmed, this.#run] = [false, undefined]
+    return this.#isConfirmed
+  }
+
+  /** The state includes every write of this machine that any member has. */
+  confirm(): void {
+    this.#jumps.take()
+    this.#isConfirmed = true
+  }
+
+  /** The writers for the same folder after its options have changed. */
+  reopened(identity: Identity): Writers {
+    return tailOf(identity) === tailOf(this.#identity) ? this : new Writers(this.#deps, identity)
+  }
+
+  opened(vector: Vector): void {
+    this.#opened ??= vector
+  }
+
+  /** The writer for a change to a state that has seen `vector`. */
+  next(vector: Vector, kind: WriteKind): string {
+    const run = this.isConfirmed ? '' : this.#runFor(vector)
+    const writer = unusedWriter(vector, writerPrefix(this.#deps.machine()) + tailOf(this.#identity) + run + kind)
+    if (!this.#countsBefore.has(writer)) this.#countsBefore.set(writer, vector.get(writer) ?? 0)
+    return writer
+  }
+
+  /** True for an edit that this disk has had. What it wrote before a rollback, and has received again, is not one. */
+  isFromDisk(dot: Dot): boolean {
+    if (!isDiskWriter(this.#identity, dot.writer)) return false
+    const isOfThisRun = dot.count > (this.#countsBefore.get(dot.writer) ?? Number.POSITIVE_INFINITY)
+    return isOfThisRun || (this.#opened !== undefined && hasSeen(this.#opened, dot))
+  }
+
+  /** At the limit a run draws an earlier suffix, which a run that was rolled back is unlikely to have drawn too. */
+  #runFor(vector: Vector): string {
+    if (this.#run !== undefined) return this.#run
+    const { random } = this.#deps
+    const runs = [...vector.keys()].flatMap((writer) => parseWriter(this.#identity, writer)?.run ?? [])
+    const hasRoom = runs.length < folderLimits.ownWritersMax && vector.size < limits.folderWritersMax / 2
+    this.#run = hasRoom
+      ? `=${Buffer.from(random.bytes(4)).toString('base64url')}`
+      : (runs[Math.floor(random.unit() * runs.length)] ?? '')
+    return this.#run
+  }
+}
+
+/** Without `writers`, a state always writes as `writer`. */
+export function writerOf(
+  { writers, writer }: { writers?: Writers; writer: string },
+  vector: Vector,
+  kind: WriteKind,
+): Omit<Author, 'nowMs'> {
+  if (!writers) return { writer: unusedWriter(vector, writer + kind) }
+  return { writer: writers.next(vector, kind), disk: kind === '' ? writers : undefined }
+}

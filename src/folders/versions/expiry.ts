@@ -1,0 +1,152 @@
+// Removes versions that are older than a folder's retention period from its state, once a day. The removal spreads to all machines,
+// so it goes only by time that has demonstrably passed here, and another machine's removal is accepted only if it is plausible.
+
+import { decode, encode } from '@ipld/dag-cbor'
+import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
+import { may } from '../../core/rights.ts'
+import { times } from '../../core/times.ts'
+import { hasSeen, unknownForgottenMs } from '../map/entries.ts'
+import { oldestEndMs, trees } from '../map/trees.ts'
+import type { State, Version } from '../map/types.ts'
+import type { Head } from '../registry/records.ts'
+import { ReleaseIntent } from './release-intent.ts'
+import type { ReplicationDeps } from '../replication/types.ts'
+import type { Retention } from './retention.ts'
+import { Sightings, sightingsKey } from './late-versions.ts'
+import type { SharedState } from '../state/state.ts'
+
+interface Folder {
+  readonly state: SharedState
+  readonly options: { name: string; id: string }
+  readonly others: readonly Head[]
+  readonly ids: readonly string[]
+  readonly retention: Pick<Retention, 'enforcedMs' | 'keepMs'>
+  refresh(signal: AbortSignal): Promise<void>
+}
+
+/** When the state first had changes that are dated in the future, and the writes that it had seen then. */
+type Misdated = [atMs: number, vector: [writer: string, count: number][]]
+
+const misdatedKey = (id: string): string => `misdated/${id}`
+export const expiryKeys = (id: string): string[] => [sightingsKey(id), misdatedKey(id)]
+
+export class VersionExpiry extends WakeableWorker {
+  readonly name: string
+  readonly #folder: Folder
+  readonly #deps: ReplicationDeps
+  readonly #intent: ReleaseIntent
+  readonly #sightings: Sightings
+  /** The period that the holders were last told. */
+  #claimedMs: number | undefined
+  /** The last `forgottenMs` of another machine that was not plausible yet. */
+  #offeredMs = 0
+
+  constructor(folder: Folder, deps: ReplicationDeps) {
+    super()
+    this.name = `versions of folder ${folder.options.name}`
+    this.#folder = folder
+    this.#deps = deps
+    this.#intent = new ReleaseIntent(deps, folder.options.id)
+    this.#sightings = new Sightings({ table: deps.table, time: deps.pins.passed }, folder.options.id)
+    folder.state.onChange(() => this.wake())
+    folder.state.expiry = {
+      accepts: (forgottenMs) => this.#accepts(forgottenMs),
+      noteArrival: async (endMs) => {
+        if (endMs < deps.clock.nowMs() - times.folderClockSlackMs)
+          await this.#sightings.note(endMs, folder.retention.keepMs)
+      },
+    }
+  }
+
+  status(): string {
+    return 'removes versions when their retention period ends'
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { state } = this.#folder
+    if (state.state.forgottenMs > this.#deps.clock.nowMs()) await state.distrustForgotten({ signal })
+    if (this.#offeredMs > state.state.forgottenMs && this.#accepts(this.#offeredMs))
+      await state.forget(this.#offeredMs, { signal })
+    // The period may have been extended while this machine was away.
+    if ((await this.#expiredBeforeMs()) !== undefined) {
+      await this.#folder.refresh(signal)
+      await state.forget(() => this.#expiredBeforeMs(), { signal })
+    }
+    if (!this.#isLeftToAdmin) await this.#expireMisdated(signal)
+    if (this.#deps.rights?.hasRoles) await this.#tellHolders(signal)
+    return whileActive(times.folderHeadsEveryMs, {
+      unless: this.#folder.retention.enforcedMs(this.#deps.clock.nowMs()) !== this.#folder.retention.keepMs,
+    })
+  }
+
+  #accepts(forgottenMs: number): boolean {
+    const { state, retention } = this.#folder
+    const isAccepted = isPlausible(forgottenMs, state.state, this.#deps.clock.nowMs(), retention.keepMs)
+    if (!isAccepted) this.#offeredMs = forgottenMs
+    return isAccepted
+  }
+
+  /** Versions whose end a wrong clock has dated ahead would otherwise stay until that date. */
+  async #expireMisdated(signal: AbortSignal): Promise<void> {
+    const { table, clock, pins } = this.#deps
+    const { state, options, retention } = this.#folder
+    const [key, nowMs] = [misdatedKey(options.id), clock.nowMs()]
+    const futureMs = nowMs + times.folderForgetEveryMs
+    const stored = table.get(key)
+    if (trees.every((tree) => (state.state[tree]?.latestMs ?? 0) <= futureMs))
+      return stored && (await table.write([{ delete: key }]))
+    const [atMs, seen] = stored ? decode<Misdated>(stored) : []
+    const { elapsedMs, elapsedAtMostMs } = pins.passed
+    const hasPassed = (): boolean =>
+      elapsedMs - atMs! >= Math.max(retention.enforcedMs(nowMs), times.folderForgetEveryMs)
+    if (stored && atMs! <= elapsedAtMostMs) {
+      if (!hasPassed()) return
+      await this.#folder.refresh(signal)
+      if (!hasPassed()) return
+      const vector = new Map(seen)
+      const only = ({ untilMs, by, dot }: Version): boolean => untilMs > futureMs && hasSeen(vector, by ?? dot)
+      await state.purge([], { only, signal })
+    }
+    await table.write([{ put: key, value: encode([elapsedAtMostMs, [...state.state.vector]] satisfies Misdated) }])
+  }
+
+  async #tellHolders(signal: AbortSignal): Promise<void> {
+    const { retention, ids } = this.#folder
+    const keepMs = retention.enforcedMs(this.#deps.clock.nowMs())
+    if (this.#intent.awaitedKeepMs === keepMs && (await this.#expiredBeforeMs()) === undefined)
+      await this.#intent.setDue({ isExpiry: true })
+    if (keepMs === this.#claimedMs || !Number.isFinite(keepMs)) return
+    for (const id of ids) await this.#deps.pins.history.claimPeriod(id, keepMs, { signal })
+    this.#claimedMs = keepMs
+  }
+
+  /** A member's clock must not decide while an admin has the folder open. */
+  get #isLeftToAdmin(): boolean {
+    const { rights, membership } = this.#deps
+    if (!rights?.isRestricted || may(rights, membership.self, 'purgeVersions')) return false
+    return this.#folder.others.some(({ peer }) => may(rights, peer, 'purgeVersions'))
+  }
+
+  /** Undefined if no versions are due for deletion. */
+  async #expiredBeforeMs(): Promise<number | undefined> {
+    const { state, retention } = this.#folder
+    const { clock, pins } = this.#deps
+    const keepMs = retention.enforcedMs(clock.nowMs())
+    if (this.#isLeftToAdmin || !Number.isFinite(keepMs)) return undefined
+    const arrivedMs = await this.#sightings.earliestEndMs(keepMs)
+    return forgettable(state.state, Math.min(pins.passed.expiredBeforeMs(keepMs) - times.folderClockSlackMs, arrivedMs))
+  }
+}
+
+/** The last full day before `expiredMs`, if a version ended before it. Pure. */
+export function forgettable(state: State, expiredMs: number): number | undefined {
+  const { forgottenMs } = state
+  const beforeMs = Math.floor(expiredMs / times.folderForgetEveryMs) * times.folderForgetEveryMs
+  const isNeeded = oldestEndMs(state) < beforeMs || forgottenMs === unknownForgottenMs
+  return isNeeded && beforeMs > forgottenMs ? beforeMs : undefined
+}
+
+/** True if another machine's `forgottenMs` removes nothing here, or only what has expired by this clock too. Pure. */
+export function isPlausible(forgottenMs: number, state: State, nowMs: number, keepMs: number): boolean {
+  return forgottenMs <= Math.max(nowMs - keepMs, Math.min(nowMs, oldestEndMs(state)))
+}

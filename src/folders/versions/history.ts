@@ -1,0 +1,160 @@
+// Purging a folder's versions, checking its locks, and finding the holders' snapshots against which an admin's restore checks them.
+// map/tampering.ts decides which rows were tampered with.
+
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { Snapshot } from '../../content/pins/custody/formats.ts'
+import { type Source, sources } from '../../content/pins/custody/history.ts'
+import { parseCid } from '../../content/pins/custody/rules.ts'
+import { isReleasableMode } from '../../content/pins/locks/notices.ts'
+import { historyWithBucket } from '../bucket/past.ts'
+import { FoldersError } from '../errors.ts'
+import type { FolderGuard } from '../registry/guard.ts'
+import { folderLimits } from '../limits.ts'
+import { isInForce, mayHaveLocks, stateLocksSince, untilText } from '../locks/state-locks.ts'
+import { fetchMap } from '../map/fetch.ts'
+import { includes } from '../map/join.ts'
+import type { Evidence } from '../map/tampering.ts'
+import type { State } from '../map/types.ts'
+import type { OpenFolder, OpenFolderDeps } from '../open/open-folder.ts'
+import { ReleaseIntent } from './release-intent.ts'
+import { readState } from '../state/state.ts'
+import type { FolderHandle, ViewOptions } from '../registry/views.ts'
+
+interface Folders {
+  readonly guard: FolderGuard
+  get(name: string): OpenFolder | undefined
+  read(name: string, signal: AbortSignal, options: ViewOptions): Promise<FolderHandle>
+  write<T>(name: string, signal: AbortSignal, change: (folder: OpenFolder) => Promise<T>): Promise<T>
+}
+
+/** With the ID of the folder under which it was found. */
+type Found = Snapshot & { id: string; source: Source; manifests: readonly CID[] }
+
+export class FolderHistory {
+  readonly #deps: OpenFolderDeps
+  readonly #folders: Folders
+
+  constructor(deps: OpenFolderDeps, folders: Folders) {
+    this.#deps = deps
+    this.#folders = folders
+  }
+
+  /** Removes all versions at and below a path; returns how many. Throws ROLE_REFUSED and FOLDER_PATH_UNKNOWN. */
+  async purge(name: string, names: readonly string[], signal: AbortSignal): Promise<number> {
+    const { guard } = this.#folders
+    guard.requireRight('purgeVersions')
+    return await this.#folders.write(name, signal, async ({ state, options }) => {
+      await historyWithBucket(state.nodes, state.state, { most: 1, names })
+      const purged = await state.purge(names, { signal })
+      if (guard.hasRoles) await new ReleaseIntent(this.#deps, options.id).setDue()
+      return purged
+    })
+  }
+
+  /** Precedes the end of a folder, and releases the locks that have been lifted. Throws ROLE_REFUSED and LOCKED. */
+  async requireUnlocked(name: string, { signal = new AbortController().signal }: Abortable): Promise<void> {
+    const { pins, records } = this.#deps
+    this.#folders.guard.requireRight('removeFolder')
+    if (pins.pool.locks.maxMs === 0) return
+    const open = this.#folders.get(name)
+    const ids = open?.ids ?? (await records.get(name, { signal }))?.ids ?? []
+    const announced = await Promise.all(ids.map((id) => pins.pool.hasNotices(id, { signal })))
+    if (!announced.includes(true) && !(open && mayHaveLocks(open.state.state))) return
+    using handle = await this.#folders.read(name, signal, { isKnown: async ({ options }) => options.isPaused === true })
+    const [{ nodes, state }, { now }] = [handle.folder.state, pins.pool.locks]
+    let mayRelease = true
+    for await (const lock of stateLocksSince(nodes, undefined, state)) {
+      mayRelease &&= !isReleasableMode(lock)
+      if (isInForce(lock, now))
+        throw new FoldersError(
+          'LOCKED',
+          `the folder '${name}' has data that is locked ${untilText(lock)}; see 'potluck folder locks'`,
+        )
+    }
+    if (mayRelease) for (const id of ids) await pins.history.releaseAllLocks(id, { signal })
+  }
+
+  /** What the holders saw of a folder at a time. Undefined unless this is an admin, and some holder has a snapshot. */
+  async evidence(folder: OpenFolder, atMs: number, options: Abortable = {}): Promise<Evidence | undefined> {
+    const { guard } = this.#folders
+    if (!guard.hasRoles || !guard.may('readCustody')) return undefined
+    const found: Found[] = []
+    for (const id of folder.ids) {
+      const { bySource, manifests } = await this.#deps.pins.history.snapshots(id, atMs, options)
+      for (const source of sources) for (const one of bySource[source]) found.push({ ...one, id, source, manifests })
+    }
+    const { before = [], after = [] } = Object.groupBy(found, ({ sinceMs }) => (sinceMs <= atMs ? 'before' : 'after'))
+    return (await this.#before(folder, before, atMs, options)) ?? (await this.#after(folder, after, atMs, options))
+  }
+
+  /** A less trustworthy source adds only what the better ones cannot know: they were away then, or lack a group. */
+  async #before(
+    folder: OpenFolder,
+    found: readonly Found[],
+    atMs: number,
+    { signal }: Abortable,
+  ): Promise<Evidence | undefined> {
+    const holdsAll = folder.state.roots.keeps === 'all' && !folder.options.isPaused
+    const [states, keys]: [State[], Set<string>] = [[], new Set()]
+    const readable = new Map<string, boolean>()
+    let knownMs = Number.NEGATIVE_INFINITY
+    for (const source of sources) {
+      const isCurrent = knownMs >= atMs - folderLimits.snapshotLagMs
+      if (isCurrent && (holdsAll || source === 'member')) break
+      const usable = found.filter((one) => one.source === source && !(isCurrent && keys.has(one.key)))
+      let newest: string | undefined
+      for (const one of usable.sort((a, b) => b.sinceMs - a.sinceMs).slice(0, folderLimits.snapshotsRead)) {
+        keys.add(one.key)
+        if (!readable.has(one.subject)) readable.set(one.subject, await this.#add(folder, one, states, signal))
+        if (!readable.get(one.subject)) continue
+        newest ??= one.subject
+        if (one.subject === newest) knownMs = Math.max(knownMs, one.knownMs)
+      }
+    }
+    return states.length > 0 ? { states, completeMs: knownMs - folderLimits.snapshotLagMs } : undefined
+  }
+
+  /** A later state has the versions of an earlier time too, but may be the damaged one. So only the first is used. */
+  async #after(
+    folder: OpenFolder,
+    found: readonly Found[],
+    atMs: number,
+    { signal }: Abortable,
+  ): Promise<Evidence | undefined> {
+    const states: State[] = []
+    const inOrder = found.toSorted(
+      (a, b) => sources.indexOf(a.source) - sources.indexOf(b.source) || a.sinceMs - b.sinceMs,
+    )
+    for (const one of inOrder.slice(0, folderLimits.snapshotsRead))
+      if (await this.#add(folder, one, states, signal)) return { states, completeMs: atMs - folderLimits.snapshotLagMs }
+    return undefined
+  }
+
+  /** Adds the state of a snapshot to the others, unless one of them includes it. False if it cannot be read. */
+  async #add(
+    folder: OpenFolder,
+    { id, subject, manifests }: Found,
+    states: State[],
+    signal: AbortSignal | undefined,
+  ): Promise<boolean> {
+    const { pins, store, log } = this.#deps
+    const { state: shared, options } = folder
+    const cid = parseCid(subject)
+    try {
+      // A fetch would search for half a minute.
+      if (!cid || (await pins.pool.groups.probe([cid], { signal })).absent.length > 0) return false
+      using set = pins.pool.open(id)
+      const state = await readState(shared.reader, await set.stateOf(cid, manifests, { signal }), { signal })
+      if (states.some((other) => includes(other, state))) return true
+      await fetchMap({ reader: shared, store, nodes: shared.nodes }, state.top, { signal })
+      states.push(state)
+      return true
+    } catch (error) {
+      signal?.throwIfAborted()
+      log.debug(`a snapshot of ${options.name} cannot be read: ${sentenceOf(error)}`)
+      return false
+    }
+  }
+}

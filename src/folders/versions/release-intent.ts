@@ -1,0 +1,64 @@
+// An admin's durable note that the next compaction of a folder follows a purge or a shorter retention period. Only such a
+// compaction releases the holders' custody: any other may follow a state that a member has forged.
+import type { Clock } from '../../base/clock.ts'
+import type { Table } from '../../core/ports.ts'
+import { count, maybe, message, row, type TypeOf } from '../../core/shapes.ts'
+import { invalid } from '../errors.ts'
+import { folderLimits } from '../limits.ts'
+
+const intent = row('intent', {
+  atMs: count('time'),
+  /** Present until the versions that are older than this period have been removed. */
+  keepMs: maybe(count('time')),
+})
+type Intent = TypeOf<typeof intent>
+const rows = message(intent, { refuse: invalid })
+
+export const releaseIntentKeys = (id: string): [due: string, waiting: string] => [`release/${id}`, `shortened/${id}`]
+
+export class ReleaseIntent {
+  readonly #deps: { table: Table; clock: Clock }
+  readonly #dueKey: string
+  readonly #waitingKey: string
+
+  constructor(deps: { table: Table; clock: Clock }, id: string) {
+    this.#deps = deps
+    ;[this.#dueKey, this.#waitingKey] = releaseIntentKeys(id)
+  }
+
+  /** When versions were last removed on purpose. Undefined if that was too long ago to vouch for the present state. */
+  get dueMs(): number | undefined {
+    return this.#read(this.#dueKey, folderLimits.releaseIntentMs)?.atMs
+  }
+
+  /** The shorter period that is still to be applied. */
+  get awaitedKeepMs(): number | undefined {
+    return this.#read(this.#waitingKey, 2 * folderLimits.releaseIntentMs)?.keepMs
+  }
+
+  async awaitExpiry(keepMs: number): Promise<void> {
+    await this.#deps.table.write([{ put: this.#waitingKey, value: rows.encode({ atMs: this.#nowMs(), keepMs }) }])
+  }
+
+  /** Versions have just left the state. `isExpiry`: because of the shorter period. */
+  async setDue({ isExpiry = false } = {}): Promise<void> {
+    const atMs = Math.max(this.#nowMs(), (this.dueMs ?? 0) + 1)
+    const put = { put: this.#dueKey, value: rows.encode({ atMs, keepMs: undefined }) }
+    await this.#deps.table.write(isExpiry ? [put, { delete: this.#waitingKey }] : [put])
+  }
+
+  /** Does nothing if there has been another purge since. */
+  async fulfil(dueMs: number): Promise<void> {
+    if (this.dueMs === dueMs) await this.#deps.table.write([{ delete: this.#dueKey }])
+  }
+
+  #read(key: string, lifetimeMs: number): Intent | undefined {
+    const bytes = this.#deps.table.get(key)
+    const found = bytes && rows.decode(bytes)
+    return found && Math.abs(this.#nowMs() - found.atMs) < lifetimeMs ? found : undefined
+  }
+
+  #nowMs(): number {
+    return Math.max(0, Math.round(this.#deps.clock.nowMs()))
+  }
+}

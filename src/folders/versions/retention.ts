@@ -1,0 +1,93 @@
+// How long a folder keeps earlier versions. A changed period is stored in a record of its own, because rewriting the folder's
+// definition could undo a concurrent `folder rm`. The last value read is cached on disk for when the record is unreachable.
+
+import type { Abortable } from '../../base/abort.ts'
+import { Turns } from '../../base/turns.ts'
+import type { Table } from '../../core/ports.ts'
+import { equalRights, may, type Rights } from '../../core/rights.ts'
+import { times } from '../../core/times.ts'
+import type { AuthoredRetention } from '../registry/records.ts'
+import { type FolderRecords, type Head, type RetentionSetting, retentionSettings } from '../registry/records.ts'
+
+export interface RetentionDeps {
+  records: FolderRecords
+  table: Table
+  /** Default: everybody is an admin. */
+  rights?: Rights | undefined
+}
+
+/** What is absent stays as it is. A budget of 0 is none. */
+export interface RetentionChange {
+  keepMs?: number | undefined
+  historyMaxBytes?: number | undefined
+}
+
+export const retentionKey = (id: string): string => `retention/${id}`
+
+/** Of concurrent changes the longest period and the largest budget win. One by a machine that is not an admin counts only if it lengthens. Pure. */
+export function chooseRetention(
+  settings: readonly AuthoredRetention[],
+  presentMs: number,
+  rights: Pick<Rights, 'isRestricted' | 'roleOf'>,
+): RetentionSetting | undefined {
+  const counts = ({ author, keepMs }: AuthoredRetention): boolean =>
+    !rights.isRestricted || keepMs >= presentMs || may(rights, author, 'shortenRetention')
+  const counting = settings.filter(counts).sort((a, b) => b.keepMs - a.keepMs)
+  const budgets = counting.map(({ author, historyMaxBytes = Number.POSITIVE_INFINITY }) =>
+    !rights.isRestricted || may(rights, author, 'shortenRetention') ? historyMaxBytes : Number.POSITIVE_INFINITY,
+  )
+  const budget = Math.max(...budgets)
+  return counting[0] && { ...counting[0], historyMaxBytes: Number.isFinite(budget) ? budget : undefined }
+}
+
+export class Retention {
+  readonly #deps: RetentionDeps
+  readonly #key: string
+  readonly #initialMs: number
+  readonly #turns = new Turns()
+  #setting: RetentionSetting | undefined
+  onChange = (): void => {}
+
+  /** `keepMs` is the period with which the folder was shared. */
+  constructor(deps: RetentionDeps, { id, keepMs }: { id: string; keepMs: number }) {
+    this.#deps = deps
+    this.#key = retentionKey(id)
+    this.#initialMs = keepMs
+    const cached = deps.table.get(this.#key)
+    this.#setting = cached && retentionSettings.decode(cached)
+  }
+
+  get keepMs(): number {
+    return this.#setting?.keepMs ?? this.#initialMs
+  }
+
+  /** The budget for earlier versions, if an admin has set one. */
+  get historyMaxBytes(): number | undefined {
+    return this.#setting?.historyMaxBytes
+  }
+
+  /** The period by which to delete versions now. A very short one may be a typing mistake, so it applies after a delay. */
+  enforcedMs(nowMs: number): number {
+    const graceMs = times.folderRetentionGraceMs
+    const isPending = this.#setting && this.keepMs < graceMs && nowMs < this.#setting.atMs + graceMs
+    return isPending ? Number.POSITIVE_INFINITY : this.keepMs
+  }
+
+  /** Machines on an older release apply the initial period, and what one machine deletes is deleted on all. */
+  limit(others: readonly Head[]): { keepMs: number; machines: string[] } | undefined {
+    const machines = others.filter((head) => !head.readsRetention).map((head) => head.machine)
+    return machines.length > 0 && this.keepMs > this.#initialMs ? { keepMs: this.#initialMs, machines } : undefined
+  }
+
+  refresh(ids: Iterable<string>, options: Abortable = {}): Promise<void> {
+    return this.#turns.run(async () => {
+      const { records, rights = equalRights } = this.#deps
+      const setting = chooseRetention(await records.retention(ids, options), this.keepMs, rights)
+      const fields = ['keepMs', 'atMs', 'historyMaxBytes'] as const
+      if (!setting || fields.every((name) => setting[name] === this.#setting?.[name])) return
+      await this.#deps.table.write([{ put: this.#key, value: retentionSettings.encode(setting) }])
+      this.#setting = setting
+      this.onChange()
+    })
+  }
+}

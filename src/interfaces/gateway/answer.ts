@@ -1,0 +1,177 @@
+// What a request leads to: who asks and whether they may, at which host and for which content, and then the content itself, another
+// place, or a sentence that says why there is neither.
+import type { IncomingMessage } from 'node:http'
+import type { CID } from 'multiformats/cid'
+import type { Clock } from '../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { lazy } from '../../base/lazy.ts'
+import { parseIpnsName } from '../../core/ipns-name.ts'
+import { times } from '../../core/times.ts'
+import { describeError } from '../../peer/home/errors.ts'
+import { hasToken } from '../http/listen.ts'
+import { isHere as isThisMachine } from '../http/request-rate.ts'
+import type { Reading } from '../../peer/operations/reading.ts'
+import type { RoutingIndex } from '../../peer/operations/routing-index.ts'
+import { type Listener, refusalOf } from './access.ts'
+import { type Asked, askedOf, mediaTypes } from './request.ts'
+import { type Address, originOf, ownPlace, placeOfUri, usualName } from './origins.ts'
+import { escaped, pageHead, pagePolicy } from './page.ts'
+import { headersOf, Refused, type Reply, unstored } from './reply.ts'
+import type { Ways } from './path-cache.ts'
+
+/** Brings in the media type database, which a peer whose gateway is idle does not need. */
+const contentReplies = lazy(() => import('./content.ts'))
+
+export interface AnswerDeps {
+  reading: Pick<Reading, 'run' | 'isHere' | 'dnslinks'>
+  routing: Pick<RoutingIndex, 'ipns'>
+  clock: Pick<Clock, 'nowMs'>
+}
+
+/** What is remembered from one request to the next. */
+export interface Remembered {
+  ways: Ways
+}
+
+export interface AnswerOptions extends Listener {
+  /** Opens names in a private network. */
+  token: string
+}
+
+export interface Asking {
+  request: IncomingMessage
+  signal: AbortSignal
+  send(reply: Reply): Promise<void>
+}
+
+/** Throws Refused, and whatever reading throws. */
+export async function answer(deps: AnswerDeps & Remembered, options: AnswerOptions, asking: Asking): Promise<void> {
+  const { request, send } = asking
+  const { headers } = request
+  const address = addressOf(request, options)
+  const asked = askedOf(address.url, headers.accept, originOf(address.host, deps.reading.dnslinks))
+  const asker = {
+    address: request.socket.remoteAddress ?? '',
+    host: address.host,
+    headers,
+    hasToken: asked?.kind !== 'ipfs' && hasToken(request, options.token),
+  }
+  const refusal = refusalOf(asker, options, asked?.kind ?? 'ipfs')
+  if (refusal) throw new Refused(refusal.status, refusal.why)
+  if (asked) {
+    try {
+      return await serve(deps, options, asked, address, asking)
+    } catch (error) {
+      if (codeOf(error) !== 'REF_INVALID') throw error
+      throw new Refused(400, `invalid path "${asked.path.slice(0, pathShown)}": ${sentenceOf(error)}`)
+    }
+  }
+  const location = placeOfUri(address.url)
+  if (location) return await send({ status: 301, headers: { location } })
+  throw new Refused(404, 'this is a gateway: /ipfs/CID shows content, and /ipns/NAME what a name points at')
+}
+
+/** What was asked for, also by way of a proxy: one on this machine may say which host it stands for. */
+function addressOf({ url = '', headers, socket }: IncomingMessage, { network }: Listener): Address {
+  const [, whole, below] = /^http:\/\/([^/?]+)(.*)$/s.exec(url) ?? []
+  const isTrusted = network === 'open' && isThisMachine(socket.remoteAddress ?? '')
+  const forwarded = (name: string) => (isTrusted ? headers[name]?.toString().split(',', 1)[0]?.trim() : undefined)
+  return {
+    protocol: forwarded('x-forwarded-proto') === 'https' ? 'https' : 'http',
+    host: whole ?? forwarded('x-forwarded-host') ?? headers.host ?? '',
+    url: whole === undefined ? url : below || '/',
+  }
+}
+
+async function serve(
+  { reading, routing, clock, ways }: AnswerDeps & Remembered,
+  { network, token }: AnswerOptions,
+  asked: Asked,
+  address: Address,
+  { request, signal, send }: Asking,
+): Promise<void> {
+  const { kind, names, format } = asked
+  const isPublic = network === 'open'
+  const place = ownPlace(asked, address)
+  if (place) return await send(movedTo(place))
+  if (kind === 'ipns') {
+    const usual = usualName(names[0]!)
+    if (usual !== names[0] && !asked.origin) {
+      const location = address.url.replace(/^\/ipns\/[^/?]*/, `/ipns/${usual}`)
+      return await send({ status: 302, headers: { location } })
+    }
+    if (format === 'ipns-record') return await send(await recordReply(routing, asked, isPublic, signal))
+  }
+  if (format === 'ipns-record') throw new Refused(400, 'only /ipns/NAME has a record')
+  const ref = [...(kind === 'name' ? [] : ['', kind]), ...names].join('/')
+  const freshSeconds = kind === 'ipfs' ? undefined : times.ipnsFreshMs / 1000
+  const isAnonymous = !hasToken(request, token)
+  const options = { signal, patienceMs: times.gatewayPatienceMs, isAnonymous }
+  await reading.run(ref, 'gateway', options, async (content, resolved, signal) => {
+    const isHere = (cid: CID) => reading.isHere(cid)
+    const about = { freshSeconds, isPublic, atMs: clock.nowMs() }
+    const reader = { asked, headers: request.headers, content, ways, isHere, ...about, signal }
+    const reply = await (await contentReplies()).replyTo(reader, resolved)
+    await send(resolved.space ? unstored(reply) : reply)
+  })
+}
+
+/** Programs that do not follow by themselves show what is in it. */
+function movedTo(location: string): Reply {
+  const headers = { location, vary: 'Accept', 'content-type': 'text/plain; charset=utf-8' }
+  return { status: 301, headers, body: `this is at ${location} ('curl -L' goes there)\n` }
+}
+
+async function recordReply(
+  routing: AnswerDeps['routing'],
+  asked: Asked,
+  isPublic: boolean,
+  signal: AbortSignal,
+): Promise<Reply> {
+  const [name = '', ...below] = asked.names.filter((part) => part !== '')
+  if (below.length > 0) throw new Refused(400, 'a record is of a name, and not of a path below it')
+  const record = await routing.ipns(parseIpnsName(name), { signal })
+  if (!record) throw new Refused(502, `nobody has a good record of /ipns/${name}`)
+  const filename = asked.filename ?? `${name}.ipns-record`
+  const etag = `"${name}.${record.sequence}.ipns-record"`
+  const shown = { etag, type: mediaTypes['ipns-record'], filename, disposition: 'attachment' as const }
+  const freshSeconds = Math.floor(record.ttlMs / 1000)
+  const { 'x-ipfs-roots': _none, ...headers } = headersOf(asked, { way: [] }, shown, { freshSeconds, isPublic })
+  return { status: 200, headers: { ...headers, 'content-length': record.bytes.byteLength }, body: record.bytes }
+}
+
+/** Why there is no content, for a person who looks as a page. */
+export function sentenceFor(error: unknown, accept = ''): Pick<Reply, 'status' | 'headers'> & { text: string } {
+  const [status, why] =
+    error instanceof Refused ? [error.status, error.message] : [statusOf(error), describeError(error).message]
+  const isPage = /\btext\/html\b/i.test(accept)
+  const title = titles[status] ?? 'This did not work'
+  const text = isPage ? `${pageHead(title, '')}<h1>${title}</h1><p>${escaped(why)}</p></body></html>\n` : `${why}\n`
+  return {
+    status,
+    headers: {
+      'content-type': `text/${isPage ? 'html' : 'plain'}; charset=utf-8`,
+      'content-security-policy': pagePolicy,
+      'cache-control': 'no-store',
+      ...(status === 401 && { 'www-authenticate': 'Bearer' }),
+    },
+    text,
+  }
+}
+
+/** Characters of a path that a sentence has room for. */
+const pathShown = 200
+
+const titles: Record<number, string> = {
+  400: 'This is no address of content',
+  401: 'This needs a token',
+  403: 'You may not read this here',
+  404: 'This was not found',
+  406: 'This has no such form',
+  504: 'This takes too long',
+}
+
+/** A name that nobody can resolve is a failure of those who were asked, and no statement that there is nothing. */
+function statusOf(error: unknown): number {
+  return codeOf(error)?.startsWith('IPNS_') ? 502 : describeError(error).http
+}

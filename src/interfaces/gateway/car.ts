@@ -1,0 +1,85 @@
+// Part of a DAG as a CAR, for readers who check every block themselves: the blocks that prove the path, and as much of what is at its
+// end as they ask for. Format: https://specs.ipfs.tech/http-gateways/trustless-gateway/
+import { createHash } from 'node:crypto'
+import type { Abortable } from '../../base/abort.ts'
+import type { Block } from '../../core/block.ts'
+import type { BlockReader } from '../../core/ports.ts'
+import { carOf } from '../../content/files/read/car.ts'
+import { Seen, walkDag, walkDagWithRepeats } from '../../content/files/read/dag.ts'
+import { shardsIn } from '../../content/files/read/list.ts'
+import { fileBlocks } from '../../content/files/read/read.ts'
+import type { Resolved } from '../../content/files/read/resolve.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { entityBytes } from '../http/ranges.ts'
+import { type Asked, mediaTypes } from './request.ts'
+import type { Shown } from './reply.ts'
+
+const scopes = ['all', 'entity', 'block'] as const
+
+interface Wanted {
+  scope: (typeof scopes)[number]
+  /** Of a file. */
+  bytes: string | undefined
+  repeats: boolean
+}
+
+/** Throws REQUEST_INVALID. */
+export function wantedOf({ query, parameters }: Asked): Wanted {
+  const bytes = query.get('entity-bytes') ?? undefined
+  const scope = oneOf('dag-scope', query.get('dag-scope') ?? (bytes === undefined ? 'all' : 'entity'), scopes)
+  oneOf('car-version', query.get('car-version') ?? parameters.get('version') ?? '1', ['1'])
+  oneOf('car-order', query.get('car-order') ?? parameters.get('order') ?? 'dfs', ['dfs', 'unk'])
+  const repeats = oneOf('car-dups', query.get('car-dups') ?? parameters.get('dups') ?? 'n', ['y', 'n']) === 'y'
+  return { scope, bytes, repeats }
+}
+
+function oneOf<T extends string>(what: string, given: string, allowed: readonly T[]): T {
+  const found = allowed.find((one) => one === given)
+  if (found !== undefined) return found
+  throw new NodeError('REQUEST_INVALID', `${what} can be ${allowed.join(' or ')}, and not '${given.slice(0, 40)}'`)
+}
+
+export function carShown(asked: Asked, { cid }: Resolved, wanted: Wanted): Shown {
+  const said = createHash('sha256')
+    .update(JSON.stringify([asked.path, wanted]))
+    .digest('hex')
+  return {
+    etag: `W/"${cid}.car.${said.slice(0, 16)}"`,
+    type: `${mediaTypes.car}; version=1; order=dfs; dups=${wanted.repeats ? 'y' : 'n'}`,
+    filename: asked.filename ?? `${cid}.car`,
+    disposition: 'attachment',
+  }
+}
+
+/** `passed` are the blocks through which the path led, in order, that of its end last. */
+export function carBody(
+  reader: BlockReader,
+  resolved: Resolved,
+  passed: Block[],
+  wanted: Wanted,
+  options: Abortable,
+): AsyncGenerator<Uint8Array> {
+  return carOf([resolved.cid], blocksOf(reader, resolved, passed, wanted, options))
+}
+
+async function* blocksOf(
+  reader: BlockReader,
+  resolved: Resolved,
+  passed: Block[],
+  { scope, bytes, repeats }: Wanted,
+  options: Abortable,
+): AsyncGenerator<Block> {
+  yield* passed.slice(0, -1)
+  const { cid, block } = resolved
+  if (scope === 'all')
+    return yield* repeats ? walkDagWithRepeats(reader, cid, options) : walkDag(reader, [cid], options)
+  if (scope === 'block' || resolved.type === 'node' || resolved.type === 'symlink') return yield block
+  if (resolved.type === 'directory') {
+    yield block
+    return yield* shardsIn(reader, block, options)
+  }
+  const range = bytes === undefined ? {} : entityBytes(bytes, resolved.sizeBytes!)
+  const seen = new Seen()
+  for await (const each of fileBlocks(reader, cid, { ...range, ...options }))
+    if (repeats || seen.add(each.cid)) yield each
+}

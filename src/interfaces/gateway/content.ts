@@ -1,0 +1,212 @@
+// What the gateway gives for a path: a file or a part of it, the page of a folder, data, or the blocks themselves. Everything is read as
+// the reader takes it, and only what is needed for it.
+import { codeOf } from '../../base/errors.ts'
+import { type Block, codecs } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import type { BlockReader } from '../../core/ports.ts'
+import type { Ref } from '../../core/ref.ts'
+import { contentOf, linksIn } from '../../content/files/read/list.ts'
+import { readFile } from '../../content/files/read/read.ts'
+import { type Resolved, resolvePath } from '../../content/files/read/resolve.ts'
+import { tarOf } from '../../content/files/read/tar.ts'
+import { zipOf } from '../../content/files/read/zip.ts'
+import { unixfsOf } from '../../content/files/unixfs/unixfs.ts'
+import { isActive, refineType, typeByBytes, typeByName } from '../http/media-type.ts'
+import { mediaTypes } from './request.ts'
+import { Begun } from './first-blocks.ts'
+import { carBody, carShown, wantedOf } from './car.ts'
+import { dataFormat, dataReply, otherFormat } from './data.ts'
+import { folderPage, type PageEntry } from './folder-page.ts'
+import { placesOf } from './listing-urls.ts'
+import { blockReply, htmlReply, type Reader, Refused, type Reply, ranged, type Shown, unlessKnown } from './reply.ts'
+import { siteReply } from './site.ts'
+
+/** Throws Refused, and what resolving and reading throw. */
+export async function replyTo(given: Reader, ref: Ref): Promise<Reply> {
+  const reader = onlyCached(given) ? { ...given, content: hereOnly(given) } : given
+  const passed: Block[] = []
+  try {
+    // A CAR proves the way with all its blocks.
+    const found =
+      reader.asked.format === 'car'
+        ? await resolvePath(noting(reader.content, passed), ref, { signal: reader.signal })
+        : await reader.ways.resolve(reader, ref)
+    return await replyWith(reader, found, passed, ref.path.at(-1))
+  } catch (error) {
+    const { origin, format } = reader.asked
+    // Where a site is alone at its host, its author says what is shown instead.
+    const isMissing = codeOf(error) === 'PATH_NOT_FOUND' && origin !== undefined && format === undefined
+    const instead = isMissing && (await siteReply(reader, ref, fileAt))
+    if (instead) return instead
+    throw error
+  }
+}
+
+async function replyWith(reader: Reader, found: Resolved, passed: Block[], name: string | undefined): Promise<Reply> {
+  const { asked, content, signal } = reader
+  const { format } = asked
+  if (format === 'raw') return rawReply(reader, found)
+  if (format === 'car') {
+    const wanted = wantedOf(asked)
+    return streamed(reader, found, carShown(asked, found, wanted), () =>
+      carBody(content, found, passed, wanted, { signal }),
+    )
+  }
+  if (format === 'tar') {
+    const whole = name ?? String(found.cid)
+    const filename = asked.filename ?? `${whole}.tar`
+    const shown: Shown = { etag: `W/"${found.cid}.x-tar"`, type: mediaTypes.tar, filename, disposition: 'attachment' }
+    return streamed(reader, found, shown, () => tarOf(content, found, whole, { signal }))
+  }
+  if (format === 'zip' && found.type === 'directory') {
+    const whole = name ?? String(found.cid)
+    const filename = asked.filename ?? `${whole}.zip`
+    const shown: Shown = { etag: `W/"${found.cid}.zip"`, type: mediaTypes.zip, filename, disposition: 'attachment' }
+    // People find in it what the file is called that they get.
+    const top = filename.replace(/\.zip$/i, '')
+    return streamed(reader, found, shown, () => zipOf(content, found, { name: top, atMs: reader.atMs, signal }))
+  }
+  const data = dataFormat(found)
+  if (data) return dataReply(reader, found, data)
+  if (found.type === 'directory') {
+    if (format && !asked.isLenient) throw otherFormat(asked, `${found.cid} is a folder`)
+    return await folderReply(reader, found)
+  }
+  return await fileReply(reader, found, found, name ?? '')
+}
+
+/** Remembers every block that was read, in order. */
+function noting(content: BlockReader, passed: Block[]): BlockReader {
+  return {
+    get: async (cid, options) => {
+      const block = await content.get(cid, options)
+      passed.push(block)
+      return block
+    },
+  }
+}
+
+function onlyCached({ headers }: Reader): boolean {
+  return /\bonly-if-cached\b/i.test(String(headers['cache-control']))
+}
+
+function hereOnly({ content, isHere }: Reader): BlockReader {
+  return {
+    get: (cid, options) => {
+      if (isHere(cid)) return content.get(cid, options)
+      return Promise.reject(new Refused(412, `${cid} is not on this machine, and only what is was asked for`))
+    },
+  }
+}
+
+/** What is made as it is read, so that nobody knows its size or can begin in the middle. */
+function streamed(reader: Reader, found: Resolved, shown: Shown, body: () => NonNullable<Reply['body']>): Reply {
+  return unlessKnown(reader, found, shown, (headers) => ({
+    status: 200,
+    headers: { ...headers, 'accept-ranges': 'none' },
+    body: body(),
+  }))
+}
+
+function rawReply(reader: Reader, found: Resolved): Reply {
+  const { cid } = found
+  const filename = reader.asked.filename ?? `${cid}.bin`
+  const shown: Shown = { etag: `"${cid}.raw"`, type: mediaTypes.raw, filename, disposition: 'attachment' }
+  return blockReply(reader, found, shown)
+}
+
+/** A file of the same site, in place of what is not there. */
+async function fileAt(reader: Reader, ref: Ref): Promise<Reply> {
+  const found = await resolvePath(reader.content, ref, { signal: reader.signal })
+  return await fileReply(reader, found, found, ref.path.at(-1) ?? '')
+}
+
+/** `found` is what the path names: the file, or the folder whose index it is. */
+async function fileReply(reader: Reader, found: Resolved, file: Resolved, name: string): Promise<Reply> {
+  const { signal, asked } = reader
+  const node = unixfsOf(file.block)
+  if (node.type === 'directory' || node.type === 'shard') throw new Refused(404, `${file.cid} is a folder`)
+  if (node.type === 'node')
+    throw new Refused(406, `${file.cid} is data and no file: '?format=raw' gives its block, '?format=car' all of it`)
+  // What is in one block is here already.
+  const whole = node.type === 'symlink' ? node.target : node.links.length === 0 ? node.data : undefined
+  const begun = new Begun(reader.content, file.block)
+  const type =
+    node.type === 'symlink' ? 'inode/symlink' : await typeOf(reader, file, { whole, begun }, asked.filename ?? name)
+  if (asked.format && !asked.isLenient && type !== mediaTypes[asked.format])
+    throw otherFormat(asked, `${file.cid} is a file (${type})`)
+  return unlessKnown(reader, found, { etag: `"${found.cid}"`, type }, (headers) => {
+    // Whatever runs scripts has an origin of its own, or a page could read all others.
+    const policy = isActive(type) &&
+      !asked.origin && { 'content-security-policy': 'sandbox allow-scripts allow-forms allow-popups' }
+    const all = { ...headers, ...policy }
+    const reply = ranged(reader.headers, all, file.sizeBytes!, (bytes) =>
+      whole
+        ? whole.subarray(bytes.offset, bytes.offset + bytes.length)
+        : readFile(begun.rest, file.cid, { ...bytes, signal, isPassing: true }),
+    )
+    return { ...reply, isPassing: !whole }
+  })
+}
+
+/** By its name, or how it begins if that is here or about to be read. */
+async function typeOf(
+  reader: Reader,
+  { cid, sizeBytes = 0 }: Resolved,
+  { whole, begun }: { whole: Uint8Array | undefined; begun: Begun },
+  name: string,
+): Promise<string> {
+  const { headers, signal } = reader
+  const named = typeByName(name)
+  if (named) return named
+  if (whole)
+    return refineType(typeByBytes(whole.subarray(0, limits.mediaTypeBytes), sizeBytes <= limits.mediaTypeBytes), name)
+  const isFromStart = headers.range === undefined || /^bytes=0-/.test(String(headers.range))
+  const beginning: Uint8Array[] = []
+  try {
+    const range = { offset: 0, length: limits.mediaTypeBytes, signal }
+    const content = isFromStart ? begun : hereOnly({ ...reader, content: begun })
+    for await (const bytes of readFile(content, cid, range)) beginning.push(bytes)
+  } catch (error) {
+    if (!(error instanceof Refused) || isFromStart) throw error
+    return 'application/octet-stream'
+  }
+  return refineType(typeByBytes(Buffer.concat(beginning), sizeBytes <= limits.mediaTypeBytes), name)
+}
+
+async function folderReply(reader: Reader, found: Resolved): Promise<Reply> {
+  const { asked } = reader
+  if (!asked.path.endsWith('/')) {
+    const search = asked.query.size > 0 ? `?${asked.query}` : ''
+    const path = asked.path.slice(asked.origin?.path.length ?? 0)
+    // Two slashes at the beginning would name another host.
+    return { status: 301, headers: { location: `${path.replace(/^\/+/, '/')}/${search}` } }
+  }
+  const index = await indexOf(reader, found)
+  if (index) return await fileReply(reader, found, index, 'index.html')
+  const page = () => folderPage({ ...placesOf(asked), entries: entriesOf(reader, found.block) })
+  return htmlReply(reader, found, `"DirIndex-3_CID-${found.cid}"`, page)
+}
+
+async function indexOf({ content, signal }: Reader, { cid }: Resolved): Promise<Resolved | undefined> {
+  try {
+    const index = await resolvePath(content, { root: cid, path: ['index.html'] }, { signal })
+    return index.type === 'file' ? index : undefined
+  } catch (error) {
+    if (codeOf(error) === 'PATH_NOT_FOUND') return undefined
+    throw error
+  }
+}
+
+/** What is not here is shown as its folder has it: nobody waits for a block of every entry. */
+export async function* entriesOf(
+  { content, isHere, signal }: Pick<Reader, 'content' | 'isHere' | 'signal'>,
+  folder: Block,
+): AsyncGenerator<PageEntry> {
+  for await (const { name, cid, tsize } of linksIn(content, folder, { signal })) {
+    const isKnown = cid.code !== codecs.raw && isHere(cid)
+    const known = isKnown ? contentOf(unixfsOf(await content.get(cid, { signal }))) : undefined
+    const isFolder = known?.type === 'directory'
+    yield { name, cid: cid.toString(), isFolder, sizeBytes: isFolder ? undefined : (known?.sizeBytes ?? tsize) }
+  }
+}

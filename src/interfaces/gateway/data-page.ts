@@ -1,0 +1,31 @@
+// The page of data that is no file: what it says, as people read JSON, with links that lead on.
+import { codecs } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import { formatSize } from '../../core/units.ts'
+import type { Resolved } from '../../content/files/read/resolve.ts'
+import { jsonTextOf, linksOf } from '../../content/files/unixfs/links.ts'
+import type { Origin } from './request.ts'
+import { escaped, pageHead } from './page.ts'
+
+const style = `pre{background:var(--card);border-radius:.6rem;font:.85rem/1.5 ui-monospace,monospace;overflow:auto;padding:1rem}
+li{font:.85rem/1.8 ui-monospace,monospace;overflow-wrap:anywhere}`
+
+export function dataPage(
+  { cid, block }: Pick<Resolved, 'cid' | 'block'>,
+  format: string,
+  origin: Origin | undefined,
+): string {
+  const others = origin?.site === undefined ? '' : `//${origin.site}`
+  const own = `${others}/ipfs/${cid}`
+  const links = linksOf(block).slice(0, limits.dataPageLinks)
+  const items = links.map((link) => `<li><a href="${others}/ipfs/${link}">${link}</a></li>`).join('\n')
+  return `${pageHead(`Data ${cid}`, style)}<h1>Data</h1>
+<p>${cid}<br>${format}, ${formatSize(block.bytes.byteLength)} · <a href="${own}?format=${format}">Save</a> · <a href="${own}?format=raw">Save as a block</a></p>
+${textIn(block)}${links.length > 0 ? `<p>It links to</p><ul>\n${items}\n</ul>` : ''}</body></html>
+`
+}
+
+function textIn(block: Resolved['block']): string {
+  if (block.cid.code === codecs.cbor || block.bytes.byteLength > limits.dataPageBytes) return ''
+  return `<pre>${escaped(jsonTextOf(block))}</pre>`
+}

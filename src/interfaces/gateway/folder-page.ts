@@ -1,0 +1,96 @@
+// The page of a folder, for people: names, sizes and icons. It is sent while the folder is read, so that a folder of any size
+// takes the memory of a few entries; one that is not huge is sorted first. It has no scripts, and everything in it that others have
+// named is escaped.
+import { limits } from '../../core/limits.ts'
+import { formatSize } from '../../core/units.ts'
+import { typeByName } from '../http/media-type.ts'
+import { escaped, pageHead } from './page.ts'
+
+export interface PageEntry {
+  name: string
+  cid: string
+  isFolder: boolean
+  /** Undefined for folders. */
+  sizeBytes: number | undefined
+}
+
+export interface FolderPage {
+  title: string
+  /** What is before the first name of the way. */
+  above: string
+  /** The CID or name, and the folders down to this one. */
+  way: { name: string; href: string }[]
+  /** The address of this folder, without a slash at its end. */
+  base: string
+  /** `href` and what belongs to it, of an entry by its own CID; without this the page has no such links. */
+  contentLink?: (entry: PageEntry) => string
+  entries: AsyncIterable<PageEntry>
+}
+
+const style = `ul{border-top:1px solid var(--line);list-style:none;margin:0 0 1rem;padding:0}
+li{align-items:center;border-bottom:1px solid var(--line);contain-intrinsic-size:auto 3.5rem;content-visibility:auto;display:grid;gap:0 .75rem;grid-template-columns:2.75rem minmax(0,1fr) auto;min-height:3.5rem;padding:.25rem 0;position:relative}
+li>a{overflow-wrap:anywhere}li>a:first-of-type{color:var(--text);padding:.5rem 0}
+li>a:first-of-type::after{content:"";inset:0;position:absolute}
+li:hover{background:var(--card)}
+i{background:var(--card);border-radius:.5rem;display:grid;font-size:1.3rem;font-style:normal;height:2.75rem;overflow:hidden;place-items:center}
+li span{color:var(--soft);font-size:.85rem;font-variant-numeric:tabular-nums;text-align:right;white-space:nowrap}
+.ipfs-hash{color:var(--soft);display:none;font:.75rem ui-monospace,monospace;position:relative}
+header{align-items:start;display:flex;gap:1rem;justify-content:space-between}
+.all{background:var(--card);border-radius:.5rem;font-size:.9rem;padding:.45rem .9rem;white-space:nowrap}
+@media(min-width:44rem){li{grid-template-columns:2.75rem minmax(0,1fr) auto 6rem}.ipfs-hash{display:block}}`
+
+export async function* folderPage({
+  title,
+  above,
+  way,
+  base,
+  contentLink,
+  entries,
+}: FolderPage): AsyncGenerator<string> {
+  const crumbs = way.map(({ name, href }) => `<a href="${escaped(href)}">${escaped(name)}</a>`).join('/')
+  const archive = `<a class="all" href="${escaped(base)}/?format=tar">Save all</a>`
+  yield `${pageHead(title, style)}<header><h1>${escaped(title)}</h1>${archive}</header><p>Index of ${escaped(above)}${crumbs}</p><ul>\n`
+  if (way.length > 1) yield `<li><i>↩</i><a href="${escaped(base)}/..">..</a></li>\n`
+  let count = 0
+  let lines = ''
+  for await (const entry of inOrder(entries)) {
+    count++
+    // A page of a hundred thousand lines is heavy enough.
+    lines += lineOf(entry, base, count > limits.folderPageSorted ? undefined : contentLink)
+    if (lines.length < pieceCharacters) continue
+    yield lines
+    lines = ''
+  }
+  const total =
+    count === 0 ? 'This folder is empty.' : count === 1 ? '1 entry' : `${count.toLocaleString('en')} entries`
+  yield `${lines}</ul><p>${total}</p></body></html>\n`
+}
+
+/** What is sent at a time. */
+const pieceCharacters = 16_384
+
+function lineOf(entry: PageEntry, base: string, contentLink: FolderPage['contentLink']): string {
+  const { name, cid, isFolder, sizeBytes } = entry
+  const href = escaped(`${base}/${encodeURIComponent(name.toWellFormed())}`)
+  const kind = typeByName(name)?.split('/', 1)[0] ?? ''
+  const sign = isFolder ? '📁' : ({ image: '🖼️', video: '🎞️', audio: '🎵' }[kind] ?? '📄')
+  const size = sizeBytes === undefined ? '' : formatSize(sizeBytes)
+  const short = `${cid.slice(0, 6)}…${cid.slice(-6)}`
+  const own = contentLink ? `<a class="ipfs-hash" translate="no" ${contentLink(entry)}>${short}</a>` : ''
+  return `<li><i>${sign}</i><a href="${href}">${escaped(name)}</a>${own}<span>${size}</span></li>\n`
+}
+
+/** Folders first, then by name as people sort; what is more than can be sorted comes as it is. */
+async function* inOrder(entries: AsyncIterable<PageEntry>): AsyncGenerator<PageEntry> {
+  const first: PageEntry[] = []
+  let isSorted = false
+  for await (const entry of entries) {
+    if (isSorted) yield entry
+    else if (first.push(entry) > limits.folderPageSorted) {
+      isSorted = true
+      yield* first.splice(0)
+    }
+  }
+  const { compare } = new Intl.Collator(undefined, { numeric: true })
+  yield* first.sort((one, other) => Number(other.isFolder) - Number(one.isFolder) || compare(one.name, other.name))
+}

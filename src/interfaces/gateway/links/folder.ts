@@ -1,0 +1,131 @@
+// The page of a folder that a link shows: pictures and videos as tiles, everything else as a list, and all of it as one archive. A folder
+// that is too large to be sorted is a list in the order in which it is read.
+
+import { chunksOf } from '../../../base/parallel.ts'
+import { typeByName } from '../../http/media-type.ts'
+import { escaped } from '../page.ts'
+import type { Listed as Entry } from './listing.ts'
+import { pageBegin, pageEnd, type Sign, signs, tilesInGroup } from './layout.ts'
+
+export interface FolderPage {
+  /** What people call it, then the folders down to this one. */
+  names: string[]
+  /** An array is sorted. */
+  entries: Entry[] | AsyncIterable<Entry>
+  /** Of all below, as far as the folder says. */
+  sizeBytes: number
+  /** Something to say at the end. */
+  note: string
+}
+
+const shownPictures = /^image\/(apng|avif|bmp|gif|hei[cf]|jpeg|png|svg\+xml|tiff|webp)/
+
+export function mayHaveThumbnail(type: string): boolean {
+  return /^image\/(apng|avif|gif|hei[cf]|jpeg|png|tiff|webp)/.test(type)
+}
+
+export type Kind = 'picture' | 'film' | 'sound' | 'text' | 'page' | 'book' | 'other'
+
+export function kindOf(type: string): Kind {
+  if (shownPictures.test(type)) return 'picture'
+  if (type.startsWith('video/')) return 'film'
+  if (type.startsWith('audio/')) return 'sound'
+  if (type.startsWith('text/html')) return 'page'
+  if (type.startsWith('application/pdf')) return 'book'
+  return /^text\/|^application\/(json|xml)/.test(type) ? 'text' : 'other'
+}
+
+const signOf: Record<Kind, Sign> = {
+  picture: 'picture',
+  film: 'film',
+  sound: 'sound',
+  text: 'text',
+  page: 'text',
+  book: 'text',
+  other: 'file',
+}
+
+export async function* folderPage({ names, entries, sizeBytes, note }: FolderPage): AsyncGenerator<string> {
+  const sorted = Array.isArray(entries) ? entries : undefined
+  const title = names.at(-1)!
+  yield pageBegin(title)
+  yield `<header><div>${crumbs(names.slice(0, -1))}<h1>${escaped(title)}</h1>`
+  if (sorted?.length === 0)
+    return yield `</div></header><main class="alone"><div class="card">${signs.folder}<p>There is nothing in this folder.</p></div></main>${pageEnd(note)}`
+  const more = sorted ? `<p class="soft">${escaped(`${summaryOf(sorted)} · ${shortSize(sizeBytes)}`)}</p>` : ''
+  yield `${more}</div><div class="buttons"><a class="button" href="?download">${signs.download}Download all</a></div></header><main>`
+  if (sorted) {
+    const parts = Object.groupBy(sorted, (entry) =>
+      isTile(entry) ? 'tiles' : entry.type === 'directory' ? 'folders' : 'files',
+    )
+    if (parts.folders) yield* listOf(parts.folders)
+    if (parts.tiles) yield* galleryOf(parts.tiles)
+    if (parts.files) yield* listOf(parts.files)
+  } else yield* listOf(entries)
+  yield `</main>${pageEnd(note)}`
+}
+
+async function* listOf(entries: FolderPage['entries']): AsyncGenerator<string> {
+  yield '<ul class="files">'
+  for await (const entry of entries) yield rowOf(entry)
+  yield '</ul>'
+}
+
+function* galleryOf(tiles: Entry[]): Generator<string> {
+  yield '<div class="gallery">'
+  for (const group of chunksOf(tiles, tilesInGroup)) yield `<ul class="pictures">${group.map(tileOf).join('')}</ul>`
+  yield '</div>'
+}
+
+export function hrefOf(name: string, folder = ''): string {
+  return escaped(`${folder || './'}${encodeURIComponent(name.toWellFormed())}`)
+}
+
+/** `2.4 MB`, as phones and most systems count. */
+export function shortSize(sizeBytes: number): string {
+  const units = ['bytes', 'KB', 'MB', 'GB', 'TB']
+  const step = Math.min(units.length - 1, Math.floor(Math.log10(Math.max(sizeBytes, 1)) / 3))
+  const value = sizeBytes / 1000 ** step
+  return `${step === 0 || value >= 100 ? Math.round(value) : Number(value.toFixed(1))} ${units[step]}`
+}
+
+function kindByName(name: string): Kind {
+  return kindOf(typeByName(name) ?? '')
+}
+
+export function isTile({ name, type }: Pick<Entry, 'name' | 'type'>): boolean {
+  return type === 'file' && ['picture', 'film'].includes(kindByName(name))
+}
+
+function crumbs(names: string[]): string {
+  if (names.length === 0) return ''
+  const links = names.map((name, index) => `<a href="${'../'.repeat(names.length - index)}">${escaped(name)}</a>`)
+  return `<nav>${links.join('')}</nav>`
+}
+
+function summaryOf(entries: Entry[]): string {
+  const count = (many: number, one: string) => (many === 0 ? [] : [`${many} ${one}${many === 1 ? '' : 's'}`])
+  const kinds = entries.map(({ name, type }) => (type === 'directory' ? 'folder' : kindByName(name)))
+  const numberOf = (kind: string) => kinds.filter((one) => one === kind).length
+  const [folders, pictures, films] = ['folder', 'picture', 'film'].map(numberOf) as [number, number, number]
+  const counts = [
+    ...count(folders, 'folder'),
+    ...count(pictures, 'picture'),
+    ...count(films, 'video'),
+    ...count(entries.length - folders - pictures - films, folders + pictures + films > 0 ? 'other file' : 'file'),
+  ]
+  return counts.join(', ')
+}
+
+function rowOf({ name, type, sizeBytes }: Entry): string {
+  const isFolder = type === 'directory'
+  const sign = signs[isFolder ? 'folder' : signOf[kindByName(name)]]
+  const size = sizeBytes === undefined ? '' : shortSize(sizeBytes)
+  return `<li><a href="${hrefOf(name)}${isFolder ? '/' : ''}">${sign}<b>${escaped(name)}</b><small>${size}</small></a></li>\n`
+}
+
+/** The script gives a `pending` tile its thumbnail. */
+function tileOf({ name }: Entry): string {
+  const type = typeByName(name) ?? ''
+  return `<li><a class="${mayHaveThumbnail(type) ? 'pending' : kindOf(type)}" href="${hrefOf(name)}"><bdi>${escaped(name)}</bdi></a></li>`
+}

@@ -1,0 +1,39 @@
+// The sorted entries of the folders that links show. Each picture's page needs its neighbours, so listings are cached by CID.
+import type { CID } from 'multiformats/cid'
+import { Lru } from '../../../base/lru.ts'
+import { TurnsByKey } from '../../../base/turns.ts'
+import { limits } from '../../../core/limits.ts'
+import type { BlockReader } from '../../../core/ports.ts'
+import { type Entry, listDirectory } from '../../../content/files/read/list.ts'
+
+export type Listed = Pick<Entry, 'name' | 'type' | 'sizeBytes'>
+
+export class Listings {
+  readonly #known = new Lru<string, Listed[] | 'too many'>(2 * limits.linkEntriesSorted, ({ length }) => length + 1)
+  readonly #turns = new TurnsByKey<string>()
+
+  /** Undefined for a folder that is too large to sort. The caller must have read the block of `cid`, which shows that it may. */
+  async sorted(content: BlockReader, cid: CID, signal: AbortSignal): Promise<Listed[] | undefined> {
+    const key = String(cid)
+    const found = await this.#turns.run(key, async () => {
+      const listing = this.#known.get(key) ?? (await sortedEntries(entriesIn(content, cid, signal)))
+      this.#known.set(key, listing)
+      return listing
+    })
+    return found === 'too many' ? undefined : found
+  }
+}
+
+export async function* entriesIn(content: BlockReader, cid: CID, signal: AbortSignal): AsyncGenerator<Listed> {
+  signal.throwIfAborted()
+  // Such a name would lead somewhere else.
+  for await (const { name, type, sizeBytes } of listDirectory(content, cid, { signal }))
+    if (name !== '.' && name !== '..') yield { name, type, sizeBytes }
+}
+
+async function sortedEntries(entries: AsyncIterable<Listed>): Promise<Listed[] | 'too many'> {
+  const all: Listed[] = []
+  for await (const entry of entries) if (all.push(entry) > limits.linkEntriesSorted) return 'too many'
+  const { compare } = new Intl.Collator(undefined, { numeric: true })
+  return all.sort((one, other) => compare(one.name, other.name))
+}

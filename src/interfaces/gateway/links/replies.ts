@@ -1,0 +1,36 @@
+// The headers and the kinds of reply that all pages of links share. No cache keeps an answer without asking again, and
+// neither other sites nor search engines learn the URL.
+import type { Link } from '../../../peer/links/link-table.ts'
+import type { Reply } from '../reply.ts'
+import { pagePolicy } from './layout.ts'
+
+export const common = {
+  'cache-control': 'private, no-cache',
+  'cross-origin-resource-policy': 'same-origin',
+  'referrer-policy': 'no-referrer',
+  'x-robots-tag': 'noindex, nofollow, noarchive',
+}
+
+export function noteOf({ expiresMs }: Link, nowMs: number): string {
+  if (expiresMs === undefined) return ''
+  const hours = Math.floor((expiresMs - nowMs) / 3_600_000)
+  if (hours < 1) return 'This link ends within an hour.'
+  if (hours < 48) return `This link ends in ${hours} ${hours === 1 ? 'hour' : 'hours'}.`
+  const day = new Date(expiresMs).toLocaleDateString('en-GB', { dateStyle: 'long', timeZone: 'UTC' })
+  return `This link ends on ${day}.`
+}
+
+export function page(status: number, body: NonNullable<Reply['body']>, more: Reply['headers'] = {}): Reply {
+  const headers = {
+    ...common,
+    ...more,
+    'content-type': 'text/html; charset=utf-8',
+    'content-security-policy': pagePolicy,
+  }
+  return { status, headers, body }
+}
+
+export function plain(status: number, sentence: string, more: Reply['headers'] = {}): Reply {
+  const headers = { ...common, 'content-type': 'text/plain; charset=utf-8', ...more }
+  return { status, headers, body: `${sentence}\n` }
+}

@@ -1,0 +1,291 @@
+// What a link gives to whoever has its URL: `/link/SECRET/` and the names below it. Browsers get pages; `?raw` gives the bytes of a file,
+// `?size=` its thumbnail, and `?download` saves it, or a folder as one archive; programs such as curl get that without asking. It needs
+// no token, and it knows nothing but what the link shows. upload.ts answers for links that receive files.
+
+import type { Clock } from '../../../base/clock.ts'
+import { codeOf } from '../../../base/errors.ts'
+import type { BlockReader } from '../../../core/ports.ts'
+import { readFile } from '../../../content/files/read/read.ts'
+import { type Resolved, resolvePath } from '../../../content/files/read/resolve.ts'
+import { zipOf } from '../../../content/files/read/zip.ts'
+import { unixfsOf } from '../../../content/files/unixfs/unixfs.ts'
+import { describeError } from '../../../peer/home/errors.ts'
+import { acceptsGzip, gzipHeaders, gzipped } from '../../http/compress.ts'
+import { called, isKnown } from '../../http/content-headers.ts'
+import { leaksAddress } from '../../http/media-type.ts'
+import type { Link } from '../../../peer/links/link-table.ts'
+import type { Links } from '../../../peer/links/links.ts'
+import type { Reading } from '../../../peer/operations/reading.ts'
+import { ThumbnailFailure } from '../../../peer/thumbnails/failure.ts'
+import { type ThumbnailSize, thumbnailSizeOf } from '../../../peer/thumbnails/sizes.ts'
+import type { Thumbnails } from '../../../peer/thumbnails/thumbnails.ts'
+import { escaped } from '../page.ts'
+import { type Reply, ranged, unstored } from '../reply.ts'
+import { cookieHeader, Door, type Opened } from './password-gate.ts'
+import { bytesPolicy, filePage, isShownAsThumbnail, textOf, typeOf } from './file.ts'
+import { folderPage, isTile, kindOf } from './folder.ts'
+import { entriesIn, Listings } from './listing.ts'
+import { cardPage } from './layout.ts'
+import { common, noteOf, page, plain } from './replies.ts'
+import { answerUpload, type UploadRequest } from './upload.ts'
+
+export interface LinkPagesDeps {
+  links: Pick<Links, 'answer' | 'find' | 'whileOpen' | 'shownBy' | 'receive'>
+  reading: Pick<Reading, 'run'>
+  thumbnails: Pick<Thumbnails, 'of'>
+  clock: Clock
+}
+
+export interface LinkRequest extends UploadRequest {
+  url: string
+  /** The other end of the connection. */
+  address: string
+  /** A form that was sent. */
+  form: URLSearchParams | undefined
+  send(reply: Reply): Promise<void>
+  /** Whether an answer has begun. */
+  hasBegun(): boolean
+}
+
+interface Wanted {
+  link: Link
+  names: string[]
+  as: 'page' | 'raw' | 'download'
+  query: URLSearchParams
+}
+
+export class LinkPages {
+  readonly #deps: LinkPagesDeps
+  readonly #door: Door
+  readonly #listings = new Listings()
+
+  constructor(deps: LinkPagesDeps) {
+    this.#deps = deps
+    this.#door = new Door(deps)
+  }
+
+  async answer(request: LinkRequest): Promise<void> {
+    const { url, headers, signal, send } = request
+    const [, secret = '', below, search = ''] = /^\/link\/([^/?]*)(\/[^?]*)?(?:\?(.*))?$/s.exec(url) ?? []
+    if (secret === 'try') return await send(plain(200, this.#deps.links.answer(String(below).slice(1))))
+    const isBrowser = /\btext\/html\b/.test(String(headers.accept))
+    const link = this.#deps.links.find(secret)
+    const names = namesIn(below ?? '')
+    if (link?.inbox && !names && request.body) return await send(plain(400, 'this cannot be the name of a file'))
+    if (!link || !names) return await send(ended(isBrowser))
+    if (request.body && !link.inbox) return await send(plain(405, 'this link takes no files', { allow: 'GET, HEAD' }))
+    // With 307 a password that was sent comes along.
+    if (below === undefined && isBrowser)
+      return await send({
+        ...moved(`${secret}/${search && `?${search}`}`),
+        status: request.form || request.body ? 307 : 303,
+      })
+    const opened = await this.#open(link, request)
+    if (opened !== 'open') return await send(isBrowser ? asking(below ?? '/', request.form, opened) : refused(opened))
+    if (link.inbox && request.form && !request.form.has('password'))
+      return await send(plain(400, 'send files with PUT to URL/NAME, or as multipart/form-data'))
+    if (request.form)
+      return await send(moved(safePlace(request.form), { 'set-cookie': cookieHeader(link, isSecure(headers)) }))
+    if (link.inbox) {
+      const visit = { link, names, search, isBrowser, nowMs: this.#deps.clock.nowMs() }
+      return await send(await answerUpload(this.#deps.links, visit, request))
+    }
+    const query = new URLSearchParams(search)
+    const as = query.has('raw') ? 'raw' : query.has('download') || !isBrowser ? 'download' : 'page'
+    try {
+      await this.#deps.links.whileOpen(link, { signal }, (signal) =>
+        this.#give({ link, names, as, query }, { ...request, signal }),
+      )
+    } catch (error) {
+      if (request.hasBegun() || signal.aborted) throw error
+      await send(failed(error, isBrowser))
+    }
+  }
+
+  async #open(link: Link, { headers, address, form }: LinkRequest): Promise<Opened> {
+    const client = clientBehind(address, headers)
+    if (form) return await this.#door.enter(link, form.get('password') ?? '', client)
+    return await this.#door.isOpen(link, { headers, client })
+  }
+
+  async #give(wanted: Wanted, request: LinkRequest): Promise<void> {
+    const { links, reading, thumbnails, clock } = this.#deps
+    const { signal, send } = request
+    const root = await links.shownBy(wanted.link, { signal })
+    await reading.run(`/ipfs/${root}`, 'link download', { signal }, async (content, { space }, signal) => {
+      const found = await resolvePath(content, { root, path: wanted.names }, { signal })
+      const give = wanted.query.has('size') ? thumbnailReply : found.type === 'directory' ? folderReply : fileReply
+      const thumbnail = (size: ThumbnailSize) => thumbnails.of({ cid: found.cid, space }, size, { signal })
+      const parts = { content, found, request, thumbnail, listings: this.#listings }
+      const reply = await give({ ...wanted, ...parts, atMs: clock.nowMs(), signal })
+      await send(space ? unstored(reply) : reply)
+    })
+  }
+}
+
+interface Giving extends Wanted {
+  content: BlockReader
+  found: Resolved
+  request: LinkRequest
+  thumbnail(size: ThumbnailSize): Promise<Uint8Array>
+  listings: Listings
+  atMs: number
+  signal: AbortSignal
+}
+
+async function thumbnailReply({ query, found, request, thumbnail }: Giving): Promise<Reply> {
+  try {
+    const size = thumbnailSizeOf(query.get('size'))
+    const headers = { ...common, 'content-type': 'image/webp', etag: `W/"${found.cid}.${size}"` }
+    if (isKnown(request.headers['if-none-match'] as string | undefined, headers.etag)) return { status: 304, headers }
+    const body = await thumbnail(size)
+    return { status: 200, headers: { ...headers, 'content-length': body.byteLength }, body }
+  } catch (error) {
+    const { code, http, message } = describeError(error)
+    if (!['NO_THUMBNAIL', 'THUMBNAILS_BUSY', 'REQUEST_INVALID'].includes(code)) throw error
+    return plain(http, message)
+  }
+}
+
+async function folderReply(giving: Giving): Promise<Reply> {
+  const { link, names, as, content, found, request, listings, atMs, signal } = giving
+  const title = titleOf(link)
+  const name = names.at(-1) ?? title
+  if (as === 'download') {
+    const headers = {
+      ...common,
+      'content-type': 'application/zip',
+      'content-disposition': `attachment${called(`${name}.zip`)}`,
+    }
+    return { status: 200, headers, body: zipOf(content, found, { name, atMs, signal }) }
+  }
+  if (!/\/(\?|$)/.test(request.url)) return moved(`./${encodeURIComponent(name)}/`)
+  const entries = (await listings.sorted(content, found.cid, signal)) ?? entriesIn(content, found.cid, signal)
+  const { links } = unixfsOf(found.block) as { links: { tsize: number }[] }
+  const sizeBytes = links.reduce((all, { tsize }) => all + tsize, 0)
+  const body = folderPage({ names: [title, ...names], entries, sizeBytes, note: noteOf(link, atMs) })
+  return acceptsGzip(request.headers) ? page(200, gzipped(body), gzipHeaders) : page(200, body)
+}
+
+async function fileReply(giving: Giving): Promise<Reply> {
+  const { link, names, as, query, content, found, request, atMs, signal } = giving
+  const name = names.at(-1) ?? titleOf(link)
+  const { sizeBytes = 0 } = found
+  const type = await typeOf(content, found, name, { signal })
+  if (as === 'page') {
+    const text = kindOf(type) === 'text' ? await textOf(content, found, { signal }) : undefined
+    const folder = names.length === 0 ? undefined : (names.at(-2) ?? titleOf(link))
+    const beside = await besideOf(giving, name)
+    const wantsOriginal = query.has('original')
+    const failure = isShownAsThumbnail(type) && !wantsOriginal ? await previewFailure(giving) : undefined
+    return page(
+      200,
+      filePage({ name, folder, beside, type, sizeBytes, text, wantsOriginal, failure, note: noteOf(link, atMs) }),
+    )
+  }
+  const headers = {
+    ...common,
+    'content-type': type,
+    'content-security-policy': bytesPolicy(type),
+    'content-disposition': `${as === 'raw' && !leaksAddress(type, request.headers['user-agent']) ? 'inline' : 'attachment'}${called(name)}`,
+    etag: `"${found.cid}"`,
+  }
+  if (isKnown(request.headers['if-none-match'] as string | undefined, headers.etag)) return { status: 304, headers }
+  return ranged(request.headers, headers, sizeBytes, (bytes) => readFile(content, found.cid, { ...bytes, signal }))
+}
+
+/** Makes the large thumbnail, which the browser then gets from the cache. */
+async function previewFailure({ thumbnail }: Giving): Promise<string | undefined> {
+  try {
+    await thumbnail('large')
+    return undefined
+  } catch (error) {
+    if (error instanceof ThumbnailFailure && error.reason === 'unavailable')
+      return 'the machine that shares it cannot make one'
+    if (error instanceof ThumbnailFailure || codeOf(error) === 'THUMBNAILS_BUSY') return (error as Error).message
+    throw error
+  }
+}
+
+/** The pictures and videos before and after one, in a folder that is not huge. */
+async function besideOf({ content, found, listings, signal }: Giving, name: string) {
+  const folder = isTile({ name, type: 'file' }) ? found.way.at(-2) : undefined
+  const entries = (folder && (await listings.sorted(content, folder, signal))) ?? []
+  const tiles = entries.filter(isTile).map((entry) => entry.name)
+  const at = tiles.indexOf(name)
+  return (at < 0 ? [undefined, undefined] : [tiles[at - 1], tiles[at + 1]]) as [string | undefined, string | undefined]
+}
+
+/** Undefined for a path that nothing can have. */
+function namesIn(path: string): string[] | undefined {
+  try {
+    const names = path
+      .split('/')
+      .filter((name) => name !== '')
+      .map(decodeURIComponent)
+    return names.some((name) => name.includes('/') || name === '.' || name === '..') ? undefined : names
+  } catch {
+    return undefined
+  }
+}
+
+function titleOf({ name, isFolder }: Link): string {
+  return name || (isFolder ? 'Shared folder' : 'Shared file')
+}
+
+function moved(location: string, more: Reply['headers'] = {}): Reply {
+  return { status: 303, headers: { ...common, ...more, location } }
+}
+
+function ended(isBrowser: boolean): Reply {
+  const text = 'It has ended, or a part of it got lost on the way. Ask whoever sent it for a new one.'
+  if (!isBrowser) return plain(404, `there is no such link: ${text}`)
+  return page(404, cardPage({ sign: 'ended', title: 'This link shows nothing', text }))
+}
+
+function failed(error: unknown, isBrowser: boolean): Reply {
+  if (codeOf(error) === 'LINK_ENDED') return ended(isBrowser)
+  const isMissing = ['PATH_NOT_FOUND', 'REF_NOT_FOUND'].includes(codeOf(error) ?? '')
+  const [status, title, text] = isMissing
+    ? [404, 'There is nothing here any more', 'It was deleted or renamed by whoever shares it.']
+    : [503, 'This cannot be shown now', 'The machine that has it may be asleep. Try again later.']
+  if (!isBrowser) return plain(status as number, `${title}: ${text}`)
+  return page(status as number, cardPage({ sign: 'ended', title: title as string, text: text as string }))
+}
+
+function refused(opened: Opened): Reply {
+  if (opened === 'busy') return plain(429, 'too many passwords were tried; wait some minutes', { 'retry-after': 300 })
+  return plain(401, 'this link wants its password', { 'www-authenticate': 'Basic realm="link", charset="UTF-8"' })
+}
+
+/** The form is sent to the top of the link, so that what opens it is good for all below. */
+function asking(below: string, form: URLSearchParams | undefined, opened: Opened): Reply {
+  const place = form?.get('to') ?? below
+  const top = '../'.repeat(below.split('/').length - 2) || './'
+  const said = { wrong: 'That was not the password.', busy: 'Too many passwords were tried. Wait some minutes.' }
+  const why = opened === 'wrong' || opened === 'busy' ? `<p class="wrong" role="alert">${said[opened]}</p>` : ''
+  const more = `${why}<form method="post" action="${top}"><input type="hidden" name="to" value="${escaped(place)}"><input type="password" name="password" aria-label="Password" placeholder="Password" required autofocus autocomplete="current-password"><button>Open</button></form>`
+  const title = 'This link has a password'
+  const text = 'Whoever sent it to you knows it.'
+  return page(opened === 'busy' ? 429 : 403, cardPage({ sign: 'locked', title, text, more }))
+}
+
+/** Where in the link somebody wanted to go; nowhere else. */
+function safePlace(form: URLSearchParams): string {
+  const place = form.get('to') ?? ''
+  const names = namesIn(place) ?? []
+  return `./${names.map(encodeURIComponent).join('/')}${names.length > 0 && place.endsWith('/') ? '/' : ''}`
+}
+
+/** A web server on this machine says for whom it asks; what others say of that does not count. */
+function clientBehind(address: string, headers: LinkRequest['headers']): string {
+  const isServer = /^(127\.|::1$|::ffff:127\.)/.test(address)
+  const [last] = String(headers['x-forwarded-for'] ?? '')
+    .split(',')
+    .slice(-1)
+  return (isServer && last?.trim()) || address
+}
+
+function isSecure(headers: LinkRequest['headers']): boolean {
+  return headers['x-forwarded-proto'] === 'https'
+}

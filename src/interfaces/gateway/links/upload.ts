@@ -1,0 +1,111 @@
+// What an upload link answers: a page with a form, and the files that are sent by PUT to `/link/SECRET/NAME` or in a multipart
+// POST. It shows nothing of the directory, and refuses everything else.
+import { codeOf } from '../../../base/errors.ts'
+import { givenSize } from '../../../core/units.ts'
+import { describeError, NodeError } from '../../../peer/home/errors.ts'
+import { partsOf } from '../../http/kubo/multipart.ts'
+import type { Link } from '../../../peer/links/link-table.ts'
+import type { Links } from '../../../peer/links/links.ts'
+import type { SentFile } from '../../../peer/links/receiving.ts'
+import type { Reply } from '../reply.ts'
+import { cardPage } from './layout.ts'
+import { noteOf, page, plain } from './replies.ts'
+
+export interface UploadRequest {
+  method: string
+  headers: Record<string, string | string[] | undefined>
+  /** Lifts the time limits of a request, so only a link that is open may ask for it. Undefined unless files are sent. */
+  body: (() => AsyncIterable<Uint8Array>) | undefined
+  signal: AbortSignal
+}
+
+interface Visit {
+  link: Link
+  names: readonly string[]
+  search: string
+  isBrowser: boolean
+  nowMs: number
+}
+
+/** Headers, boundaries and fields of a form may add this much to each file. */
+const formOverheadBytes = 16 * 1024
+
+export async function answerUpload(
+  links: Pick<Links, 'receive'>,
+  visit: Visit,
+  request: UploadRequest,
+): Promise<Reply> {
+  const { link, names, search, isBrowser } = visit
+  const { method, body, signal } = request
+  if (!body) {
+    if (names.length > 0 || /(^|&)(raw|download|size)\b/.test(search))
+      return plain(403, 'this link only receives files, and shows nothing')
+    return isBrowser
+      ? formPage(200, visit)
+      : plain(200, `this link receives files: curl -T FILE URL/ ${roomText(link)}`)
+  }
+  let received = 0
+  const said = (): string => `received ${received} ${received === 1 ? 'file' : 'files'}`
+  try {
+    for await (const file of method === 'PUT' ? [putFile(names, request)] : formFiles(visit, request)) {
+      await links.receive(link, file, { signal })
+      received++
+    }
+    if (received === 0) throw new NodeError('REQUEST_INVALID', 'the form has no file')
+    return isBrowser ? formPage(201, visit, `Thank you: ${said()}.`) : plain(201, said())
+  } catch (error) {
+    signal.throwIfAborted()
+    const [status, why] = refusalOf(error)
+    const text = received > 0 ? `${said()}, but not the rest: ${why}` : why
+    return isBrowser ? formPage(status, visit, `Not sent: ${text}.`) : plain(status, text)
+  }
+}
+
+function putFile(names: readonly string[], { headers, body }: UploadRequest): SentFile {
+  if (names.length !== 1 || headers['content-range'] !== undefined)
+    throw new NodeError('REQUEST_INVALID', 'send one whole file to URL/NAME, such as with curl -T FILE URL/')
+  const length = headers['content-length']
+  return { name: names[0]!, content: body!(), sizeBytes: length === undefined ? undefined : Number(length) }
+}
+
+async function* formFiles({ names }: Visit, { headers, body }: UploadRequest): AsyncGenerator<SentFile> {
+  if (names.length > 0) throw new NodeError('REQUEST_INVALID', 'send the form to the link itself')
+  // Only the bytes of files count against the link's limit, so all others have a limit of their own.
+  let spareBytes = formOverheadBytes
+  async function* limited(): AsyncGenerator<Uint8Array> {
+    for await (const piece of body!()) {
+      if (spareBytes < 0) throw new NodeError('REQUEST_INVALID', 'the form has too much beside its files')
+      spareBytes -= piece.byteLength
+      yield piece
+    }
+  }
+  async function* refunded(content: SentFile['content']): AsyncGenerator<Uint8Array> {
+    spareBytes += formOverheadBytes
+    for await (const piece of content) {
+      spareBytes += piece.byteLength
+      yield piece
+    }
+  }
+  for await (const { filename, content } of partsOf(String(headers['content-type']), limited()))
+    if (filename !== '') yield { name: Buffer.from(filename, 'latin1').toString(), content: refunded(content) }
+}
+
+/** Other errors may name the folder or its files. */
+function refusalOf(error: unknown): [status: number, why: string] {
+  const { http, message } = describeError(error)
+  const code = codeOf(error) ?? ''
+  if (['LINK_FULL', 'LINK_ENDED', 'NAME_INVALID', 'REQUEST_INVALID', 'UPLOADS_FULL'].includes(code))
+    return [http, message]
+  if (code === 'DISK_FULL' || code === 'STORE_FULL') return [507, 'the machine that receives the files is full']
+  return [503, 'the machine that receives the files cannot take them now; try again later']
+}
+
+const roomText = ({ inbox }: Link): string => `(up to ${givenSize(inbox!.maxBytes)} in all)`
+
+function formPage(status: number, { link, nowMs }: Visit, result?: string): Reply {
+  const title = link.name ? `Send files to ${link.name}` : 'Send files'
+  const text = result ?? `Choose the files ${roomText(link)}. Others who have this link cannot see them.`
+  const more =
+    '<form data-upload method="post" action="./" enctype="multipart/form-data"><input type="file" name="file" aria-label="Files" multiple required><button>Send</button></form><ul class="sent" aria-live="polite"></ul>'
+  return page(status, cardPage({ sign: 'upload', title, text, more, note: noteOf(link, nowMs) }))
+}

@@ -1,0 +1,53 @@
+// The certificate of the listener for devices: the configured one, or else one that the peer makes and keeps in its home.
+import { X509Certificate } from 'node:crypto'
+import { isIP, isIPv4 } from 'node:net'
+import type { Clock } from '../../../base/clock.ts'
+import type { Random } from '../../../base/random.ts'
+import { type Certificate, parseCertificate, readCertificate, type TlsSettings } from '../../../peer/home/certificate.ts'
+import type { Home } from '../../../peer/home/home.ts'
+import { selfSigned } from './self-signed.ts'
+
+const renewBeforeMs = 30 * 86_400_000
+const hostsMax = 32
+
+export interface DeviceCertificate extends Certificate {
+  isSelfSigned: boolean
+}
+
+interface CertificateDeps {
+  home: Pick<Home, 'readDeviceCertificate' | 'writeDeviceCertificate'>
+  settings: TlsSettings
+  clock: Clock
+  random: Random
+}
+
+/**
+ * `hosts` go into a new certificate. A kept one is replaced when it is damaged or about to expire, and with `mayReplace` also when
+ * it lacks the first host: otherwise every device would be warned again. Throws CONFIG_INVALID and HOME_INVALID.
+ */
+export async function certificateFor(
+  { home, settings, clock, random }: CertificateDeps,
+  { hosts, mayReplace }: { hosts: readonly string[]; mayReplace: boolean },
+): Promise<DeviceCertificate> {
+  const configured = await readCertificate(settings)
+  if (configured) return { ...configured, isSelfSigned: false }
+  const names = [...new Set([...hosts, 'localhost'])].filter((host) => isIPv4(host) || /^[a-z0-9.-]+$/.test(host))
+  const nowMs = clock.nowMs()
+  const kept = (await home.readDeviceCertificate()) ?? ''
+  const x509 = await parseCertificate({ cert: kept, key: kept })
+  if (typeof x509 !== 'string' && nowMs < x509.validToDate.getTime() - renewBeforeMs)
+    if (!mayReplace || isCertified(x509, names[0]!)) return { pem: { cert: kept, key: kept }, x509, isSelfSigned: true }
+  const made = selfSigned({ hosts: names.slice(0, hostsMax), serial: random.bytes(16), nowMs })
+  await home.writeDeviceCertificate(made)
+  return { pem: { cert: made, key: made }, x509: new X509Certificate(made), isSelfSigned: true }
+}
+
+/** `host` as in a URL, but without the brackets of an IPv6 address. */
+export function isCertified(x509: X509Certificate, host: string): boolean {
+  return (isIP(host) ? x509.checkIP(host) : x509.checkHost(host, { subject: 'never' })) !== undefined
+}
+
+/** The DNS names of a certificate, without wildcards. */
+export function namesIn({ subjectAltName = '' }: X509Certificate): string[] {
+  return subjectAltName.split(', ').flatMap((entry) => /^DNS:([\w.-]+)$/.exec(entry)?.[1]?.toLowerCase() ?? [])
+}

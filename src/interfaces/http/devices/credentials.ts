@@ -1,0 +1,61 @@
+// The credentials of a paired device's browser, all derived from the device's secret. As for the owner (src/interfaces/http/sessions.ts), a request
+// needs a cookie and a pass, because browsers send cookies to every port of a host. Safari deletes a site's storage after a week without
+// a visit, so a second cookie, which is sent to one path only, gets the pass back.
+import { createHmac } from 'node:crypto'
+import type { FastifyRequest } from 'fastify'
+import { sameText } from '../listen.ts'
+import { fileKeyOf } from '../sessions.ts'
+
+export const resumePath = '/pair/resume'
+
+/** The most that browsers allow. Each visit renews it. */
+const cookieSeconds = 400 * 86_400
+
+/** `resume`: only the second cookie. `file`: the cookie and the part of the pass that addresses of files carry. */
+export type Proof = 'resume' | 'file' | 'pass'
+
+type Request = Pick<FastifyRequest, 'headers' | 'query'>
+
+export class Credentials {
+  readonly #names: { session: string; resume: string }
+
+  /** `peerId` keeps the cookies of several peers on one host apart. */
+  constructor(peerId: string) {
+    const suffix = peerId.slice(-8)
+    this.#names = { session: `__Host-potluck-${suffix}`, resume: `__Secure-potluck-${suffix}` }
+  }
+
+  issue(id: string, secret: Uint8Array): { cookies: string[]; pass: string } {
+    const rules = `Secure; HttpOnly; SameSite=Strict; Max-Age=${cookieSeconds}`
+    const cookies = [
+      `${this.#names.session}=${id}.${derive(secret, 'session')}; Path=/; ${rules}`,
+      `${this.#names.resume}=${id}.${derive(secret, 'resume')}; Path=${resumePath}; ${rules}`,
+    ]
+    return { cookies, pass: derive(secret, 'pass') }
+  }
+
+  /** The key ID that a request claims, and a test of that claim against the device's secret. */
+  claimOf(
+    { headers, query }: Request,
+    proof: Proof,
+  ): { id: string; holds: (secret: Uint8Array) => boolean } | undefined {
+    const kind = proof === 'resume' ? 'resume' : 'session'
+    const prefix = `${this.#names[kind]}=`
+    const cookie = (headers.cookie ?? '').split(/; */).find((one) => one.startsWith(prefix))
+    const [, id, value = ''] = /^(PK\w{18})\.(.*)$/.exec(cookie?.slice(prefix.length) ?? '') ?? []
+    if (id === undefined) return undefined
+    const { key, pass: inQuery } = (query ?? {}) as Record<string, unknown>
+    const holds = (secret: Uint8Array): boolean => {
+      const pass = derive(secret, 'pass')
+      const hasPass =
+        sameText(String(headers['x-potluck-page'] ?? inQuery), pass) ||
+        (proof === 'file' && sameText(String(key), fileKeyOf(pass)))
+      return sameText(value, derive(secret, kind)) && (proof === 'resume' || hasPass)
+    }
+    return { id, holds }
+  }
+}
+
+function derive(secret: Uint8Array, use: string): string {
+  return createHmac('sha256', secret).update(`potluck device ${use}`).digest('base64url')
+}

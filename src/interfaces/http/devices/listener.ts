@@ -1,0 +1,111 @@
+// The HTTPS listener for paired devices: its port, its certificate, and the addresses at which it answers.
+import { randomInt } from 'node:crypto'
+import { once } from 'node:events'
+import { isIPv6 } from 'node:net'
+import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
+import { systemClock } from '../../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { systemRandom } from '../../../base/random.ts'
+import { limits } from '../../../core/limits.ts'
+import type { Config } from '../../../peer/home/config.ts'
+import { NodeError } from '../../../peer/home/errors.ts'
+import { hostsFor, isLoopback, opensFor } from '../../../peer/devices/addresses.ts'
+import type { DeviceListener, ListenerRequest, Reach } from '../../../peer/devices/devices.ts'
+import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
+import { limitServer } from '../exposed.ts'
+import { noSchemas } from '../listen.ts'
+import { certificateFor, type DeviceCertificate, isCertified, namesIn } from './certificate.ts'
+import { routeDevices } from './routes.ts'
+
+/** Below the ports that systems give to outgoing connections, one of which could otherwise take the port between two starts. */
+const freePorts = { first: 20_000, count: 12_000, tries: 20 }
+
+/** Throws API_FAILED, CONFIG_INVALID and HOME_INVALID. */
+export async function openDeviceListener(peer: LocalPeer, request: ListenerRequest): Promise<DeviceListener> {
+  const { home, log } = request
+  const [bracketed = '', configuredPort] = peer.settings.devices.split(/:(?=\d+$)/)
+  const bound = unbracketed(bracketed)
+  const load = (mayReplace: boolean): Promise<DeviceCertificate> => {
+    const { settings } = peer
+    const hosts = [...publicHost(settings), ...hostsFor(bound)]
+    return certificateFor({ home, settings, clock: systemClock, random: systemRandom }, { hosts, mayReplace })
+  }
+  let certificate = await load(false)
+  const secure = Fastify({
+    https: certificate.pem,
+    bodyLimit: limits.apiBodyBytesMax,
+    routerOptions: { maxParamLength: 1_000 },
+    schemaController: noSchemas,
+  })
+  const app = secure as unknown as FastifyInstance
+  limitServer(secure.server)
+  const isOwnHost = (name: string, { socket }: FastifyRequest): boolean =>
+    isLoopback(name) ||
+    [bound.toLowerCase(), socket.localAddress?.replace(/^::ffff:/, ''), ...publicHost(peer.settings)].includes(name) ||
+    isCertified(certificate.x509, name)
+  routeDevices(app, { peer, log, isOwnHost })
+  const sockets = new Set<{ destroy(): void }>()
+  // Closing has to end those that have not finished the TLS handshake too.
+  secure.server.on('connection', (socket) => sockets.add(socket.once('close', () => sockets.delete(socket))))
+  const port = await listenOnOne(app, bound, portsToTry(Number(configuredPort), request))
+  return {
+    port,
+    refresh: async ({ mayReplace }) => {
+      const next = await load(mayReplace)
+      if (next.x509.fingerprint256 !== certificate.x509.fingerprint256) secure.server.setSecureContext(next.pem)
+      certificate = next
+      return reachOf(certificate, { bound, port, settings: peer.settings })
+    },
+    [Symbol.asyncDispose]: async () => {
+      const closed = once(secure.server.close(), 'close')
+      for (const socket of sockets) socket.destroy()
+      await closed
+    },
+  }
+}
+
+function portsToTry(configured: number, { port, mayMove }: ListenerRequest): number[] {
+  if (configured !== 0) return [configured]
+  if (port !== undefined && !mayMove) return [port]
+  const others = Array.from({ length: freePorts.tries }, () => freePorts.first + randomInt(freePorts.count))
+  return port === undefined ? others : [port, ...others]
+}
+
+async function listenOnOne(app: FastifyInstance, host: string, ports: readonly number[]): Promise<number> {
+  await app.ready()
+  for (const [index, port] of ports.entries()) {
+    try {
+      await once(app.server.listen({ host, port }), 'listening')
+      return port
+    } catch (error) {
+      const isTaken = codeOf(error) === 'EADDRINUSE'
+      if (isTaken && index < ports.length - 1) continue
+      const why = isTaken ? 'the port is in use' : sentenceOf(error)
+      throw new NodeError(
+        'API_FAILED',
+        `cannot listen for devices on ${host}:${port}: ${why}; 'potluck config devices HOST:PORT' sets another address`,
+      )
+    }
+  }
+  throw new Error('no port was given')
+}
+
+/** A host that the configured certificate covers comes first, since the browser then has nothing to warn about. */
+function reachOf(
+  { x509, isSelfSigned }: DeviceCertificate,
+  { bound, port, settings }: { bound: string; port: number; settings: Config },
+): Reach {
+  const own = hostsFor(bound)
+  const opens = opensFor([...own, ...publicHost(settings)])
+  const names = isSelfSigned ? [] : namesIn(x509).filter((name) => isLoopback(name) === (opens === 'machine'))
+  const certified = isSelfSigned ? [] : own.filter((host) => isCertified(x509, host))
+  const found = [...certified, ...names, ...own].map((host) => `https://${isIPv6(host) ? `[${host}]` : host}:${port}`)
+  const origins = [...new Set([settings['devices.url'], ...found].filter(Boolean))]
+  return { origins, opens, fingerprint: x509.fingerprint256, selfSigned: isSelfSigned }
+}
+
+function publicHost({ 'devices.url': url }: Config): string[] {
+  return url ? [unbracketed(new URL(url).hostname)] : []
+}
+
+const unbracketed = (host: string): string => host.replace(/^\[|\]$/g, '')

@@ -1,0 +1,132 @@
+// A listener that other machines may reach with an access key: plain HTTP on loopback, and TLS anywhere else unless the user has
+// waived that. It also limits failed logins.
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import type { Server as SecureServer } from 'node:https'
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import { Lru } from '../../base/lru.ts'
+import { type Worker, WorkerLoop } from '../../base/worker.ts'
+import { type Certificate, readCertificate } from '../../peer/home/certificate.ts'
+import type { Config } from '../../peer/home/config.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { listen } from './listen.ts'
+import { clientOf } from './request-rate.ts'
+
+const exposedLimits = {
+  connectionsMax: 1_024,
+  headersMs: 30_000,
+  /** A connection on which nothing moves for this long is closed. A large write may take long after its last byte. */
+  idleMs: 600_000,
+  /** Longer than the 60 s after which most clients and proxies close an idle connection themselves. */
+  keepAliveMs: 75_000,
+  /** Failed logins of one client before it has to wait, and how long each one counts. */
+  failuresMax: 20,
+  failureMs: 3_000,
+  clientsMax: 10_000,
+  /** How often the certificate's files are read again. */
+  renewalMs: 60_000,
+} as const
+
+export interface Exposed extends AsyncDisposable {
+  /** `https://0.0.0.0:9000` */
+  readonly address: string
+}
+
+export interface ExposedOptions {
+  /** HOST:PORT */
+  address: string
+  /** For messages: `S3` and `--s3`. */
+  what: string
+  flag: string
+  settings: Pick<Config, 'tls.cert' | 'tls.key' | 'insecure'>
+  clock: Clock
+  log: Log
+}
+
+/** It must never throw or reject. With `Expect: 100-continue` it has to call `writeContinue` before it reads the body. */
+export type Handler = (request: IncomingMessage, response: ServerResponse) => void
+
+/** Throws CONFIG_INVALID and API_FAILED. */
+export async function openExposed(handler: Handler, options: ExposedOptions): Promise<Exposed> {
+  const { address, what, flag, settings, clock, log } = options
+  const [host = '', port = ''] = address.split(/:(?=\d+$)/)
+  const tls = await readCertificate(settings)
+  if (!tls && !settings.insecure && !/^(127(\.\d{1,3}){3}|localhost|\[::1\])$/.test(host))
+    throw new NodeError(
+      'CONFIG_INVALID',
+      `${what} on ${address} would be unencrypted; set tls.cert and tls.key with 'potluck config', or start with --insecure`,
+    )
+  const secure = tls && (await import('node:https')).createServer(tls.pem)
+  const server = secure ?? createServer()
+  limitServer(server)
+  server.on('request', handler).on('checkContinue', handler)
+  const listening = (where: { host: string; port: number }): Promise<void> =>
+    new Promise((resolve, reject) => server.once('error', reject).listen(where, resolve))
+  const bound = await listen({ server, listen: listening }, { host, port: Number(port), what, flag })
+  const renewing = secure && new WorkerLoop({ worker: renewal(secure, tls, options), clock, log })
+  renewing?.start()
+  const close = async (): Promise<void> => {
+    await renewing?.stop()
+    await new Promise((resolve) => server.close(resolve).closeAllConnections())
+  }
+  return { address: `${tls ? 'https' : 'http'}://${host}:${bound}`, [Symbol.asyncDispose]: close }
+}
+
+/** Bounds the number of connections, and how long each may stall. */
+export function limitServer(server: Server): void {
+  const { connectionsMax, headersMs, idleMs, keepAliveMs } = exposedLimits
+  Object.assign(server, { maxConnections: connectionsMax, headersTimeout: headersMs, keepAliveTimeout: keepAliveMs })
+  Object.assign(server, { requestTimeout: 0, timeout: idleMs })
+}
+
+/** While the files are unusable, as in the middle of a renewal, the listener keeps the certificate that it has. */
+function renewal(server: SecureServer, first: Certificate, { what, settings }: ExposedOptions): Worker {
+  let current = first
+  return {
+    name: `renewing the certificate of ${what}`,
+    status: () => `serves a certificate that is valid until ${current.x509.validTo}`,
+    async step() {
+      const next = (await readCertificate(settings)) ?? current
+      if (String(next.pem.cert) !== String(current.pem.cert)) server.setSecureContext(next.pem)
+      current = next
+      return { next: 'later', delayMs: exposedLimits.renewalMs }
+    },
+  }
+}
+
+/**
+ * Counts failed logins by client address. A client that has to wait is refused before its credentials are looked at, unless it has
+ * logged in with the same key ID before: behind a proxy all clients have one address, and one of them must not lock out the rest.
+ */
+export class FailedLogins {
+  readonly #clock: Clock
+  /** By client, the monotonic time at which none of its failures counts any more. */
+  readonly #clearAtMs = new Lru<string, number>(exposedLimits.clientsMax)
+  readonly #admitted = new Lru<string, true>(exposedLimits.clientsMax)
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** 0 if the credentials may be checked now; otherwise the milliseconds until they may. */
+  waitMs(request: IncomingMessage, id: string): number {
+    const leftMs = (this.#clearAtMs.get(this.#bucketOf(request, id)) ?? 0) - this.#clock.monotonicMs()
+    return Math.max(0, leftMs - (exposedLimits.failuresMax - 1) * exposedLimits.failureMs)
+  }
+
+  note(request: IncomingMessage, id: string, isAccepted: boolean): void {
+    if (isAccepted) return void this.#admitted.set(`${addressOf(request)} ${id}`, true)
+    const bucket = this.#bucketOf(request, id)
+    const fromMs = Math.max(this.#clock.monotonicMs(), this.#clearAtMs.get(bucket) ?? 0)
+    this.#clearAtMs.set(bucket, fromMs + exposedLimits.failureMs)
+  }
+
+  #bucketOf(request: IncomingMessage, id: string): string {
+    const own = `${addressOf(request)} ${id}`
+    return this.#admitted.get(own) ? own : addressOf(request)
+  }
+}
+
+function addressOf({ socket }: IncomingMessage): string {
+  return clientOf(socket.remoteAddress ?? '')
+}

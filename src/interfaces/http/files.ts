@@ -1,0 +1,165 @@
+// `GET /file/FOLDER/PATH`: the content of folders for browsers, on the page's own port. The listener decides who is admitted, and
+// `peerFor` what they may read. Users' files share the page's origin here, so only types that cannot run a script escape the sandbox.
+import type { OutgoingHttpHeaders } from 'node:http'
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import type { PeerFolders } from '../../api/operations.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { notAFile } from '../../peer/operations/folders/reads.ts'
+import { thumbnailSizeOf } from '../../peer/thumbnails/sizes.ts'
+import { called, isKnown } from './content-headers.ts'
+import { isActive, leaksAddress, refineType, typeByName } from './media-type.ts'
+import { rangeOf } from './ranges.ts'
+import { abortOnDisconnect, drained } from './replies.ts'
+
+export interface FilePeer {
+  readonly folders: Pick<PeerFolders, 'stat' | 'read' | 'thumbnail' | 'zip'>
+}
+
+interface Asked {
+  folders: FilePeer['folders']
+  folder: string
+  path: string
+  query: URLSearchParams
+  headers: FastifyRequest['headers']
+  signal: AbortSignal
+}
+
+interface Answer {
+  status: number
+  headers: OutgoingHttpHeaders
+  /** Not called for HEAD. */
+  body?: () => AsyncIterable<Uint8Array>
+}
+
+const route = '/file/*'
+
+/** Whether the read-only key of a session is enough for this request. Known from the `onRequest` hook on. */
+export function isFileRequest(request: FastifyRequest): boolean {
+  return request.routeOptions.url === route
+}
+
+export function serveFiles(
+  app: FastifyInstance,
+  peerFor: (request: FastifyRequest) => FilePeer | Promise<FilePeer>,
+): void {
+  app.route({
+    method: ['GET', 'HEAD'],
+    url: route,
+    handler: async (request, reply) => {
+      const { signal } = abortOnDisconnect(reply.raw, 'the reader went away')
+      const { folders } = await peerFor(request)
+      const asked = { ...parseAddress(request.url), folders, headers: request.headers, signal }
+      const { query } = asked
+      const answerTo = query.has('format') ? archiveAnswer : query.has('size') ? thumbnailAnswer : fileAnswer
+      await send(reply, await answerTo(asked), signal)
+      return reply
+    },
+  })
+}
+
+/** A slash in a folder's name is percent-encoded. The router has refused invalid encodings. */
+function parseAddress(url: string): Pick<Asked, 'folder' | 'path' | 'query'> {
+  const [, pathname = '', search] = /^([^?#]*)\??([^#]*)/.exec(url)!
+  const [folder = '', ...names] = pathname.split('/').slice(2).map(decodeURIComponent)
+  if (folder === '') throw new NodeError('REQUEST_INVALID', 'the address of a file is /file/FOLDER/PATH')
+  return { folder, path: names.join('/'), query: new URLSearchParams(search) }
+}
+
+async function fileAnswer({ folders, folder, path, query, headers: given, signal }: Asked): Promise<Answer> {
+  const version = query.get('cid') || undefined
+  const { name, type, cid, size, private: isPrivate } = await folders.stat(folder, path, { cid: version, signal })
+  if (type !== 'file') throw notAFile(path, type)
+  const isDownload =
+    leaksAddress(typeOf(name), given['user-agent']) || !['false', '0', null].includes(query.get('download'))
+  const etag = `"${cid}"`
+  const headers = {
+    ...typeHeaders(typeOf(name)),
+    etag,
+    'cache-control': cacheControlOf(version, isPrivate),
+    'content-disposition': (isDownload ? 'attachment' : 'inline') + called(name),
+    'accept-ranges': 'bytes',
+  }
+  if (isKnown(given['if-none-match'], etag)) return { status: 304, headers }
+  const range = size > 0 && (given['if-range'] ?? etag) === etag ? rangeOf(given.range, size) : undefined
+  if (range === 'none') return { status: 416, headers: { 'content-range': `bytes */${size}`, 'content-length': 0 } }
+  const { offset, length } = range ?? { offset: 0, length: size }
+  const place = range && { 'content-range': `bytes ${offset}-${offset + length - 1}/${size}` }
+  return {
+    status: range ? 206 : 200,
+    headers: { ...headers, ...place, 'content-length': length },
+    body: () => folders.read(folder, path, { cid: cid!, offset, length, signal }),
+  }
+}
+
+async function thumbnailAnswer({ folders, folder, path, query, headers: given, signal }: Asked): Promise<Answer> {
+  const [version, size] = [query.get('cid') || undefined, thumbnailSizeOf(query.get('size'))]
+  const { type, cid, private: isPrivate } = await folders.stat(folder, path, { cid: version, signal })
+  if (type !== 'file') throw notAFile(path, type)
+  const headers = {
+    ...typeHeaders('image/webp'),
+    etag: `W/"${cid}.${size}"`,
+    'cache-control': cacheControlOf(version, isPrivate),
+  }
+  if (isKnown(given['if-none-match'], headers.etag)) return { status: 304, headers }
+  return { status: 200, headers, body: () => folders.thumbnail(folder, path, { cid: cid!, size, signal }) }
+}
+
+/** A browser's disk cache is not encrypted, and outlives a revocation. */
+function cacheControlOf(version: string | undefined, isPrivate = false): string {
+  if (isPrivate) return 'no-store'
+  return version ? 'private, max-age=31536000, immutable' : 'private, no-cache'
+}
+
+/** Always of the current state: a directory has no versions of its own. */
+async function archiveAnswer({ folders, folder, path, query, signal }: Asked): Promise<Answer> {
+  if (query.get('format') !== 'zip') throw new NodeError('REQUEST_INVALID', 'the only format is zip')
+  const { name } = await folders.stat(folder, path, { signal })
+  const only = query.has('only') ? query.getAll('only') : undefined
+  const headers = {
+    ...typeHeaders('application/zip'),
+    'cache-control': 'no-store',
+    'content-disposition': `attachment${called(`${name}.zip`)}`,
+  }
+  return { status: 200, headers, body: () => folders.zip(folder, path, { only, signal }) }
+}
+
+/** The page's policy trusts scripts and styles of its own origin, so users' scripts and styles are plain text. */
+function typeOf(name: string): string {
+  const type = typeByName(name) ?? refineType('application/octet-stream', name)
+  return /script|css|wasm/.test(type) ? 'text/plain; charset=utf-8' : type
+}
+
+/** Browsers' own viewers for PDF and media do not work in a sandbox. With `nosniff` they are all that these types can reach. */
+function typeHeaders(type: string): OutgoingHttpHeaders {
+  const hasViewer = /^(image|video|audio)\/|^application\/pdf$/.test(type) && !isActive(type)
+  const allowed = hasViewer
+    ? "script-src 'none'"
+    : "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src data:; font-src data:"
+  return { 'content-type': type, 'content-security-policy': `${allowed}; frame-ancestors 'self'` }
+}
+
+const always = {
+  'x-content-type-options': 'nosniff',
+  'referrer-policy': 'no-referrer',
+  'cross-origin-resource-policy': 'same-origin',
+}
+
+/** The headers wait for the first bytes, so that unavailable content is an error status. A later failure breaks the connection. */
+async function send(reply: FastifyReply, { status, headers, body }: Answer, signal: AbortSignal): Promise<void> {
+  const pieces = reply.request.method === 'HEAD' ? undefined : body?.()[Symbol.asyncIterator]()
+  let next = await pieces?.next()
+  const { raw } = reply.hijack()
+  try {
+    raw.strictContentLength = pieces !== undefined
+    raw.writeHead(status, { ...always, ...headers })
+    for (; next && !next.done; next = await pieces?.next()) {
+      if (!raw.write(next.value)) await drained(raw, signal)
+      signal.throwIfAborted()
+    }
+    raw.end()
+  } catch {
+    raw.destroy()
+  } finally {
+    await pieces?.return?.()
+  }
+}

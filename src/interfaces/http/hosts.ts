@@ -1,0 +1,41 @@
+// Decides from Host and Origin what a request to the API port is for. No other web site may reach the API through a browser, nor
+// through a DNS name that points at this machine, so every name but loopback must be configured. Pure.
+import type { IncomingHttpHeaders } from 'node:http'
+import type { WebConfig } from '../../peer/home/config-web.ts'
+
+export type HostSettings = Pick<WebConfig, 'page.origins' | 'links.url'>
+
+/** `local` includes tunnels. `links` is a host that serves links and nothing else. */
+export type Entrance = { kind: 'local' | 'proxy' | 'links'; refusal?: never } | { kind: 'refused'; refusal: string }
+
+const loopbackHost = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/
+/** Browsers resolve this to loopback, which gives links an origin of their own on a forwarded port. */
+const localLinksHost = /^links\.localhost(:\d+)?$/
+const forwarding = ['forwarded', 'x-forwarded-for', 'x-forwarded-host', 'x-forwarded-proto', 'x-real-ip', 'via']
+
+export function entranceOf(headers: IncomingHttpHeaders, settings: HostSettings): Entrance {
+  const { origin } = headers
+  const host = headers.host?.toLowerCase() ?? ''
+  const { 'page.origins': origins, 'links.url': linksUrl } = settings
+  const isLoopback = loopbackHost.test(host)
+  // A proxy passes on whatever Host its visitor sends, including a loopback name.
+  const isForwarded = origins.length > 0 && forwarding.some((name) => headers[name] !== undefined)
+  if (isLoopback && !isForwarded && (origin === undefined || origin === `http://${host}`)) return { kind: 'local' }
+  const named = origins.filter((one) => hasHost(one, host))
+  if (named.length > 0) return origin === undefined || named.includes(origin) ? { kind: 'proxy' } : refused(otherSite)
+  if (isLoopback) return refused(isForwarded || origins.includes(origin ?? '') ? hostReplaced : otherSite)
+  if (localLinksHost.test(host) || (linksUrl !== '' && hasHost(linksUrl, host))) return { kind: 'links' }
+  return refused(
+    "this API answers to loopback names only, unless 'potluck config page.origins URL' names the address of a reverse proxy",
+  )
+}
+
+const otherSite = 'this API does not answer other web sites'
+const hostReplaced = "the reverse proxy must pass on the browser's Host header, and it must be in page.origins"
+
+const refused = (refusal: string): Entrance => ({ kind: 'refused', refusal })
+
+function hasHost(url: string, host: string): boolean {
+  const { host: usual, hostname, port, protocol } = new URL(url)
+  return host === usual || host === `${hostname}:${port || (protocol === 'https:' ? 443 : 80)}`
+}

@@ -1,0 +1,61 @@
+// The entries of an `add` request: paths, types, modes and times, as Kubo reads them from the parts.
+import { isUtf8 } from 'node:buffer'
+import { limits } from '../../../core/limits.ts'
+import { rpcLimits } from '../../../peer/kubo/limits.ts'
+import type { Uploaded } from '../../../peer/kubo/writes.ts'
+import { invalid, readAll } from '../foreign-call.ts'
+import type { Part } from './multipart.ts'
+
+type Attributes = Uploaded['attributes']
+
+export interface AttributeRules {
+  /** For every entry. They take precedence over the entries' own. */
+  fixed: Attributes
+  preservesMode: boolean
+  preservesMtime: boolean
+}
+
+export async function entryOf({ type, name, filename, content }: Part, rules: AttributeRules): Promise<Uploaded> {
+  const common = { path: pathIn(filename), attributes: attributesIn(name, rules) }
+  if (type === 'application/x-directory' || type === 'multipart/form-data') return { ...common, type: 'directory' }
+  if (type !== 'application/symlink') return { ...common, type: 'file', content }
+  return { ...common, type: 'symlink', target: await readAll(content, rpcLimits.pathBytesMax, 'the target of a link') }
+}
+
+/** A file name is URL-encoded, unless it cannot be decoded. `..` never leads above the upload. */
+export function pathIn(filename: string): string[] {
+  const decode = (code: string): string =>
+    code === '+' ? ' ' : String.fromCharCode(Number.parseInt(code.slice(1), 16))
+  const isEncoded = !/%(?![\da-f]{2})/i.test(filename)
+  const bytes = Buffer.from(isEncoded ? filename.replace(/\+|%../g, decode) : filename, 'latin1')
+  if (!isUtf8(bytes)) throw invalid('the name of a file is not valid UTF-8')
+  const path: string[] = []
+  for (const name of bytes.toString().split('/')) {
+    if (name === '..') path.pop()
+    else if (name !== '' && name !== '.') path.push(name)
+  }
+  if (bytes.byteLength > rpcLimits.pathBytesMax || path.length > limits.pathDepthMax)
+    throw invalid(`a path can have at most ${rpcLimits.pathBytesMax} bytes and ${limits.pathDepthMax} levels`)
+  return path
+}
+
+function attributesIn(name: string, { fixed, preservesMode, preservesMtime }: AttributeRules): Attributes {
+  const [, query] = name.split(/\?(.*)/s)
+  if (query === undefined) return fixed
+  const own = new URLSearchParams(query)
+  const field = (key: string, form: RegExp): string => {
+    const text = own.get(key) ?? '0'
+    if (!form.test(text)) throw invalid(`the ${key} of a file is malformed`)
+    return text
+  }
+  const mode = preservesMode ? permissionsOf(Number.parseInt(field('mode', /^[0-7]{1,12}$/), 8)) : undefined
+  const mtimeNs = preservesMtime
+    ? BigInt(field('mtime', /^-?\d{1,18}$/)) * 1_000_000_000n + BigInt(field('mtime-nsecs', /^\d{1,9}$/))
+    : undefined
+  return { mode: fixed.mode ?? mode, mtimeNs: fixed.mtimeNs ?? mtimeNs }
+}
+
+/** The UnixFS mode for a Go file mode, which has setuid, setgid and the sticky bit in other places. */
+export function permissionsOf(mode: number): number | undefined {
+  return ((mode & 0xc0_0000) >> 12) | ((mode & 0x10_0000) >> 11) | (mode & 0o777) || undefined
+}

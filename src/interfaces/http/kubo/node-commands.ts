@@ -1,0 +1,174 @@
+// The commands of Kubo's RPC about the peer itself: its identity, connections, routing, IPNS name and store.
+import { formatIpnsName, parseIpnsName, parseIpnsRef } from '../../../core/ipns-name.ts'
+import { limits } from '../../../core/limits.ts'
+import { keyMultihashOf } from '../../../core/peer-id.ts'
+import { formatRef } from '../../../core/ref.ts'
+import { times } from '../../../core/times.ts'
+import { NodeError } from '../../../peer/home/errors.ts'
+import { version } from '../../../peer/home/version.ts'
+import { resolveIpfsPath } from '../../../peer/kubo/paths.ts'
+import { blockAt } from '../../../peer/kubo/reads.ts'
+import { provide } from '../../../peer/kubo/writes.ts'
+import { invalid } from '../foreign-call.ts'
+import { type Call, type Command, several } from './command.ts'
+
+/** The release of Kubo whose behavior is followed. Clients choose encodings by it. */
+const kuboVersion = '0.40.1'
+const providerEvent = 4
+
+const keyList: Command = {
+  options: 'l ipns-base',
+  one: (call) => ({ Keys: [{ Name: 'self', Id: ownName(call) }] }),
+}
+
+export const nodeCommands: Record<string, Command> = {
+  version: {
+    options: 'number|n commit repo all',
+    one: () => ({ Version: kuboVersion, Commit: `potluck-${version}`, Repo: '', System: '', Golang: '' }),
+  },
+  id: { args: [0, 1], options: 'format|f peerid-base peer-id', one: id },
+  'swarm/peers': {
+    options: 'verbose|v latency direction',
+    one({ deps, options }) {
+      const shows = (name: string): boolean | undefined => options.flag(name) || options.flag('verbose')
+      const peers = deps.needOnline().host.network.connected()
+      return {
+        Peers: peers.map(({ peer, remote, direction, latencyMs }) => ({
+          Addr: remote,
+          Peer: peer,
+          ...(shows('latency') && { Latency: latencyMs === undefined ? 'n/a' : `${latencyMs}ms` }),
+          ...(shows('direction') && { Direction: direction === 'in' ? 1 : 2 }),
+        })),
+      }
+    },
+  },
+  'swarm/connect': {
+    writes: true,
+    args: [1, several],
+    async one({ deps, args, signal }) {
+      const lines: string[] = []
+      for (const address of args) lines.push(`connect ${(await deps.peer.connect(address, { signal })).peerId} success`)
+      return { Strings: lines }
+    },
+  },
+  'routing/findprovs': {
+    args: [1, 1],
+    options: 'num-providers|n verbose|v',
+    async *many(call) {
+      let left = call.options.integer('num-providers', 1) ?? 20
+      const { root } = await resolveIpfsPath(call, call.args[0]!)
+      for await (const { peer, addresses } of call.deps.peer.routing.providers(root, {
+        signal: call.signal,
+        hubs: true,
+      })) {
+        yield { Extra: '', ID: '', Responses: [{ ID: peer, Addrs: addresses }], Type: providerEvent }
+        if (--left === 0) return
+      }
+    },
+  },
+  'routing/provide': {
+    writes: true,
+    args: [1, several],
+    options: 'recursive|r verbose|v',
+    async *many(call) {
+      call.options.onlyFlag('recursive', false)
+      for (const path of call.args) await provide(call, path)
+      yield* []
+    },
+  },
+  'name/publish': {
+    writes: true,
+    args: [1, 1],
+    options: 'key|k lifetime|t ttl resolve allow-offline quieter|Q v1compat ipns-base',
+    one: publish,
+  },
+  'name/resolve': {
+    args: [0, 1],
+    options: 'recursive|r nocache|n stream|s dht-record-count|dhtrc dht-timeout|dhtt',
+    many: resolveName,
+  },
+  'key/list': keyList,
+  'key/ls': keyList,
+  'repo/gc': {
+    writes: true,
+    options: 'quiet|q silent stream-errors',
+    async *many({ deps, signal }) {
+      await deps.peer.gc({ signal })
+      yield* []
+    },
+  },
+  'repo/stat': {
+    options: 'size-only|s human|H',
+    one({ deps }) {
+      const { blocks, inlineBytes, fileBytes } = deps.store.stats()
+      const sizes = { RepoSize: inlineBytes + fileBytes, StorageMax: deps.peer.settings.capacity }
+      return { ...sizes, NumObjects: blocks, RepoPath: '', Version: `potluck@${version}` }
+    },
+  },
+  'bitswap/stat': {
+    options: 'verbose|v human',
+    one({ deps }) {
+      const { components, host } = deps.needOnline()
+      const { bytesSent, bytesReceived } = components.exchange.status()
+      const uncounted = {
+        BlocksReceived: 0,
+        BlocksSent: 0,
+        DupBlksReceived: 0,
+        DupDataReceived: 0,
+        MessagesReceived: 0,
+      }
+      const peers = host.network.connected().map(({ peer }) => peer)
+      return { ...uncounted, Wantlist: [], Peers: peers, DataReceived: bytesReceived, DataSent: bytesSent }
+    },
+  },
+}
+
+async function id({ deps, args, options, signal }: Call): Promise<object> {
+  options.only('peerid-base', 'b58mh')
+  const { self } = deps.needOnline().host.network
+  const peer = args[0] === undefined ? self : parseIpnsName(args[0])
+  const known = await deps.peer.routing.peer(peer, { signal })
+  if (!known) throw new NodeError('REF_NOT_FOUND', `peer ${peer} was not found`)
+  const multihash = keyMultihashOf(peer)
+  return {
+    ID: peer,
+    PublicKey: multihash?.[0] === 0 ? Buffer.from(multihash.subarray(2)).toString('base64') : '',
+    Addresses: known.addresses.map((address) => `${address}/p2p/${peer}`),
+    AgentVersion: peer === self ? `potluck/${version}` : '',
+    Protocols: known.protocols,
+  }
+}
+
+function ownName({ deps, options }: Call): string {
+  const { self } = deps.needOnline().host.network
+  return options.only('ipns-base', 'base36', 'b58mh') === 'b58mh' ? self : formatIpnsName(self)
+}
+
+async function publish(call: Call): Promise<object> {
+  const { deps, options, args, signal } = call
+  const { self } = deps.needOnline().host.network
+  const [name, path] = [ownName(call), args[0]!]
+  options.only('key', 'self', self, formatIpnsName(self))
+  options.onlyFlag('v1compat', true)
+  if ((options.durationMs('ttl') ?? times.ipnsTtlMs) !== times.ipnsTtlMs) throw invalid('option "ttl" supports only 5m')
+  const lifetimeMs = options.durationMs('lifetime')
+  const ref = path.startsWith('/ipns/') && parseIpnsRef(path) ? path : formatRef(await resolveIpfsPath(call, path))
+  if (options.flag('resolve') ?? true) await blockAt(call, path)
+  const { value } = await deps.peer.names.publish(ref, { lifetimeMs, signal })
+  return { Name: name, Value: value }
+}
+
+async function* resolveName({ deps, args, options, signal }: Call): AsyncGenerator<object> {
+  options.only('dht-record-count', '16')
+  options.only('dht-timeout', '1m0s')
+  const [name = deps.needOnline().host.network.self] = args
+  const isRecursive = options.flag('recursive') ?? true
+  let path = name.startsWith('/ipns/') ? name : `/ipns/${name}`
+  for (let hops = 0; hops === 0 || isRecursive; hops++) {
+    const ref = parseIpnsRef(path)
+    if (!ref) break
+    if (hops > limits.ipnsDepthMax) throw new NodeError('REF_NOT_FOUND', 'the name leads through too many other names')
+    path = [(await deps.peer.names.resolve(ref.peer, { signal })).value, ...ref.path].join('/')
+  }
+  yield { Path: path }
+}

@@ -1,0 +1,90 @@
+// The pin commands of Kubo's RPC, on the pins of the cluster. All of those are recursive.
+import { NodeError } from '../../../peer/home/errors.ts'
+import { pinAt, pinPath, unpin } from '../../../peer/kubo/writes.ts'
+import { type Call, type Command, several } from './command.ts'
+
+export const pinCommands: Record<string, Command> = {
+  'pin/add': {
+    writes: true,
+    args: [1, several],
+    options: 'recursive|r name|n progress stream',
+    async *many(call) {
+      call.options.onlyFlag('recursive', true)
+      const pins: string[] = []
+      for (const path of call.args) pins.push(`${await pinPath(call, path, call.options.text('name'))}`)
+      yield { Pins: pins }
+    },
+  },
+  'pin/rm': {
+    writes: true,
+    args: [1, several],
+    options: 'recursive|r',
+    async one(call) {
+      call.options.onlyFlag('recursive', true)
+      const pins = []
+      for (const path of call.args) pins.push(await needPin(call, path, 'not pinned or pinned indirectly'))
+      for (const { cid } of pins) await unpin(call, cid)
+      return { Pins: pins.map(({ cid }) => cid.toString()) }
+    },
+  },
+  'pin/update': {
+    writes: true,
+    args: [2, 2],
+    options: 'unpin',
+    async one(call) {
+      const unpins = call.options.flag('unpin') ?? true
+      const from = await needPin(call, call.args[0]!, "'from' cid was not recursively pinned already")
+      const to = await pinPath(call, call.args[1]!, from.label)
+      if (unpins && !from.cid.toV1().equals(to.toV1())) await unpin(call, from.cid)
+      return { Pins: [from.cid.toString(), to.toString()] }
+    },
+  },
+  'pin/ls': {
+    args: [0, several],
+    // kubo-rpc-client repeats the arguments as `paths`.
+    options: 'type|t stream|s names name|n quiet|q paths',
+    async *many(call) {
+      const { options } = call
+      const [part, isStream] = [options.text('name') ?? '', options.flag('stream')]
+      const showsNames = options.flag('names') || part !== ''
+      const keys: Record<string, object> = {}
+      for await (const { cid, label = '' } of listed(call)) {
+        if (!label.includes(part)) continue
+        const name = showsNames ? label : ''
+        if (isStream) yield { Cid: `${cid}`, Type: 'recursive', ...(name && { Name: name }) }
+        else keys[`${cid}`] = { Type: 'recursive', Name: name }
+      }
+      if (!isStream) yield { Keys: keys }
+    },
+  },
+  'pin/verify': {
+    options: 'verbose quiet|q',
+    async *many({ deps, options, signal }) {
+      const isVerbose = options.flag('verbose')
+      for await (const { cid, held, why = 'no complete copy is proven' } of deps.peer.pinList({ signal })) {
+        if (held === 0) yield { Cid: cid, Ok: false, BadNodes: [{ Cid: cid, Err: why }] }
+        else if (isVerbose) yield { Cid: cid, Ok: true }
+      }
+    },
+  },
+}
+
+async function* listed(call: Call): AsyncGenerator<{ cid: unknown; label?: string | undefined }> {
+  const isDirect = call.options.only('type', 'all', 'recursive', 'direct') === 'direct'
+  for (const path of call.args) {
+    if (isDirect) throw new NodeError('NOT_PINNED', `path '${path}' is not pinned`)
+    yield await needPin(call, path, `path '${path}' is not pinned`)
+  }
+  if (call.args.length === 0 && !isDirect) yield* call.deps.peer.pinList({ signal: call.signal })
+}
+
+/** Clients recognize these failures by Kubo's messages. */
+async function needPin(
+  call: Call,
+  path: string,
+  message: string,
+): Promise<NonNullable<Awaited<ReturnType<typeof pinAt>>>> {
+  const pin = await pinAt(call, path)
+  if (!pin) throw new NodeError('NOT_PINNED', message)
+  return pin
+}

@@ -1,0 +1,138 @@
+// The commands of Kubo's RPC that read content: files, archives, listings, blocks and links, in the forms that Kubo answers with.
+import { pipeline, Readable } from 'node:stream'
+import { createGzip } from 'node:zlib'
+import { rpcLimits } from '../../../peer/kubo/limits.ts'
+import {
+  blockAt,
+  carAt,
+  entriesAt,
+  fileAt,
+  fileSizeAt,
+  type Listed,
+  linksAt,
+  measureAll,
+  tarAt,
+} from '../../../peer/kubo/reads.ts'
+import { invalid } from '../foreign-call.ts'
+import { type Bytes, type Call, type Command, several } from './command.ts'
+
+const types = { node: 0, directory: 1, file: 2, symlink: 4 }
+const goDirectoryBit = 2 ** 31
+const noTime = '0001-01-01T00:00:00Z'
+
+export const readCommands: Record<string, Command> = {
+  cat: { args: [1, several], options: 'offset|o length|l progress|p', bytes: cat },
+  get: {
+    args: [1, 1],
+    options: 'archive|a compress|C compression-level|l output|o progress|p',
+    bytes(call) {
+      const { options, args } = call
+      const [isArchive, level] = [options.flag('archive'), options.integer('compression-level', -1, 9) ?? -1]
+      if (!options.flag('compress')) return { bytes: tarAt(call, args[0]!), type: 'application/x-tar' }
+      const source = Readable.from((isArchive ? tarAt : fileAt)(call, args[0]!), { objectMode: false })
+      return { bytes: pipeline(source, createGzip({ level }), () => {}), type: 'application/gzip' }
+    },
+  },
+  ls: { args: [1, several], options: 'resolve-type size stream|s long|l v', many: ls },
+  'block/get': {
+    args: [1, 1],
+    async bytes(call) {
+      const { bytes } = await blockAt(call, call.args[0]!)
+      return { bytes: [bytes], sizeBytes: bytes.byteLength }
+    },
+  },
+  'block/stat': {
+    args: [1, 1],
+    async one(call) {
+      const { cid, bytes } = await blockAt(call, call.args[0]!)
+      return { Key: cid.toString(), Size: bytes.byteLength }
+    },
+  },
+  'dag/export': {
+    args: [1, 1],
+    options: 'progress|p',
+    bytes: (call) => ({ bytes: carAt(call, call.args[0]!), type: 'application/vnd.ipld.car' }),
+  },
+  'dag/stat': {
+    args: [1, several],
+    options: 'progress|p',
+    async *many(call) {
+      const { each, distinct } = await measureAll(call, call.args)
+      const sumBytes = each.reduce((sum, { bytes }) => sum + bytes, 0)
+      yield {
+        UniqueBlocks: distinct.blocks,
+        TotalSize: distinct.bytes,
+        SharedSize: sumBytes - distinct.bytes,
+        Ratio: distinct.bytes && sumBytes / distinct.bytes,
+        DagStats: each.map(({ cid, bytes, blocks }) => ({ Cid: cid.toString(), Size: bytes, NumBlocks: blocks })),
+      }
+    },
+  },
+  refs: {
+    args: [1, several],
+    options: 'recursive|r unique|u edges|e format max-depth',
+    async *many(call) {
+      const { options } = call
+      const format = options.flag('edges') ? '<src> -> <dst>' : (options.text('format') ?? '<dst>')
+      if (options.flag('edges')) options.only('format', '<dst>')
+      const depth = options.flag('recursive') ? (options.integer('max-depth', -1) ?? -1) : 1
+      const how = { depthMax: depth < 0 ? Number.POSITIVE_INFINITY : depth, isUnique: options.flag('unique') ?? false }
+      for await (const { from, link } of linksAt(call, call.args, how)) {
+        const fields: Record<string, unknown> = { '<src>': from, '<dst>': link.cid, '<linkname>': link.name }
+        yield { Ref: format.replace(/<(src|dst|linkname)>/g, (field) => `${fields[field]}`), Err: '' }
+      }
+    },
+  },
+}
+
+/** The range applies to all files together. */
+async function cat(call: Call): Promise<Bytes> {
+  let skipBytes = call.options.integer('offset') ?? 0
+  let leftBytes = call.options.integer('length') ?? Number.POSITIVE_INFINITY
+  const ranges: { path: string; offset: number; length: number }[] = []
+  for (const path of call.args) {
+    const sizeBytes = await fileSizeAt(call, path)
+    const offset = Math.min(skipBytes, sizeBytes)
+    const length = Math.min(leftBytes, sizeBytes - offset)
+    ranges.push({ path, offset, length })
+    skipBytes -= offset
+    leftBytes -= length
+  }
+  async function* bytes(): AsyncGenerator<Uint8Array> {
+    for (const { path, ...range } of ranges) yield* fileAt(call, path, range)
+  }
+  return { bytes: bytes(), sizeBytes: ranges.reduce((sum, { length }) => sum + length, 0) }
+}
+
+async function* ls(call: Call): AsyncGenerator<object> {
+  const { options, args } = call
+  const inspects = (options.flag('resolve-type') ?? true) || (options.flag('size') ?? true)
+  const isStream = options.flag('stream')
+  const objects: object[] = []
+  let count = 0
+  for (const path of args) {
+    const entries: Listed[] = []
+    for await (const entry of entriesAt(call, path, inspects)) {
+      if (isStream) yield { Objects: [{ Hash: path, Links: [linkOf(entry)] }] }
+      else if (++count > rpcLimits.entriesMax) throw invalid('there are too many entries; use the option "stream"')
+      else entries.push(entry)
+    }
+    entries.sort((a, b) => Buffer.compare(Buffer.from(a.name), Buffer.from(b.name)))
+    objects.push({ Hash: path, Links: entries.map(linkOf) })
+  }
+  if (!isStream) yield { Objects: objects }
+}
+
+function linkOf({ name, cid, type = 'node', sizeBytes = 0, target = '', mode = 0, mtimeMs }: Listed): object {
+  const time = new Date(mtimeMs ?? Number.NaN)
+  const year = time.getUTCFullYear()
+  return {
+    Name: name,
+    Hash: cid.toString(),
+    Size: sizeBytes,
+    Type: types[type],
+    Target: target,
+    Mode: mode && type === 'directory' ? goDirectoryBit + mode : mode,
+    ModTime: year >= 1 && year <= 9_999 ? time.toISOString() : noTime,
+  }
+}

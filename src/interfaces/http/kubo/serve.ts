@@ -1,0 +1,115 @@
+// Kubo's RPC at /api/v0: finds the command, checks its arguments, and writes its answer or error as Kubo does.
+// Reference: https://docs.ipfs.tech/reference/kubo/rpc/
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { finished } from 'node:stream'
+import { linkedController } from '../../../base/abort.ts'
+import { BaseError } from '../../../base/errors.ts'
+import { describeError } from '../../../peer/home/errors.ts'
+import { rpcLimits } from '../../../peer/kubo/limits.ts'
+import { type ForeignCall, invalid, type Protocol, requireWriter, sendJson } from '../foreign-call.ts'
+import { drained } from '../replies.ts'
+import type { Call, Command } from './command.ts'
+import { nodeCommands } from './node-commands.ts'
+import { Options } from './options.ts'
+import { pinCommands } from './pin-commands.ts'
+import { readCommands } from './read-commands.ts'
+import { writeCommands } from './write-commands.ts'
+
+const commands = new Map(Object.entries({ ...readCommands, ...writeCommands, ...pinCommands, ...nodeCommands }))
+
+/** Kubo answers all other failures with 500. */
+const statuses: Record<string, number> = {
+  REQUEST_INVALID: 400,
+  TOKEN_INVALID: 401,
+  ACCESS_DENIED: 403,
+  ROLE_REFUSED: 403,
+  LOGINS_LIMITED: 429,
+}
+
+const jsonLines = { 'content-type': 'application/json', 'x-chunked-output': '1' }
+
+export const kuboRpc: Protocol = { answer, fail }
+
+async function answer(given: ForeignCall): Promise<void> {
+  const { request, response, query, deps } = given
+  const command = commands.get(given.path.replace(/^\/|\/$/g, ''))
+  if (!command) return sendError(response, 404, 'potluck does not implement this command')
+  if (request.method !== 'POST') return sendError(response.setHeader('allow', 'POST'), 405, 'the RPC takes only POST')
+  if (command.writes) requireWriter(given)
+  const options = new Options(query, command.options ?? '')
+  const args = query.getAll('arg')
+  const [least, most] = command.args ?? [0, 0]
+  if (args.length < least) throw invalid(`this command needs ${least === 1 ? 'an argument' : `${least} arguments`}`)
+  if (args.length > Math.min(most, rpcLimits.argumentsMax)) throw invalid('there are too many arguments')
+  const timeoutMs = options.durationMs('timeout')
+  const { controller, detach } = linkedController(given.signal)
+  // kubo-rpc-client recognizes a timeout by these words.
+  const expire = (): void => controller.abort(new BaseError('TIMED_OUT', 'context deadline exceeded'))
+  const cancel = timeoutMs ? deps.clock.timer(timeoutMs, expire) : undefined
+  const progress = (line: object): void => {
+    if (!response.writableNeedDrain && !response.writableEnded) begin(response, jsonLines).write(lineOf(line))
+  }
+  try {
+    await run(command, { ...given, args, options, progress, signal: controller.signal })
+  } finally {
+    cancel?.()
+    detach()
+  }
+}
+
+async function run(command: Command, call: Call): Promise<void> {
+  if ('one' in command) return sendJson(call.response, 200, await command.one(call))
+  if ('many' in command) return await send(call, jsonLines, linesOf(command.many(call)))
+  const { bytes, type = 'text/plain', sizeBytes } = await command.bytes(call)
+  const length = sizeBytes === undefined ? {} : { 'x-content-length': `${sizeBytes}` }
+  await send(call, { 'content-type': type, 'x-stream-output': '1', ...length }, bytes)
+}
+
+const lineOf = (value: object): string => `${JSON.stringify(value)}\n`
+
+async function* linesOf(values: AsyncIterable<object>): AsyncGenerator<string> {
+  for await (const value of values) yield lineOf(value)
+}
+
+/** The status is sent with the first piece, so that an early failure is an ordinary error. */
+async function send(
+  { response, signal }: Call,
+  headers: Record<string, string>,
+  pieces: AsyncIterable<Uint8Array | string> | Iterable<Uint8Array>,
+): Promise<void> {
+  for await (const piece of pieces) {
+    if (!begin(response, headers).write(piece)) await drained(response, signal)
+    signal.throwIfAborted()
+  }
+  begin(response, headers).end()
+}
+
+function begin(response: ServerResponse, headers: Record<string, string>): ServerResponse {
+  if (response.headersSent) return response
+  const trailer = response.useChunkedEncodingByDefault ? { trailer: 'X-Stream-Error' } : {}
+  return response.writeHead(200, { ...headers, ...trailer, 'x-content-type-options': 'nosniff' })
+}
+
+function fail(request: IncomingMessage, response: ServerResponse, error: unknown): void {
+  const { code, message } = describeError(error)
+  if (!response.headersSent) sendError(response, statuses[code] ?? 500, message)
+  else if (!readsTrailers(request)) response.destroy()
+  else {
+    response.addTrailers({ 'X-Stream-Error': message.replace(/[^\x20-\x7e]/g, '?') })
+    response.end()
+  }
+}
+
+/** Other clients would take a clean end for success. */
+function readsTrailers({ headers }: IncomingMessage): boolean {
+  return headers.te === 'trailers' || /^(go-ipfs-cmds|kubo)\//.test(headers['user-agent'] ?? '')
+}
+
+function sendError(response: ServerResponse, status: number, message: string): void {
+  const body = lineOf({ Message: message, Code: status === 500 ? 0 : 1, Type: 'error' })
+  response
+    .writeHead(status, { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) })
+    .write(body)
+  // Kubo's client asks to close the connection. If that happened while it still sends, it would report only a broken pipe.
+  finished(response.req, () => response.end())
+}

@@ -1,0 +1,194 @@
+// The commands of Kubo's RPC that store content. Results are sent only once everything is stored and pinned.
+import { codecs, sha256Code } from '../../../core/block.ts'
+import { limits } from '../../../core/limits.ts'
+import {
+  type Added,
+  type AddSettings,
+  addEntries,
+  importCars,
+  isKnownHash,
+  putBlocks,
+  type Uploaded,
+} from '../../../peer/kubo/writes.ts'
+import { bodyOf, invalid, readAll } from '../foreign-call.ts'
+import { type Call, type Command, several } from './command.ts'
+import { type AttributeRules, entryOf, permissionsOf } from './entries.ts'
+import { type Part, partsOf } from './multipart.ts'
+import type { Options } from './options.ts'
+
+const hashes: Record<string, number> = {
+  'sha2-256': sha256Code,
+  'sha2-512': 0x13,
+  'sha3-512': 0x14,
+  'sha3-384': 0x15,
+  'sha3-256': 0x16,
+  'blake2b-256': 0xb220,
+  blake3: 0x1e,
+}
+
+const codecsByName: Record<string, number> = {
+  raw: codecs.raw,
+  'dag-pb': codecs.dagPb,
+  'dag-cbor': codecs.dagCbor,
+  'dag-json': codecs.dagJson,
+  cbor: codecs.cbor,
+  json: codecs.json,
+}
+
+/** The values of the older option `format` that are no codec names. */
+const formats: Record<string, number> = { v0: codecs.dagPb, protobuf: codecs.dagPb, cbor: codecs.dagCbor }
+
+/** Leaves room for the framing of a leaf. */
+const chunkBytesMax = limits.blockBytesMax - 256
+/** A node with more links to long hashes would exceed the size of a block. */
+const linksMax = 16_384
+const progressBytes = 256 * 1024
+
+/** The client applies these before it sends anything, or they only change what it prints. */
+const clientOptions =
+  'recursive|r hidden|H ignore ignore-rules-path dereference-args dereference-symlinks stdin-name quiet|q quieter|Q'
+
+export const writeCommands: Record<string, Command> = {
+  add: {
+    writes: true,
+    options: `${clientOptions} cid-version raw-leaves chunker|s hash trickle|t inline inline-limit max-file-links max-hamt-fanout
+      wrap-with-directory|w empty-dirs|E only-hash|n pin pin-name mode mtime mtime-nsecs preserve-mode preserve-mtime progress|p
+      silent nocopy fscache fast-provide-root fast-provide-wait`,
+    many: add,
+  },
+  'block/put': {
+    writes: true,
+    options: 'cid-codec format|f mhtype mhlen pin allow-big-block version',
+    async *many(call) {
+      const { options } = call
+      const [hashCode, format] = [hashOf(options, 'mhtype'), options.text('format')]
+      options.only('mhlen', '-1')
+      if (format !== undefined) options.only('cid-codec', 'raw')
+      const table = format === undefined ? codecsByName : { ...codecsByName, ...formats }
+      const codec = table[options.only(format === undefined ? 'cid-codec' : 'format', ...Object.keys(table))]!
+      const version = format === 'v0' ? 0 : 1
+      options.only('version', `${version}`)
+      if (version === 0) options.only('mhtype', 'sha2-256')
+      const blocks = mapParts(call, ({ content }) => readAll(content, limits.blockBytesMax, 'a block'))
+      const stored = await putBlocks(call, blocks, { codec, hashCode, version, pin: options.flag('pin') ?? false })
+      for (const { cid, sizeBytes } of stored) yield { Key: cid.toString(), Size: sizeBytes }
+    },
+  },
+  'block/rm': {
+    writes: true,
+    args: [1, several],
+    options: 'force|f quiet|q',
+    one() {
+      throw invalid("potluck does not remove single blocks; remove the pin and run 'repo gc'")
+    },
+  },
+  'dag/import': {
+    writes: true,
+    options: 'pin-roots stats silent allow-big-block fast-provide-root fast-provide-wait',
+    async *many(call) {
+      const { options } = call
+      options.onlyFlag('fast-provide-wait', false)
+      const [pins, showsStats] = [options.flag('pin-roots') ?? true, options.flag('stats')]
+      const { roots, blocks, sizeBytes } = await importCars(
+        call,
+        mapParts(call, async ({ content }) => content),
+        pins,
+      )
+      for (const { cid, error } of roots) yield { Root: { Cid: { '/': cid.toString() }, PinErrorMsg: error } }
+      if (showsStats) yield { Stats: { BlockCount: blocks, BlockBytesCount: sizeBytes } }
+    },
+  },
+}
+
+async function* mapParts<T>({ request }: Call, map: (part: Part) => Promise<T>): AsyncGenerator<T> {
+  let isEmpty = true
+  for await (const part of partsOf(request.headers['content-type'], bodyOf(request))) {
+    isEmpty = false
+    yield await map(part)
+  }
+  if (isEmpty) throw invalid('expected a file argument')
+}
+
+async function* add(call: Call): AsyncGenerator<object> {
+  const { options } = call
+  for (const name of ['nocopy', 'fscache', 'fast-provide-wait']) options.onlyFlag(name, false)
+  const rules = attributeRulesOf(options)
+  const [onlyHash, pin] = [options.flag('only-hash') ?? false, options.flag('pin') ?? true]
+  const label = options.text('pin-name')
+  if (label !== undefined && (onlyHash || !pin)) throw invalid('pin-name option requires pin to be set')
+  const [isSilent, showsProgress] = [options.flag('silent'), options.flag('progress')]
+  const results: { Name: string; Hash: string; Size: string }[] = []
+  const onAdded = ({ path, cid, tsize }: Added): void => {
+    if (!isSilent) results.push({ Name: path, Hash: cid.toString(), Size: `${tsize}` })
+  }
+  const entries = mapParts(call, async (part) => {
+    const entry = await entryOf(part, rules)
+    return showsProgress && entry.type === 'file' ? { ...entry, content: withProgress(call, entry) } : entry
+  })
+  await addEntries(call, entries, {
+    shape: shapeOf(options, rules),
+    wrap: options.flag('wrap-with-directory') ?? false,
+    keepsEmptyDirectories: options.flag('empty-dirs') ?? true,
+    attributes: rules.fixed,
+    onlyHash,
+    pin,
+    label,
+    onAdded,
+  })
+  yield* results
+}
+
+async function* withProgress(call: Call, { path, content }: Uploaded & { type: 'file' }): AsyncGenerator<Uint8Array> {
+  let [doneBytes, shownBytes] = [0, 0]
+  for await (const piece of content) {
+    yield piece
+    doneBytes += piece.byteLength
+    if (doneBytes - shownBytes < progressBytes) continue
+    shownBytes = doneBytes
+    call.progress({ Name: path.join('/'), Bytes: doneBytes })
+  }
+  if (doneBytes > shownBytes) call.progress({ Name: path.join('/'), Bytes: doneBytes })
+}
+
+function attributeRulesOf(options: Options): AttributeRules {
+  const mode = options.integer('mode', 0, 2 ** 32 - 1)
+  const seconds = options.integer('mtime', Number.MIN_SAFE_INTEGER)
+  const nanoseconds = options.integer('mtime-nsecs', 0, 999_999_999) ?? 0
+  if (nanoseconds && !seconds) throw invalid('option "mtime-nsecs" requires "mtime"')
+  if (mode && !permissionsOf(mode)) throw invalid('option "mode" has no permission bits')
+  const mtimeNs = seconds ? BigInt(seconds) * 1_000_000_000n + BigInt(nanoseconds) : undefined
+  return {
+    fixed: { mode: permissionsOf(mode ?? 0), mtimeNs },
+    preservesMode: options.flag('preserve-mode') ?? false,
+    preservesMtime: options.flag('preserve-mtime') ?? false,
+  }
+}
+
+function shapeOf(options: Options, { fixed, preservesMode, preservesMtime }: AttributeRules): AddSettings['shape'] {
+  const hashCode = hashOf(options, 'hash')
+  const cidVersion = (options.integer('cid-version', 0, 1) ?? (hashCode === sha256Code ? 0 : 1)) as 0 | 1
+  if (cidVersion === 0 && hashCode !== sha256Code) throw invalid('CIDv0 only supports sha2-256')
+  const hasAttributes = preservesMode || preservesMtime || fixed.mode !== undefined || fixed.mtimeNs !== undefined
+  const rawLeaves = options.flag('raw-leaves') ?? (cidVersion === 1 && !hasAttributes)
+  if (rawLeaves && hasAttributes) throw invalid('raw-leaves cannot be used with a mode or a modification time')
+  const chunker = options.text('chunker') || 'default'
+  const chunkBytes = Number(/^size-(\d+)$/.exec(chunker)?.[1])
+  if (chunker !== 'default' && !(chunkBytes >= 1 && chunkBytes <= chunkBytesMax))
+    throw invalid(`option "chunker" supports only size-1 to size-${chunkBytesMax}`)
+  options.only('max-hamt-fanout', '256')
+  const links = options.integer('max-file-links', 2, linksMax)
+  const isInline = options.flag('inline')
+  return {
+    cidVersion,
+    hashCode,
+    rawLeaves,
+    isTrickle: options.flag('trickle') ?? false,
+    inlineBytes: isInline ? (options.integer('inline-limit', 1, limits.identityBytesMax) ?? 32) : undefined,
+    ...(chunkBytes && { chunkBytes }),
+    ...(links && { linksMax: links }),
+  }
+}
+
+function hashOf(options: Options, name: string): number {
+  return hashes[options.only(name, ...Object.keys(hashes).filter((hash) => isKnownHash(hashes[hash]!)))]!
+}

@@ -1,0 +1,48 @@
+// What both HTTP servers of a peer need: to listen, or to say in a sentence why they cannot, and to check a bearer token without
+// telling by the time it takes how much of it is right.
+import { createHash, timingSafeEqual } from 'node:crypto'
+import type { IncomingMessage, Server } from 'node:http'
+import type { FastifyServerOptions } from 'fastify'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+
+/** No route of ours has a schema for Fastify, which would load its two compilers all the same, a hundred modules. */
+export const noSchemas: NonNullable<FastifyServerOptions['schemaController']> = {
+  compilersFactory: { buildValidator: unneeded, buildSerializer: unneeded },
+}
+
+function unneeded(): never {
+  throw new Error('routes have no schemas: check.ts checks arguments')
+}
+
+/** Listens; gives the port. `what` listens, and `flag` says where. Throws API_FAILED. */
+export async function listen(
+  app: { server: Server; listen(where: { host: string; port: number }): Promise<unknown> },
+  { host, port, what, flag }: { host: string; port: number; what: string; flag: string },
+): Promise<number> {
+  try {
+    await app.listen({ host: host.replace(/^\[|\]$/g, ''), port })
+  } catch (error) {
+    const why = codeOf(error) === 'EADDRINUSE' ? `port ${port} is in use` : sentenceOf(error)
+    throw new NodeError(
+      'API_FAILED',
+      `${what} cannot listen on ${host}:${port}: ${why}; choose another with ${flag} HOST:PORT`,
+    )
+  }
+  const address = app.server.address()
+  return typeof address === 'object' && address ? address.port : port
+}
+
+/** Whether a request has this bearer token. */
+export function hasToken({ headers }: Pick<IncomingMessage, 'headers'>, token: string): boolean {
+  const [expected, given] = [`Bearer ${token}`, headers.authorization ?? ''].map((text) =>
+    createHash('sha256').update(text).digest(),
+  )
+  return timingSafeEqual(expected!, given!)
+}
+
+/** Compares secrets in a time that depends only on their lengths. */
+export function sameText(one: string, other: string): boolean {
+  const [a, b] = [Buffer.from(one), Buffer.from(other)]
+  return a.byteLength === b.byteLength && timingSafeEqual(a, b)
+}

@@ -1,0 +1,56 @@
+// Who may use Kubo's RPC and the Pinning Service API: the API's own token, and access keys that are not limited to folders.
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { codeOf } from '../../base/errors.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { idOf } from '../../peer/access-keys/record.ts'
+import type { Caller, RpcDeps } from '../../peer/kubo/deps.ts'
+import { FailedLogins } from './exposed.ts'
+import { hasToken } from './listen.ts'
+
+export class Logins {
+  readonly #deps: RpcDeps
+  readonly #token: string
+  readonly #failed: FailedLogins
+
+  constructor(deps: RpcDeps, token: string) {
+    this.#deps = deps
+    this.#token = token
+    this.#failed = new FailedLogins(deps.clock)
+  }
+
+  /** Throws TOKEN_INVALID, LOGINS_LIMITED and ACCESS_DENIED. */
+  async callerOf(request: IncomingMessage, response: ServerResponse): Promise<Caller> {
+    const secret = secretIn(request.headers.authorization ?? '')
+    if (!secret)
+      throw new NodeError(
+        'TOKEN_INVALID',
+        "send the secret of an access key as a bearer token; 'potluck key create' makes one",
+      )
+    // Before the limit, which must never lock out the user.
+    if (hasToken({ headers: { authorization: `Bearer ${secret}` } }, this.#token))
+      return { keyId: undefined, isReadOnly: false }
+    const id = idOf(secret)
+    const waitSeconds = Math.ceil(this.#failed.waitMs(request, id) / 1_000)
+    if (waitSeconds > 0) {
+      response.setHeader('retry-after', waitSeconds)
+      throw new NodeError('LOGINS_LIMITED', `too many failed logins; try again in ${waitSeconds} s`)
+    }
+    const grant = await this.#deps.peer.keys.bySecret(secret).catch((error: unknown) => {
+      // Only a cluster has keys.
+      if (codeOf(error) !== 'NO_MEMBER') throw error
+    })
+    this.#failed.note(request, id, Boolean(grant))
+    if (!grant)
+      throw new NodeError('TOKEN_INVALID', 'the token is wrong, or its access key does not work on this machine')
+    if (grant.folders) throw new NodeError('ACCESS_DENIED', 'this API does not accept keys that are limited to folders')
+    return { keyId: grant.id, isReadOnly: grant.isReadOnly }
+  }
+}
+
+/** A bearer token, or the password of Basic authentication with any user name. */
+function secretIn(authorization: string): string | undefined {
+  const [, scheme, value = ''] = /^(bearer|basic) +(\S+)$/i.exec(authorization) ?? []
+  if (scheme?.toLowerCase() !== 'basic') return value
+  const pair = Buffer.from(value, 'base64').toString()
+  return pair.slice(pair.indexOf(':') + 1)
+}

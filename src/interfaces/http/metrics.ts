@@ -1,0 +1,91 @@
+// The figures of a peer for Prometheus. They name no content and no other machine, so that whoever watches needs no token. What
+// they mean is in docs/reference/monitoring.md.
+import { problemKinds } from '../../api/alerts.ts'
+import type { Status } from '../../api/peer.ts'
+
+type Sample = readonly [value: number | boolean | undefined, labels?: Record<string, string>]
+
+interface Metric {
+  name: string
+  /** One that only grows ends in `_total`. */
+  help: string
+  samples: readonly Sample[]
+}
+
+/** What the process has used so far. */
+export interface ProcessUse {
+  cpuSeconds: number
+  memoryBytes: number
+}
+
+export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUse): Metric[] {
+  const { store, replicas, relaying, waiting, workers = [] } = status
+  const one = (name: string, value: Sample[0], help: string): Metric => ({ name, help, samples: [[value]] })
+  const each = (name: string, of: (worker: (typeof workers)[number]) => number, help: string): Metric => ({
+    name,
+    help,
+    samples: workers.map((worker) => [of(worker), { worker: worker.name }]),
+  })
+  return [
+    { name: 'potluck_info', help: 'running version', samples: [[1, { version: status.version }]] },
+    one('potluck_uptime_seconds', status.uptimeSeconds, 'time since the peer started'),
+    one(
+      'potluck_safe',
+      status.safety?.ok && !status.safety.unknown,
+      '1 if the status is safe or not yet safe, 0 if it is not safe or not known yet; members only',
+    ),
+    {
+      name: 'potluck_problems',
+      help: 'current problems of each kind',
+      samples: problemKinds.map((kind) => [status.problems?.filter((one) => one.kind === kind).length, { kind }]),
+    },
+    one(
+      'potluck_pins_waiting',
+      waiting?.pins,
+      'under-replicated pins in the cluster that cannot currently get more replicas',
+    ),
+    one('potluck_members', status.members, 'cluster members'),
+    one('potluck_members_alive', status.membersAlive, 'members that respond'),
+    one('potluck_store_blocks', store.blocks, 'blocks in the store'),
+    one('potluck_store_bytes', store.bytes, 'bytes in the store'),
+    one('potluck_capacity_bytes', replicas?.capacity, 'storage offered to the cluster'),
+    one('potluck_held_bytes', replicas?.heldBytes, 'bytes held for the cluster'),
+    one('potluck_reserved_bytes', replicas?.reservedBytes, 'bytes reserved but not yet fetched'),
+    one('potluck_pins_held', replicas?.pins, 'pins held by this peer'),
+    one('potluck_pins_driven', replicas?.driven, 'pins whose replication this peer coordinates'),
+    one('potluck_pins_short', replicas?.underReplicated, 'coordinated pins that are under-replicated'),
+    one('potluck_records', status.records, 'records stored by this peer'),
+    one('potluck_hints', status.hints, 'writes held for offline members'),
+    one('potluck_partitions_to_hand_over', status.partitionsToHandOver, 'record partitions awaiting handoff'),
+    one('potluck_connections', status.connections, 'connections to other peers'),
+    one('potluck_connections_relayed', status.connectionsRelayed, 'connections that use a relay'),
+    one('potluck_dht_servers', status.dhtServers, 'servers in the DHT routing table'),
+    one('potluck_sent_bytes_total', status.bytesSent, 'content bytes sent'),
+    one('potluck_received_bytes_total', status.bytesReceived, 'content bytes received'),
+    one('potluck_relay_reservations', relaying?.reservations, 'peers with a reservation on this relay'),
+    one('potluck_relay_circuits', relaying?.circuits, 'connections relayed by this peer'),
+    one('potluck_relay_bytes_total', relaying?.relayedBytes, 'bytes relayed'),
+    each('potluck_worker_errors_total', ({ errors }) => errors, 'failed steps per background worker'),
+    each(
+      'potluck_worker_failures',
+      ({ failuresInARow }) => failuresInARow,
+      'consecutive failed steps per background worker',
+    ),
+    one('process_cpu_seconds_total', cpuSeconds, 'CPU time'),
+    one('process_resident_memory_bytes', memoryBytes, 'resident memory'),
+  ]
+}
+
+/** Figures that are not known are left out. */
+export function metricsText(metrics: readonly Metric[]): string {
+  const lines = metrics.flatMap(({ name, help, samples }) => {
+    const known = samples.filter(([value]) => value !== undefined)
+    if (known.length === 0) return []
+    const shown = known.map(([value, labels = {}]) => {
+      const pairs = Object.entries(labels).map(([label, text]) => `${label}="${text.replace(/[\\"]/g, '\\$&')}"`)
+      return `${name}${pairs.length > 0 ? `{${pairs.join(',')}}` : ''} ${Number(value)}`
+    })
+    return [`# HELP ${name} ${help}`, `# TYPE ${name} ${name.endsWith('_total') ? 'counter' : 'gauge'}`, ...shown]
+  })
+  return `${lines.join('\n')}\n`
+}

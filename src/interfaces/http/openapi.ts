@@ -1,0 +1,89 @@
+// The OpenAPI document of the API, made from the table of operations: it cannot say anything else than what the server does.
+// Client generators take it as it is; what they make asks for JSON documents.
+import { named, type Operation } from '../../api/operation.ts'
+import { operations } from '../../api/operations.ts'
+import { count, list, object, optional, type Schema, text, word } from '../../api/schema.ts'
+import { waitReason } from '../../api/wait.ts'
+import type { Phase, Progress } from '../../core/progress.ts'
+import { errorCodes } from '../../peer/home/errors.ts'
+import { argumentsOf } from './answers.ts'
+import { legacyRoutes, type Route } from './legacy.ts'
+
+const octets = { 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } }
+const progress: Schema<Progress> = object({
+  phase: text<Phase>(),
+  done: count('units done so far'),
+  total: optional(count('total units known so far; may grow')),
+  unit: word(['bytes', 'blocks', 'files', 'peers', 'partitions']),
+  note: optional(text('current activity')),
+})
+
+const ref = (name: string) => ({ $ref: `#/components/schemas/${name}` })
+
+const schemas = {
+  Error: object({
+    error: object({
+      code: word(errorCodes),
+      message: text('human-readable message'),
+      exit: count('exit code of the equivalent command'),
+      reasons: optional(list(waitReason, 'only with UNSETTLED')),
+    }),
+  }),
+  Progress: progress,
+}
+
+/** An OpenAPI 3.1 document. */
+export function openApi(version: string): object {
+  return {
+    openapi: '3.1.0',
+    info: { title: 'potluck', version, description: 'The API of a running peer: loopback only, with a bearer token.' },
+    servers: [{ url: 'http://127.0.0.1:5101' }],
+    components: { securitySchemes: { token: { type: 'http', scheme: 'bearer' } }, schemas },
+    paths: Object.fromEntries(
+      [...named(operations), ...legacyRoutes].map((each) => [
+        `/api/v1/${each.operation.path}`,
+        { post: describe(each) },
+      ]),
+    ),
+  }
+}
+
+function describe({ name, operation, isLegacyStream }: Route): object {
+  const { summary, allows, body } = operation
+  const beside = argumentsOf(operation, { except: body })
+  const json = isLegacyStream ? {} : { 'application/json': { schema: argumentsOf(operation) } }
+  return {
+    operationId: isLegacyStream ? operation.path.replaceAll('-', '_') : name.join('_'),
+    ...(isLegacyStream && { deprecated: true }),
+    summary,
+    // What a token must allow.
+    security: [{ token: [allows] }],
+    ...(body !== undefined && { parameters: queryOf(beside) }),
+    requestBody: { required: true, content: body === undefined ? json : { ...json, ...octets } },
+    responses: {
+      200: { description: 'The result of the operation', content: answersOf(operation, isLegacyStream) },
+      default: { description: 'The operation failed', content: { 'application/json': { schema: ref('Error') } } },
+    },
+  }
+}
+
+/** Arguments beside a body of bytes. */
+function queryOf({ properties }: Schema): object[] {
+  return Object.entries(properties as Record<string, Schema>).map(([name, { description, ...schema }]) => ({
+    name,
+    in: 'query',
+    description: `when the request body is binary: ${description ?? name}`,
+    schema,
+  }))
+}
+
+function answersOf({ gives, result }: Operation, onlyLines = false): object {
+  if (gives === 'bytes') return octets
+  const line = {
+    description: 'One JSON document per line: progress, then results; an error is the last line',
+    anyOf: [object({ progress: ref('Progress') }), object({ result }), ref('Error')],
+  }
+  const lines = { 'application/x-ndjson': { schema: line } }
+  if (gives === 'watch' || onlyLines) return lines
+  return { 'application/json': { schema: gives === 'many' ? { type: 'array', items: result } : result }, ...lines }
+}

@@ -1,0 +1,119 @@
+// The page that people see in a browser: its files as they lie in src/page, the few libraries that they import, and the way in. The
+// files hold no secret, and are served to every browser of this machine; what they ask for needs a session. Nothing is built or
+// packed: what is in a checkout is what runs.
+import { createHash } from 'node:crypto'
+import { readFile } from 'node:fs/promises'
+import { extname } from 'node:path'
+import type { FastifyInstance } from 'fastify'
+import { codeOf } from '../../base/errors.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import type { PageLinks } from '../../peer/operations/page-links.ts'
+import { sendText } from './compress.ts'
+import type { Sessions } from './sessions.ts'
+
+export interface PageDeps {
+  links: PageLinks
+  sessions: Sessions
+}
+
+/** The same folder from a checkout and from `dist` of an installed package. */
+const folder = new URL('../../src/page/', import.meta.url)
+
+/** Libraries by the names that the page imports them by. One is a plain script, beside its module; what follows makes a module of it. */
+const libraries: Record<string, { script?: string; end?: string }> = {
+  preact: {},
+  'preact/hooks': {},
+  htm: {},
+  'htm/preact': {},
+  uplot: { script: 'uPlot.iife.min.js', end: '\nexport default uPlot' },
+  uqr: {},
+}
+
+const types: Record<string, string> = {
+  '.js': 'text/javascript; charset=utf-8',
+  '.css': 'text/css; charset=utf-8',
+  '.svg': 'image/svg+xml',
+}
+
+const importMap = JSON.stringify({
+  imports: Object.fromEntries(Object.keys(libraries).map((name) => [name, `/page/lib/${name}.js`])),
+})
+
+/** The page loads nothing from other origins. */
+function policy(): string {
+  const map = createHash('sha256').update(importMap).digest('base64')
+  return [
+    "default-src 'none'",
+    `script-src 'self' 'sha256-${map}'`,
+    "style-src 'self'",
+    "connect-src 'self'",
+    "img-src 'self' blob:",
+    "media-src 'self'",
+    "frame-src 'self'",
+    "base-uri 'none'",
+    "form-action 'none'",
+    "frame-ancestors 'none'",
+  ].join('; ')
+}
+
+/** Whether a request needs no session: the files of the page, and the way in. */
+export function isOpen(address: string): boolean {
+  const [url = ''] = address.split('?')
+  return url === '/' || url.startsWith('/page/') || url === '/session' || url === '/favicon.ico'
+}
+
+export function servePage(app: FastifyInstance, { links, sessions }: PageDeps): void {
+  servePageFiles(app, { isForDevices: false })
+  app.post('/session', async (request, reply) => {
+    const { key } = (request.body ?? {}) as { key?: unknown }
+    if (typeof key !== 'string' || !links.use(key))
+      throw new NodeError('TOKEN_INVALID', "this link was used before, or is too old: 'potluck ui' makes a new one")
+    const { cookie, pass } = sessions.begin(request.headers)
+    return reply.headers({ ...always, 'set-cookie': cookie }).send({ pass })
+  })
+}
+
+/** The page learns from `data-device` that it runs on a paired device. */
+export function servePageFiles(app: FastifyInstance, { isForDevices }: { isForDevices: boolean }): void {
+  app.get('/', async (_request, reply) => {
+    const file = await readFile(new URL('index.html', folder), 'utf8')
+    const text = isForDevices ? file.replace('<html', '<html data-device') : file
+    return reply
+      .headers({
+        ...always,
+        'content-security-policy': policy(),
+        'content-type': 'text/html; charset=utf-8',
+      })
+      .send(text.replace('<!-- imports -->', () => `<script type="importmap">${importMap}</script>`))
+  })
+  app.get('/page/lib/*', async (request, reply) => {
+    const name = (request.params as { '*': string })['*'].replace(/\.js$/, '')
+    const library = Object.hasOwn(libraries, name) ? libraries[name] : undefined
+    if (!library) return reply.callNotFound()
+    const { script = '', end = '' } = library
+    const text = await readFile(new URL(script, import.meta.resolve(name)), 'utf8')
+    return await sendText(reply.headers({ ...always, 'content-type': types['.js'] }), text + end)
+  })
+  app.get('/page/*', async (request, reply) => {
+    const path = (request.params as { '*': string })['*']
+    // No dots but the last one: nothing outside of the folder has such a path.
+    const type = /^([a-z0-9-]+\/)*[a-z0-9-]+\.\w+$/.test(path) ? types[extname(path)] : undefined
+    if (!type) return reply.callNotFound()
+    try {
+      const bytes = await readFile(new URL(path, folder))
+      return await sendText(reply.headers({ ...always, 'content-type': type }), bytes)
+    } catch (error) {
+      if (codeOf(error) === 'ENOENT') return reply.callNotFound()
+      throw error
+    }
+  })
+  app.get('/favicon.ico', (_request, reply) => reply.redirect('/page/icon.svg'))
+}
+
+const always = {
+  // A newer release must not run with files of the last one.
+  'cache-control': 'no-cache',
+  'x-content-type-options': 'nosniff',
+  'cross-origin-opener-policy': 'same-origin',
+  'cross-origin-resource-policy': 'same-origin',
+}

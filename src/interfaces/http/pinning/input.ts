@@ -1,0 +1,96 @@
+// What clients of the Pinning Service API send: pin objects and the filters of a listing. Pure. Throws REQUEST_INVALID.
+import { parseRef } from '../../../core/ref.ts'
+import { isObject } from '../../../peer/http-client/check.ts'
+import { contentKey, type PinRequest, type RequestedPin, requestStates } from '../../../peer/kubo/request-record.ts'
+import { invalid } from '../foreign-call.ts'
+
+/** The limits of the specification. */
+const most = { nameCharacters: 255, origins: 20, metaEntries: 1_000, cids: 10, results: 1_000 }
+
+export interface Filter {
+  matches(request: PinRequest, content: string): boolean
+  states: readonly string[]
+  limit: number
+}
+
+export function pinIn(json: string): RequestedPin {
+  const { cid, name, origins, meta } = objectIn(json, 'the body')
+  const pin: RequestedPin = { cid: checkedCid(cid) }
+  if (name != null) pin.name = checkedName(name)
+  if (meta != null) pin.meta = checkedMeta(meta)
+  if (origins == null) return pin
+  const isAddress = (origin: unknown): boolean => typeof origin === 'string' && origin.startsWith('/')
+  if (!Array.isArray(origins) || origins.length > most.origins || !origins.every(isAddress))
+    throw invalid(`origins must be a list of at most ${most.origins} multiaddrs`)
+  return { ...pin, origins: [...new Set<string>(origins)] }
+}
+
+export function filterIn(query: URLSearchParams): Filter {
+  const listOf = (key: string): string[] => query.getAll(key).flatMap((value) => value.split(','))
+  const cids = listOf('cid')
+  if (cids.length > most.cids) throw invalid(`cid can list at most ${most.cids} CIDs`)
+  const contents = cids.map((cid) => contentKey(checkedCid(cid)))
+  const states = query.has('status') ? listOf('status') : ['pinned']
+  if (!states.every((state) => requestStates.some((known) => known === state)))
+    throw invalid(`status must be among ${requestStates.join(', ')}`)
+  const limit = Number(/^\d{1,4}$/.exec(query.get('limit') ?? '10')?.[0])
+  if (!(limit >= 1 && limit <= most.results)) throw invalid(`limit must be from 1 to ${most.results}`)
+  const beforeMs = timeIn(query, 'before') ?? Number.POSITIVE_INFINITY
+  const afterMs = timeIn(query, 'after') ?? Number.NEGATIVE_INFINITY
+  const meta = Object.entries(checkedMeta(objectIn(query.get('meta') ?? '{}', 'meta')))
+  const hasName = nameMatcher(query.get('name'), query.get('match') ?? 'exact')
+  const matches = ({ pin, createdMs }: PinRequest, content: string): boolean =>
+    createdMs < beforeMs &&
+    createdMs > afterMs &&
+    (contents.length === 0 || contents.includes(content)) &&
+    hasName(pin.name ?? '') &&
+    meta.every(([key, value]) => pin.meta?.[key] === value)
+  return { matches, states, limit }
+}
+
+function nameMatcher(wanted: string | null, match: string): (name: string) => boolean {
+  if (!/^i?(exact|partial)$/.test(match)) throw invalid('match must be exact, iexact, partial or ipartial')
+  if (wanted === null) return () => true
+  const fold = (text: string): string => (match.startsWith('i') ? text.toLowerCase() : text)
+  const folded = fold(checkedName(wanted))
+  return (name) => (match.endsWith('exact') ? fold(name) === folded : fold(name).includes(folded))
+}
+
+function timeIn(query: URLSearchParams, key: string): number | undefined {
+  const text = query.get(key)
+  if (text === null) return undefined
+  const timeMs = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/i.test(text) ? Date.parse(text) : Number.NaN
+  if (Number.isNaN(timeMs)) throw invalid(`${key} must be a time such as 2026-01-31T12:00:00Z`)
+  return timeMs
+}
+
+function objectIn(json: string, what: string): Record<string, unknown> {
+  try {
+    const value: unknown = JSON.parse(json)
+    if (isObject(value)) return value
+  } catch {
+    // The parser's message would quote the input.
+  }
+  throw invalid(`${what} must be a JSON object`)
+}
+
+function checkedCid(cid: unknown): string {
+  try {
+    if (typeof cid === 'string' && !cid.includes('/') && parseRef(cid)) return cid
+  } catch {
+    // Reported below.
+  }
+  throw invalid('cid must be a CID without a path')
+}
+
+function checkedName(name: unknown): string {
+  if (typeof name === 'string' && [...name].length <= most.nameCharacters) return name
+  throw invalid(`name must be text of at most ${most.nameCharacters} characters`)
+}
+
+function checkedMeta(meta: unknown): Record<string, string> {
+  const values = isObject(meta) ? Object.values(meta) : undefined
+  if (values && values.length <= most.metaEntries && values.every((value) => typeof value === 'string'))
+    return meta as Record<string, string>
+  throw invalid(`meta must be an object with at most ${most.metaEntries} text values`)
+}

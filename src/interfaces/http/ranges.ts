@@ -1,0 +1,39 @@
+// Which bytes of a content are asked for: by the header `Range`, and by `entity-bytes` of a CAR. Pure. Of several ranges
+// the first is given, as HTTP allows.
+import { NodeError } from '../../peer/home/errors.ts'
+
+export interface Bytes {
+  offset: number
+  length: number
+}
+
+/** Undefined: all of it, also where the header makes no sense. `none` of what is asked for exists. */
+export function rangeOf(header: string | undefined, sizeBytes: number): Bytes | 'none' | undefined {
+  const [, from = '', to = ''] = /^bytes=\s*(\d{0,30})-(\d{0,30})\s*(,[\d\s,-]*)?$/.exec(header ?? '') ?? []
+  if (from === '' && to === '') return undefined
+  if (from === '') return suffix(Number(to), sizeBytes)
+  const [first, last] = [Number(from), to === '' ? sizeBytes - 1 : Math.min(Number(to), sizeBytes - 1)]
+  if (to !== '' && Number(to) < first) return undefined
+  return first < sizeBytes ? { offset: first, length: last - first + 1 } : 'none'
+}
+
+function suffix(length: number, sizeBytes: number): Bytes | 'none' {
+  const given = Math.min(length, sizeBytes)
+  return given > 0 ? { offset: sizeBytes - given, length: given } : 'none'
+}
+
+/** `from:to`, both included; negative ones count from the end, and `*` is the end. Throws REQUEST_INVALID. */
+export function entityBytes(text: string, sizeBytes: number): Bytes {
+  const [, from, to] = /^(-?\d{1,15}):(-?\d{1,15}|\*)$/.exec(text) ?? []
+  if (from === undefined || to === undefined)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `entity-bytes is like 0:1023, 1024:* or -512:*, and not '${text.slice(0, 40)}'`,
+    )
+  const place = (number: number) => Math.max(0, number < 0 ? sizeBytes + number : number)
+  const offset = place(Number(from))
+  const last = to === '*' ? sizeBytes - 1 : place(Number(to))
+  if (last < offset && sizeBytes > 0 && to !== '*')
+    throw new NodeError('REQUEST_INVALID', `entity-bytes ends before it begins: '${text}'`)
+  return { offset, length: Math.max(0, last - offset + 1) }
+}

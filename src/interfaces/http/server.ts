@@ -1,0 +1,130 @@
+// The HTTP API of a running peer, which the commands and the page talk to. It listens on loopback only (in a container, if asked, where
+// its port can be published), wants a bearer token, and refuses requests whose Host or Origin is neither its own nor
+// that of a configured proxy, so that no web page can reach it through a browser.
+import type { RequestListener } from 'node:http'
+import Fastify, { type FastifyInstance } from 'fastify'
+import { named } from '../../api/operation.ts'
+import { operations, type Peer } from '../../api/operations.ts'
+import { systemClock } from '../../base/clock.ts'
+import { limits } from '../../core/limits.ts'
+import { describeError, NodeError } from '../../peer/home/errors.ts'
+import type { RoutingIndex } from '../../peer/operations/routing-index.ts'
+import type { Rpc } from '../../peer/kubo/rpc.ts'
+import { serveOperations } from './answers.ts'
+import { serveEvents } from './events.ts'
+import { isFileRequest, serveFiles } from './files.ts'
+import { ForeignProtocols, foreignRootOf } from './foreign.ts'
+import { entranceOf, type HostSettings } from './hosts.ts'
+import { legacyRoutes } from './legacy.ts'
+import { hasToken, listen, noSchemas } from './listen.ts'
+import { metricsOf, metricsText } from './metrics.ts'
+import { openApi } from './openapi.ts'
+import { isOpen, type PageDeps, servePage } from './page.ts'
+import { asRequestError } from './replies.ts'
+import { routeRouting } from './routing.ts'
+
+export interface ApiServer extends AsyncDisposable {
+  /** `http://127.0.0.1:5101` */
+  readonly address: string
+  /** From now on, requests to the host name of links go to this listener. */
+  serveLinks(answer: RequestListener): void
+}
+
+export interface ApiServerOptions {
+  host: string
+  port: number
+  /** Listen on all addresses, as a container must whose port is published on loopback. Token and Host are checked as ever. */
+  published?: boolean
+  token: string
+  version: string
+  /** What `/routing/v1` answers from; without it there is no such path. */
+  index?: RoutingIndex
+  /** Without it there is no page. */
+  page?: PageDeps
+  /** Without it there is no `/api/v0` and no `/pins`. */
+  rpc?: Rpc
+  /** The settings in force. Without them, only loopback names are answered. */
+  hosts?: () => HostSettings
+}
+
+/** Starts the API of a peer. Throws NodeError ADDRESS_IN_USE. */
+export async function openApiServer(peer: Peer, options: ApiServerOptions): Promise<ApiServer> {
+  const app = Fastify({
+    bodyLimit: limits.apiBodyBytesMax,
+    forceCloseConnections: true,
+    routerOptions: { maxParamLength: 1_000 },
+    schemaController: noSchemas,
+    // The `ipfs` command puts its secret into the query, and Fastify quotes URLs in its errors.
+    rewriteUrl: ({ url = '' }) => foreignRootOf(url) ?? url,
+  })
+  app.addContentTypeParser('application/octet-stream', (_request, payload, done) => done(null, payload))
+  let answerLink: RequestListener | undefined
+  const { hosts = () => noHosts } = options
+  guard(app, { ...options, hosts, links: () => answerLink })
+  app.setErrorHandler((error, _request, reply) => {
+    const { http, ...shown } = describeError(asRequestError(error))
+    void reply.status(http).send({ error: shown })
+  })
+  app.setNotFoundHandler((request, reply) => {
+    void reply
+      .status(404)
+      .send({ error: { code: 'REQUEST_INVALID', message: `there is no ${request.method} ${request.url}` } })
+  })
+  app.get('/health', async ({ headers }) =>
+    entranceOf(headers, hosts()).kind === 'local' ? { ok: true, version: options.version } : { ok: true },
+  )
+  app.get('/metrics', async (_request, reply) => {
+    const { user, system } = process.cpuUsage()
+    const use = { cpuSeconds: (user + system) / 1e6, memoryBytes: process.memoryUsage.rss() }
+    return await reply.type('text/plain; version=0.0.4').send(metricsText(metricsOf(await peer.status(), use)))
+  })
+  app.get('/api/v1/openapi.json', async () => openApi(options.version))
+  serveOperations(app, () => peer, [...named(operations), ...legacyRoutes])
+  serveEvents(app, () => peer)
+  serveFiles(app, () => peer)
+  if (options.page) servePage(app, options.page)
+  if (options.index) routeRouting(app, { index: options.index, clock: systemClock }, { hubs: true })
+  const { host } = options
+  const all = host === '[::1]' || host === '::1' ? '::' : '0.0.0.0'
+  const where = { host: options.published ? all : host, port: options.port }
+  const port = await listen(app, { ...where, what: 'the API', flag: '--api' })
+  return {
+    address: `http://${host}:${port}`,
+    serveLinks(answer) {
+      answerLink = answer
+    },
+    [Symbol.asyncDispose]: async () => app.close(),
+  }
+}
+
+const noHosts: HostSettings = { 'page.origins': [], 'links.url': '' }
+
+interface GuardOptions extends Pick<ApiServerOptions, 'token' | 'page' | 'rpc'> {
+  hosts: () => HostSettings
+  links: () => RequestListener | undefined
+}
+
+/** A proxy is configured for the page. It does not also publish the metrics, or the protocols that take access keys. */
+function guard(app: FastifyInstance, { token, page, rpc, hosts, links }: GuardOptions): void {
+  const foreign = rpc && new ForeignProtocols(rpc, token)
+  app.addHook('onRequest', async (request, reply) => {
+    const { kind, refusal } = entranceOf(request.headers, hosts())
+    // nginx would hold back events and progress, and spool downloads to its disk.
+    if (kind !== 'local') reply.raw.setHeader('x-accel-buffering', 'no')
+    if (kind === 'links') {
+      const answer = links()
+      if (!answer) throw new NodeError('API_FAILED', 'no gateway runs on this machine, so it serves no links')
+      return answer(request.raw, reply.hijack().raw)
+    }
+    if (foreign && foreignRootOf(request.originalUrl)) {
+      const why = kind === 'proxy' ? 'this protocol is not served through a reverse proxy' : refusal
+      return await foreign.serve(request.raw, reply.hijack().raw, request.originalUrl, why)
+    }
+    if (refusal) throw new NodeError('TOKEN_INVALID', refusal)
+    if (request.url === '/health' || (request.url === '/metrics' && kind === 'local')) return
+    if (page && (isOpen(request.url) || page.sessions.admits(request))) return
+    if (isFileRequest(request) && page?.sessions.admitsReader(request)) return
+    if (!hasToken(request, token))
+      throw new NodeError('TOKEN_INVALID', 'the token is missing or wrong; it is in api.json in the home')
+  })
+}

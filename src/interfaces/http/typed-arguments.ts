@@ -1,0 +1,39 @@
+// Lets a request give durations, times and sizes as text, as on the command line: `"keepMs": "90 days"`.
+import type { Schema } from '../../api/schema.ts'
+import { type Direction, parseMoment } from '../../core/input/moment.ts'
+import { normalizeValue } from '../../core/input/text.ts'
+import { durationWarning } from '../../core/input/warnings.ts'
+import { parseSize, parseTime } from '../../core/units.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+
+/** Replaces text in the fields declared with `quantity`. Throws REQUEST_INVALID. */
+export function readQuantities(
+  schema: Schema,
+  args: unknown,
+  nowMs: number,
+  warn: (text: string | undefined) => void,
+): unknown {
+  let read = args as Record<string, unknown>
+  for (const [name, field] of Object.entries(schema.properties as Record<string, Schema>)) {
+    const [kind, text] = [field['x-text'], read[name]]
+    if (kind === undefined || typeof text !== 'string') continue
+    try {
+      read = {
+        ...read,
+        [name]: kind === 'size' ? parseSize(text) : readTime(text, kind as Direction | 'duration', nowMs),
+      }
+    } catch (cause) {
+      throw new NodeError('REQUEST_INVALID', (cause as Error).message, { cause })
+    }
+    if (kind !== 'size') warn(durationWarning(text))
+  }
+  return read
+}
+
+function readTime(text: string, kind: Direction | 'duration', nowMs: number): number {
+  const value = normalizeValue(text)
+  // The field's name says milliseconds, and the command line says seconds.
+  if (/^\d+([.,]\d+)?$/.test(value))
+    throw new Error(`'${value}' needs a unit: for seconds write ${value}s, for days write ${value}d`)
+  return kind === 'duration' ? parseTime(text) : parseMoment(text, kind, nowMs)
+}

@@ -1,0 +1,173 @@
+// XML for the protocol adapters: a bounded parser for request bodies, and a writer that escapes all text.
+import sax from 'sax'
+import { CodedError } from '../../base/errors.ts'
+
+export class XmlError extends CodedError<'XML_INVALID' | 'XML_TOO_LARGE'> {}
+
+export interface XmlLimits {
+  readonly bytesMax: number
+  /** The root has depth 1. */
+  readonly depthMax: number
+  /** Attributes count as elements. */
+  readonly elementsMax: number
+}
+
+export interface XmlName {
+  /** A URI; empty for none. */
+  readonly namespace: string
+  /** Without a prefix. */
+  readonly name: string
+}
+
+export interface XmlElement extends XmlName {
+  /** Without namespace declarations. */
+  readonly attributes: readonly (XmlName & { readonly value: string })[]
+  readonly children: readonly (XmlElement | string)[]
+}
+
+const xmlNamespace = 'http://www.w3.org/XML/1998/namespace'
+const xmlnsNamespace = 'http://www.w3.org/2000/xmlns/'
+/** Characters that XML 1.0 cannot carry, not even as references. */
+const forbidden = /[^\t\n\r\x20-\uD7FF\uE000-\uFFFD\u{10000}-\u{10FFFF}]/gu
+
+/** Reads no further than the limit. Undefined for an empty body. Throws XmlError, and what `body` throws. */
+export async function readXml(body: AsyncIterable<Uint8Array>, limits: XmlLimits): Promise<XmlElement | undefined> {
+  const chunks: Uint8Array[] = []
+  let sizeBytes = 0
+  for await (const chunk of body) {
+    sizeBytes += chunk.length
+    if (sizeBytes > limits.bytesMax) throw tooLarge(`${limits.bytesMax} bytes`)
+    chunks.push(chunk)
+  }
+  return sizeBytes === 0 ? undefined : parseXml(Buffer.concat(chunks), limits)
+}
+
+/** Accepts UTF-8, and UTF-16 with a byte order mark. Refuses a DOCTYPE and all but the predefined entities. Throws XmlError. */
+export function parseXml(bytes: Uint8Array, limits: XmlLimits): XmlElement {
+  if (bytes.length > limits.bytesMax) throw tooLarge(`${limits.bytesMax} bytes`)
+  const parser = sax.parser(true, { xmlns: true, strictEntities: true } as sax.SAXOptions)
+  const open: (XmlElement | string)[][] = []
+  let root: XmlElement | undefined
+  let count = 0
+  const countOne = (): void => {
+    if (++count > limits.elementsMax) throw tooLarge(`${limits.elementsMax} elements and attributes`)
+  }
+  parser.onerror = ({ message }) => {
+    throw invalid(message.split('\n')[0]!.slice(0, 100))
+  }
+  parser.ondoctype = parser.onsgmldeclaration = () => {
+    throw invalid('a DOCTYPE or other declaration is not allowed')
+  }
+  parser.onattribute = countOne
+  parser.onopentag = (tag) => {
+    countOne()
+    if (open.length >= limits.depthMax) throw tooLarge(`${limits.depthMax} levels`)
+    if (root && open.length === 0) throw invalid('it has more than one root element')
+    const children: (XmlElement | string)[] = []
+    const parsed = { ...elementOf(tag as sax.QualifiedTag), children }
+    open.at(-1)?.push(parsed)
+    open.push(children)
+    root ??= parsed
+  }
+  parser.onclosetag = () => void open.pop()
+  parser.ontext = parser.oncdata = (text) => {
+    const siblings = open.at(-1) ?? []
+    siblings.push(typeof siblings.at(-1) === 'string' ? `${siblings.pop()}${text}` : text)
+  }
+  parser.write(decode(bytes)).close()
+  if (!root) throw invalid('it has no root element')
+  return root
+}
+
+function decode(bytes: Uint8Array): string {
+  const encoding = bytes[0] === 0xff ? 'utf-16le' : bytes[0] === 0xfe ? 'utf-16be' : 'utf-8'
+  let text: string
+  try {
+    text = new TextDecoder(encoding, { fatal: true }).decode(bytes)
+  } catch {
+    throw invalid(`it is not ${encoding}`)
+  }
+  if (text.search(forbidden) >= 0) throw invalid('it contains a control character')
+  return text.replace(/\r\n?/g, '\n')
+}
+
+/** Applies the rules for namespaces that sax does not check. */
+function elementOf(tag: sax.QualifiedTag): Omit<XmlElement, 'children'> {
+  const all = Object.values(tag.attributes)
+  for (const { name } of [tag, ...all])
+    if (!/^([^:]+:)?[^-.\d:\p{M}\u00B7\u203F\u2040][^:]*$/u.test(name)) throw invalid('a name is malformed')
+  // sax looks prefixes up in a plain object, where it also finds `constructor` and `__proto__`.
+  if ([tag, ...all].some(({ uri }) => typeof uri !== 'string')) throw invalid('a prefix is not bound')
+  if (tag.uri === xmlnsNamespace) throw invalid('an element has a reserved namespace')
+  if (all.some(({ prefix, local, value }) => prefix === 'xmlns' && local !== '' && value === ''))
+    throw invalid('a prefix is bound to an empty namespace')
+  const attributes = all
+    .filter(({ uri }) => uri !== xmlnsNamespace)
+    .map(({ uri, local, value }) => ({ namespace: uri, name: local, value }))
+  if (new Set(attributes.map(({ namespace, name }) => `${name} ${namespace}`)).size < attributes.length)
+    throw invalid('an attribute is repeated')
+  return { namespace: tag.uri, name: tag.local, attributes }
+}
+
+const invalid = (why: string): XmlError => new XmlError('XML_INVALID', `the XML is not valid: ${why}`)
+const tooLarge = (limit: string): XmlError => new XmlError('XML_TOO_LARGE', `the XML has more than ${limit}`)
+
+/** The child elements, or those with a name. Without `namespace`, any namespace matches. */
+export function childrenOf(parent: XmlElement | undefined, name?: string, namespace?: string): XmlElement[] {
+  return (parent?.children ?? []).filter(
+    (child): child is XmlElement =>
+      typeof child !== 'string' &&
+      child.name === (name ?? child.name) &&
+      child.namespace === (namespace ?? child.namespace),
+  )
+}
+
+/** The text directly inside an element, not trimmed. */
+export function textOf(parent: XmlElement): string {
+  return parent.children.filter((child) => typeof child === 'string').join('')
+}
+
+/** Finished XML. The writer escapes everything else. */
+export interface Markup {
+  readonly xml: string
+}
+
+/** `undefined` and `false` are left out. */
+export type Content = Markup | string | number | undefined | false | readonly Content[]
+
+export const xmlDeclaration = '<?xml version="1.0" encoding="UTF-8"?>\n'
+
+/** `tag` and the names of attributes are written as they are, and must not come from a request. */
+export function element(tag: string, content?: Content, attributes: Readonly<Record<string, string>> = {}): Markup {
+  let start = tag
+  for (const [name, value] of Object.entries(attributes)) start += ` ${name}="${escapeXml(value)}"`
+  const inner = written(content)
+  return { xml: inner === '' ? `<${start}/>` : `<${start}>${inner}</${tag}>` }
+}
+
+/** Writes a parsed element with its own namespace declarations, so that it means the same in any document. */
+export function serialize({ namespace, name, attributes, children }: XmlElement): Markup {
+  const isReserved = namespace === xmlNamespace
+  const declared: Record<string, string> = Object.create(null)
+  if (!isReserved) declared.xmlns = namespace
+  for (const [index, attribute] of attributes.entries()) {
+    const prefix = attribute.namespace === '' ? '' : attribute.namespace === xmlNamespace ? 'xml:' : `a${index}:`
+    if (prefix.startsWith('a')) declared[`xmlns:a${index}`] = attribute.namespace
+    declared[prefix + attribute.name] = attribute.value
+  }
+  const content = children.map((child) => (typeof child === 'string' ? child : serialize(child)))
+  return element(isReserved ? `xml:${name}` : name, content, declared)
+}
+
+function written(content: Content): string {
+  if (content === undefined || content === false) return ''
+  if (typeof content !== 'object') return escapeXml(String(content))
+  return 'xml' in content ? content.xml : content.map(written).join('')
+}
+
+const entities: Record<string, string> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' }
+
+/** Characters that XML cannot carry become U+FFFD, so the document is always well-formed. */
+function escapeXml(text: string): string {
+  return text.replace(forbidden, '\uFFFD').replace(/[&<>"\t\n\r]/g, (one) => entities[one] ?? `&#${one.charCodeAt(0)};`)
+}

@@ -1,0 +1,32 @@
+// Who takes part in an application's topics and protocols: everybody in the open network, and admins and members in a private one.
+import { CoreError } from '../../core/block.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { requireMember } from '../../peer/node/membership.ts'
+import type { Online } from '../../peer/node/online.ts'
+import { refuseOnStorage } from '../../peer/operations/role-guard.ts'
+
+export function isPrivate({ host }: Online): boolean {
+  return host.secrets() !== undefined
+}
+
+/** Throws NO_MEMBER on a hub, and ROLE_REFUSED on a storage machine. */
+export function requireTakingPart(online: Online): Online {
+  if (isPrivate(online)) requireMember(online.components)
+  refuseOnStorage(online)
+  return online
+}
+
+/** Roles change, so this is asked for every message. */
+export function mayTalkTo(online: Online, peer: PeerId): boolean {
+  const { members, circles } = online.components
+  const state = circles.readable.membership.member(peer)?.state
+  return !isPrivate(online) || (members.standing === 'member' && state !== undefined && state !== 'left')
+}
+
+export function requireMayTalkTo(online: Online, peer: PeerId): void {
+  if (!mayTalkTo(online, peer))
+    throw new CoreError(
+      'NOT_ADMITTED',
+      `${peer.slice(0, 80)} and this peer are not both admins or members of one cluster`,
+    )
+}

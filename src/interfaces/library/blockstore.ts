@@ -1,0 +1,183 @@
+// The store as a blockstore of IPFS libraries. A block that is put is verified and durable, and is kept as a loose block
+// (src/content/store/loose-blocks.ts). One that is missing is fetched as `cat` would fetch it.
+import { CID } from 'multiformats/cid'
+import { type Abortable, abortable } from '../../base/abort.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { Block, CoreError, isPrivateBlock } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import { formatSize } from '../../core/units.ts'
+import { readAtMost } from '../../content/files/pull.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { refuseOnStorage } from '../../peer/operations/role-guard.ts'
+import type { RpcDeps } from '../../peer/kubo/deps.ts'
+import { StoreError } from '../../content/store/errors.ts'
+import { cidFrom } from './arguments.ts'
+import { blockFrom } from './bytes.ts'
+
+interface Options {
+  signal: AbortSignal
+  offline?: boolean | undefined
+}
+
+/** Writes in flight share their commits. */
+const writesAtOnce = 64
+
+/** IPFS libraries recognize a missing block by this name. */
+class NotFoundError extends StoreError {}
+
+export class Blocks {
+  readonly #deps: RpcDeps
+  #comingBytes = 0
+  #collecting: Promise<unknown> | undefined
+
+  constructor(deps: RpcDeps) {
+    this.#deps = deps
+  }
+
+  has(cid: CID, options: Options): Promise<boolean> {
+    return this.#run(cid, options, async (signal) => {
+      await this.#finishDeleting(cid, signal)
+      return this.#deps.readable.has(cid)
+    })
+  }
+
+  put(cid: CID, content: AsyncIterable<Uint8Array>, options: Options): Promise<CID> {
+    return this.#run(cid, options, async (signal) => {
+      const { store } = this.#deps
+      const bytes = await readAtMost(content, limits.blockBytesMax, { signal })
+      if (!bytes) throw new CoreError('BLOCK_TOO_LARGE', `a block can have at most ${formatSize(limits.blockBytesMax)}`)
+      const block = Block.verify(cid, bytes)
+      using _room = await this.#reserve(bytes.byteLength - store.heldSizeOf(cid), signal)
+      using lease = store.lease('blockstore', { isHeld: true })
+      await using writer = store.writer(lease)
+      await writer.put(block, { signal })
+      await writer.flush({ rows: store.loose.prepareKeep(cid) })
+      return cid
+    })
+  }
+
+  async *get(cid: CID, options: Options): AsyncGenerator<Uint8Array> {
+    const offline = (await this.has(cid, options)) ? options.offline : options.offline || this.#isAlone()
+    try {
+      yield await this.#deps.peer.reading.run(
+        cid.toString(),
+        'cat',
+        { signal: options.signal, offline },
+        async (content, _resolved, signal) => (await content.get(cid, { signal })).lasting().bytes,
+      )
+    } catch (cause) {
+      if (codeOf(cause) !== 'NOT_FOUND' && codeOf(cause) !== 'NO_PROVIDERS') throw cause
+      throw new NotFoundError('NOT_FOUND', sentenceOf(cause), { cause, retryable: !offline })
+    }
+  }
+
+  delete(cid: CID, options: Options): Promise<void> {
+    return this.#run(cid, options, async () => {
+      const { store, environment, needOnline } = this.#deps
+      if (!store.has(cid) && !store.loose.keeps(cid.multihash.bytes)) return
+      await environment.withReserve(() => store.loose.delete(cid))
+      needOnline().collectSoon()
+    })
+  }
+
+  putMany(pairs: AsyncIterable<unknown>, options: Options): AsyncGenerator<CID> {
+    return inOrder(pairs, (pair) => {
+      const { cid, bytes } = Object(pair) as { cid: unknown; bytes: unknown }
+      return this.put(cidFrom(cid, 'each cid'), blockFrom(bytes, 'bytes', options.signal), options)
+    })
+  }
+
+  deleteMany(cids: AsyncIterable<unknown>, options: Options): AsyncGenerator<CID> {
+    return inOrder(cids, (given) => {
+      const cid = cidFrom(given, 'each of cids')
+      return this.delete(cid, options).then(() => cid)
+    })
+  }
+
+  /** The library adds the bytes, since reading each is a call of its own. */
+  async *getMany(cids: AsyncIterable<unknown>): AsyncGenerator<CID> {
+    refuseOnStorage(this.#deps.needOnline())
+    for await (const cid of cids) yield cidFrom(cid, 'each of cids')
+  }
+
+  async *getAll(): AsyncGenerator<CID> {
+    refuseOnStorage(this.#deps.needOnline())
+    for (const bytes of this.#deps.store.loose.list()) yield CID.decode(new Uint8Array(bytes))
+  }
+
+  #run<T>(cid: CID, options: Abortable, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return this.#deps.operations.run(options, (signal) => {
+      refuseOnStorage(this.#deps.needOnline())
+      if (isPrivateBlock(cid))
+        throw new NodeError('REQUEST_INVALID', `the hash of ${cid} is reserved for private folders`)
+      return work(signal)
+    })
+  }
+
+  /** Deletions share a later collection, which runs now if an answer depends on it. */
+  async #finishDeleting(cid: CID | undefined, signal: AbortSignal): Promise<void> {
+    const { store, operations, environment } = this.#deps
+    // One that is running may have begun before the deletion.
+    for (let round = 0; round < 2 && store.loose.awaitsCollection(cid); round++) {
+      this.#collecting ??= operations
+        .run({}, (signal) => environment.withReserve(() => store.gc({ signal })))
+        .finally(() => {
+          this.#collecting = undefined
+        })
+      await abortable(this.#collecting, signal)
+    }
+  }
+
+  /** Throws STORE_FULL. A capacity of 0 only means that nothing is stored for others. */
+  async #reserve(bytes: number, signal: AbortSignal): Promise<Disposable> {
+    const { store, peer } = this.#deps
+    const { capacity } = peer.settings
+    const fits = (): boolean =>
+      capacity === 0 || bytes === 0 || (store.heldBytes ?? store.stats().bytes) + this.#comingBytes + bytes <= capacity
+    if (!fits()) await this.#finishDeleting(undefined, signal)
+    if (!fits())
+      throw new StoreError(
+        'STORE_FULL',
+        `the capacity of ${formatSize(capacity)} is used up; delete blocks, or raise it`,
+      )
+    this.#comingBytes += bytes
+    return {
+      [Symbol.dispose]: () => {
+        this.#comingBytes -= bytes
+      },
+    }
+  }
+
+  /** There is nobody to ask and nobody to expect, so a search would only wait for its deadline. */
+  #isAlone(): boolean {
+    const { host, components } = this.#deps.needOnline()
+    const { bootstrap, hubs, network, mdns } = this.#deps.peer.settings
+    const knowsOthers = bootstrap.length > 0 || hubs.length > 0 || components.members.members().length > 1
+    return !knowsOthers && !(network === 'open' && mdns) && host.network.connected().length === 0
+  }
+}
+
+/** Starts the work as items come, and yields the results in their order. */
+async function* inOrder<T>(items: AsyncIterable<unknown>, work: (item: unknown) => Promise<T>): AsyncGenerator<T> {
+  const running: Promise<T>[] = []
+  const iterator = items[Symbol.asyncIterator]()
+  let next = iterator.next()
+  try {
+    for (;;) {
+      // A source may wait for a result before it gives more.
+      const finished = running.slice(0, 1).map((oldest) => oldest.then(() => undefined))
+      const item = await Promise.race(running.length < writesAtOnce ? [...finished, next] : finished)
+      if (item?.done) break
+      if (item) {
+        running.push(work(item.value))
+        next = iterator.next()
+        // Their failures are thrown when their turn comes.
+        void Promise.allSettled([running.at(-1), next])
+      } else yield await running.shift()!
+    }
+    for (const result of running) yield await result
+  } finally {
+    iterator.return?.().catch(() => {})
+    await Promise.allSettled(running)
+  }
+}

@@ -1,0 +1,113 @@
+// Bytes and streams at the border of the library. They are copied in both directions, so an application may change, reuse or transfer
+// any buffer. Values are recognized by their behavior, since they may come from another realm or a polyfill.
+import { isReadable, Readable } from 'node:stream'
+import { isAnyArrayBuffer } from 'node:util/types'
+import { abortable } from '../../base/abort.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { wrongArgument } from './errors.ts'
+
+/** A copy that has a buffer of its own. A Buffer stays a Buffer. */
+export function ownCopy(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
+  if (!Buffer.isBuffer(bytes)) return new Uint8Array(bytes)
+  const copy = Buffer.allocUnsafeSlow(bytes.byteLength)
+  copy.set(bytes)
+  return copy
+}
+
+const isChunk = (value: unknown): value is string | ArrayBufferLike | ArrayBufferView =>
+  typeof value === 'string' || ArrayBuffer.isView(value) || isAnyArrayBuffer(value)
+
+/** A copy of bytes, or text as UTF-8. Throws REQUEST_INVALID. */
+export function bytesFrom(value: unknown, what: string): Uint8Array {
+  if (!isChunk(value)) throw wrongArgument(what, 'bytes or text', value)
+  if (typeof value === 'string') return Buffer.from(value)
+  const buffer = ArrayBuffer.isView(value) ? value.buffer : value
+  if ((buffer as ArrayBuffer).detached) throw new NodeError('REQUEST_INVALID', `${what} has been transferred away`)
+  return Buffer.from(new Uint8Array(buffer, 'byteOffset' in value ? value.byteOffset : 0, value.byteLength))
+}
+
+export function hasMethod(value: unknown, name: PropertyKey): boolean {
+  return typeof value === 'object' && value !== null && typeof Reflect.get(value, name) === 'function'
+}
+
+/** The bytes of text, bytes, a Blob or a stream. Throws REQUEST_INVALID, now or at the first wrong chunk. */
+export function contentFrom(value: unknown, what: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
+  if (isChunk(value)) return only(bytesFrom(value, what))
+  const source = hasMethod(value, 'stream') && hasMethod(value, 'arrayBuffer') ? (value as Blob).stream() : value
+  if (!hasMethod(source, Symbol.asyncIterator)) throw wrongArgument(what, 'bytes, a string, a Blob or a stream', value)
+  return encoded(itemsFrom(source, what, signal), what)
+}
+
+/** The same for a block, which may also be a list of chunks. */
+export function blockFrom(value: unknown, what: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
+  return isChunk(value) ? contentFrom(value, what, signal) : encoded(itemsFrom(value, what, signal), what)
+}
+
+async function* only(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+  if (bytes.byteLength > 0) yield bytes
+}
+
+async function* encoded(chunks: AsyncIterable<unknown>, what: string): AsyncGenerator<Uint8Array> {
+  // A chunk of text may end between the two halves of a character.
+  let half = ''
+  for await (const chunk of chunks) {
+    const text: string = half + (typeof chunk === 'string' ? chunk : '')
+    half = typeof chunk === 'string' && /[\ud800-\udbff]/.test(text.slice(-1)) ? text.slice(-1) : ''
+    if (text.length > half.length) yield Buffer.from(text.slice(0, text.length - half.length))
+    if (typeof chunk !== 'string') yield bytesFrom(chunk, `each chunk of ${what}`)
+  }
+  if (half) yield Buffer.from(half)
+}
+
+/** Sources that can be read only once. A second call, such as a retry, would find them empty and store that. */
+const consumed = new WeakSet<object>()
+
+/** The items of an iterable. A source that hangs does not outlast the signal. Throws REQUEST_INVALID. */
+export function itemsFrom(value: unknown, what: string, signal: AbortSignal): AsyncIterable<unknown> {
+  const protocol = [Symbol.asyncIterator, Symbol.iterator].find((name) => hasMethod(value, name))
+  if (!protocol || isChunk(value)) throw wrongArgument(what, 'iterable', value)
+  const source = value as Record<symbol, () => Iterator<unknown> | AsyncIterator<unknown>>
+  const stream = nodeStreamIn(value)
+  const requireUnread = (): void => {
+    const hasEnded =
+      Readable.isDisturbed(value as Readable) && isReadable(value as Readable) === false && !stream?.errored
+    if (consumed.has(source) || hasEnded || (value as ReadableStream).locked === true)
+      throw new NodeError('REQUEST_INVALID', `${what} has been read already; pass a new stream`)
+  }
+  requireUnread()
+  holdErrors(stream)
+  // It would lose chunks until reading begins.
+  if (stream?.readableFlowing) stream.pause()
+  return (async function* () {
+    requireUnread()
+    const iterator = hasMethod(source, 'getReader') ? readerOf(value as ReadableStream) : source[protocol]!()
+    if (stream || iterator === value) consumed.add(source)
+    const next = (): Promise<IteratorResult<unknown>> => abortable(Promise.resolve(iterator.next()), signal)
+    try {
+      for (let item = await next(); !item.done; item = await next()) yield item.value
+    } finally {
+      // Not awaited: a source that hangs would not answer this either.
+      Promise.try(async () => iterator.return?.()).catch(() => {})
+      // Destroying an HTTP request would also take the socket for its answer.
+      if (signal.aborted && stream && !('socket' in stream)) stream.destroy()
+    }
+  })()
+}
+
+/** The stream's own iterator cancels only after a pending read. */
+function readerOf(stream: ReadableStream): { next(): Promise<IteratorResult<unknown>>; return(): Promise<void> } {
+  const reader = stream.getReader()
+  return { next: () => reader.read(), return: () => reader.cancel().finally(() => reader.releaseLock()) }
+}
+
+function nodeStreamIn(value: unknown): Readable | undefined {
+  return hasMethod(value, 'on') && hasMethod(value, 'pause') ? (value as Readable) : undefined
+}
+
+const ignore = (): void => {}
+
+/** A Node.js stream that fails before it is read would crash the process; reading it reports the failure. Takes any argument. */
+export function holdErrors(value: unknown): void {
+  const candidates = Array.isArray(value) ? value.map((entry) => entry?.content ?? entry?.bytes) : [value]
+  for (const candidate of candidates) nodeStreamIn(candidate)?.on('error', ignore)
+}

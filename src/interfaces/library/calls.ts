@@ -1,0 +1,180 @@
+// The calls that an application has under way. Each ends with its caller's signal and with the peer, also if nobody reads its iterator
+// any more. An iterator that is cut short throws at its next read.
+
+import type { LongOptions, Operation } from '../../api/operation.ts'
+import type { Fields } from '../../api/schema.ts'
+import { CodedError } from '../../base/errors.ts'
+import { readFields, readPositional, splitOptions } from './arguments.ts'
+import { hasMethod, holdErrors, ownCopy } from './bytes.ts'
+import { abortErrorOf, wrongArgument } from './errors.ts'
+import type { Options } from './options.ts'
+
+type Method = (...given: unknown[]) => unknown
+type Copy = (result: unknown) => unknown
+
+/** The caller has left an iterator, which is no error. */
+const returned = new DOMException('the iterator was closed', 'AbortError')
+
+const abandoned = new FinalizationRegistry<Call>((call) => call.abort(returned))
+
+export class Calls {
+  readonly #running = new Set<Call>()
+  #closed: Error | undefined
+
+  /** `copy` separates a result from the peer's own state. */
+  expose(operation: Operation, method: Method, copy: Copy): Method {
+    return (...given) => {
+      const call = new Call(this)
+      const start = call.prepare(operation, method, given)
+      if (operation.gives === 'one') return call.answer(start, copy)
+      return handOut(call, call.iterate(start, operation.gives, copy))
+    }
+  }
+
+  get isClosed(): boolean {
+    return this.#closed !== undefined
+  }
+
+  requireOpen(): void {
+    if (this.#closed) throw this.#closed
+  }
+
+  /** Returns the function that ends it. */
+  begin(call: Call): () => void {
+    this.requireOpen()
+    this.#running.add(call)
+    return () => this.#running.delete(call)
+  }
+
+  close(why: Error): void {
+    this.#closed ??= why
+    for (const call of this.#running) call.abort(this.#closed)
+  }
+}
+
+/** A generator's own `return` would wait for a pending read, and does nothing before the first one. */
+function handOut(call: Call, generator: AsyncGenerator<unknown>): AsyncGenerator<unknown> {
+  const finish = generator.return.bind(generator)
+  generator.return = (value) => {
+    call.abort(returned)
+    return finish(value)
+  }
+  abandoned.register(generator, call)
+  return generator
+}
+
+class Call {
+  readonly #calls: Calls
+  readonly #controller = new AbortController()
+  #detachers: (() => void)[] = []
+  #iterator: AsyncIterator<unknown> | undefined
+  #released: Promise<unknown> | undefined
+
+  constructor(calls: Calls) {
+    this.#calls = calls
+  }
+
+  /** Reads the arguments now. What is wrong with them is thrown by the returned function, which starts the work. */
+  prepare(operation: Operation, method: Method, given: unknown[]): () => unknown {
+    const { signal } = this.#controller
+    try {
+      for (const value of given) holdErrors(value)
+      const { first, options } = splitOptions(operation, given)
+      const values = readPositional(operation, first, signal)
+      const read = { ...readFields(operation.options as Fields, options), ...this.#progressOf(options), signal }
+      const callers = signalFrom(options.signal)
+      return () => {
+        this.#detachers.push(this.#calls.begin(this))
+        if (callers) this.#detachers.push(onAbort(callers, (error) => this.abort(error)))
+        signal.throwIfAborted()
+        return method(...values, read)
+      }
+    } catch (error) {
+      return () => {
+        throw error
+      }
+    }
+  }
+
+  async answer(start: () => unknown, copy: Copy): Promise<unknown> {
+    try {
+      return copy(await start())
+    } catch (error) {
+      // An error of our own may say how far the work has come.
+      if (!(error instanceof CodedError)) this.#controller.signal.throwIfAborted()
+      throw error
+    } finally {
+      this.#release()
+    }
+  }
+
+  /** A watch begins now, and everything else at the first read. */
+  iterate(start: () => unknown, gives: Operation['gives'], copy: Copy): AsyncGenerator<unknown> {
+    const next = async (): Promise<IteratorResult<unknown>> => {
+      this.#iterator ??= (start() as AsyncIterable<unknown>)[Symbol.asyncIterator]()
+      return await this.#iterator.next()
+    }
+    const first = gives === 'watch' ? next() : undefined
+    first?.catch(() => this.#release())
+    return this.#results(first, next, gives === 'bytes' ? undefined : copy)
+  }
+
+  abort(reason: unknown): void {
+    if (this.#released) return
+    this.#controller.abort(reason)
+    this.#release()
+  }
+
+  /** Without `copy` the results are chunks. A byte stream refuses an empty one. */
+  async *#results(
+    first: Promise<IteratorResult<unknown>> | undefined,
+    next: () => Promise<IteratorResult<unknown>>,
+    copy: Copy | undefined,
+  ): AsyncGenerator<unknown> {
+    const { signal } = this.#controller
+    try {
+      for (let item = await (first ?? next()); !item.done; item = await next()) {
+        signal.throwIfAborted()
+        if (copy) yield copy(item.value)
+        else if ((item.value as Uint8Array).byteLength > 0) yield ownCopy(item.value as Uint8Array)
+      }
+      signal.throwIfAborted()
+    } catch (error) {
+      if (signal.reason !== returned) throw signal.aborted ? signal.reason : error
+    } finally {
+      this.#release()
+      await this.#released
+    }
+  }
+
+  #release(): void {
+    for (const detach of this.#detachers.splice(0)) detach()
+    this.#released ??= Promise.try(() => this.#iterator?.return?.()).catch(() => {})
+  }
+
+  /** A listener that fails ends its own call, and not the timer or transaction that reported the progress. */
+  #progressOf(options: Options): Pick<LongOptions, 'onProgress'> {
+    const { onProgress } = options
+    if (!onProgress) return {}
+    if (typeof onProgress !== 'function') throw wrongArgument('onProgress', 'a function', onProgress)
+    return {
+      onProgress: (progress) =>
+        void Promise.try(() => onProgress.call(options, { ...progress })).catch((error) => this.abort(error)),
+    }
+  }
+}
+
+/** Throws REQUEST_INVALID. */
+export function signalFrom(value: unknown): AbortSignal | undefined {
+  if (value === undefined || value === null) return undefined
+  if (hasMethod(value, 'addEventListener') && 'aborted' in (value as object)) return value as AbortSignal
+  throw wrongArgument('signal', 'an AbortSignal', value)
+}
+
+/** Calls back at once if it has aborted already. The returned function stops listening. */
+export function onAbort(signal: AbortSignal, abort: (error: unknown) => void): () => void {
+  const listener = (): void => abort(abortErrorOf(signal.reason))
+  if (signal.aborted) listener()
+  else signal.addEventListener('abort', listener, { once: true })
+  return () => signal.removeEventListener('abort', listener)
+}

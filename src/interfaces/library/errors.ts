@@ -1,0 +1,53 @@
+// The errors that applications see. An abort or a timeout stays a DOMException with its usual name, and has a code as well.
+import { CodedError } from '../../base/errors.ts'
+import { type AnyErrorCode, describeError as describeOwn, NodeError } from '../../peer/home/errors.ts'
+
+/** The `code` of a PotluckError. Later releases may add codes. */
+export type ErrorCode = AnyErrorCode
+
+/** Every error of potluck is an instance of this class. */
+export abstract class PotluckError extends CodedError<ErrorCode> {
+  static override [Symbol.hasInstance](value: unknown): value is PotluckError {
+    return value instanceof CodedError || reasons.get(value as object) === true
+  }
+}
+
+type CancellationCode = 'ABORTED' | 'TIMED_OUT'
+
+class CancelledError extends CodedError<CancellationCode> {}
+
+/** The reasons with which callers' signals have aborted, and whether each has been given a code. */
+const reasons = new WeakMap<object, boolean>()
+
+/**
+ * What a call throws when its signal aborts. It is the reason itself, which callers compare by identity. A standard one gets a code
+ * in place of its legacy number; a reason of the caller's own stays as it is.
+ */
+export function abortErrorOf(reason: unknown = new DOMException('This operation was aborted', 'AbortError')): unknown {
+  if (typeof reason !== 'object' || reason === null || reasons.has(reason)) return reason
+  const isStandard = Object.prototype.toString.call(reason) === '[object DOMException]' && Object.isExtensible(reason)
+  reasons.set(reason, isStandard)
+  const code = cancellationCodeOf(reason)
+  for (const [name, value] of isStandard ? Object.entries({ code, retryable: code === 'TIMED_OUT' }) : [])
+    Reflect.defineProperty(reason, name, { value, configurable: true, writable: true })
+  return reason
+}
+
+function cancellationCodeOf(error: unknown): CancellationCode | undefined {
+  const name = (error as Partial<Error> | null | undefined)?.name
+  if (name === 'TimeoutError') return 'TIMED_OUT'
+  return name === 'AbortError' || reasons.has(error as object) ? 'ABORTED' : undefined
+}
+
+/** The code, message, exit code and HTTP status of anything thrown. An error that is not potluck's has the code INTERNAL. */
+export function describeError(error: unknown): ReturnType<typeof describeOwn> {
+  const code = error instanceof CodedError ? undefined : cancellationCodeOf(error)
+  return describeOwn(
+    code ? new CancelledError(code, (error as Partial<Error>).message ?? 'the call was aborted') : error,
+  )
+}
+
+export function wrongArgument(what: string, wanted: string, given: unknown): NodeError {
+  const kind = typeof given === 'object' ? Object.prototype.toString.call(given).slice(8, -1) : typeof given
+  return new NodeError('REQUEST_INVALID', `${what} must be ${wanted} (got ${kind})`)
+}

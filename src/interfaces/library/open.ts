@@ -1,0 +1,139 @@
+// Opens and closes a peer inside an application, with the listeners that the application has asked for. Those that only config.json
+// names belong to `potluck start`.
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { stayAwake } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { Log, LogLevel } from '../../base/log.ts'
+import { Scope } from '../../base/scope.ts'
+import { type Config, configKeys, parseSetting } from '../../peer/home/config.ts'
+import { settingWarning } from '../../peer/home/config-warnings.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { Home, homePath } from '../../peer/home/home.ts'
+import type { LocalPeer } from '../../peer/operations/local-peer.ts'
+import { openPeer } from '../../peer/operations/open.ts'
+import { openProtocol, openProtocols, type Protocol } from '../servers/protocols.ts'
+import { openHubIndex, openServers, type ServersDeps } from '../servers/servers.ts'
+import { Calls, onAbort, signalFrom } from './calls.ts'
+import { wrongArgument } from './errors.ts'
+import type { Options } from './options.ts'
+import { publicPeer } from './peer.ts'
+import type { Listener, Peer } from './types.ts'
+
+const freePort = '127.0.0.1:0'
+const temporarySettings = { listen: ['/ip4/127.0.0.1/tcp/0'], routing: freePort, mdns: false, upnp: false }
+const ownOptions = new Set(['home', 'temporary', 'log', 'signal'])
+
+interface Opened {
+  local: LocalPeer
+  calls: Calls
+  scope: Scope
+}
+
+/** By a function of the peer, which a proxy or a copy of it has too. */
+const opened = new WeakMap<Peer['identity'], Opened>()
+
+export async function open(options: Options): Promise<Peer> {
+  const log = logFrom(options.log)
+  const given = settingsFrom(options, log)
+  const [callers, controller] = [signalFrom(options.signal), new AbortController()]
+  const { signal } = controller
+  await using opening = new Scope()
+  opening.defer(stayAwake())
+  if (callers) opening.defer(onAbort(callers, (error) => controller.abort(error)))
+  signal.throwIfAborted()
+  await using parts = new Scope()
+  const home = await homeFrom(options, parts)
+  const flags = options.temporary ? { ...temporarySettings, ...given } : given
+  // A program that embeds a peer has to ask for notifications.
+  const hasDesktop = flags['alerts.desktop'] === true
+  const local = parts.use(await openPeer({ home, online: true, doing: 'start', flags, hasDesktop, log, signal }))
+  await openListeners({ peer: local, home, log, scope: parts }, given)
+  signal.throwIfAborted()
+  return handOver({ local, calls: new Calls(), scope: parts.move() }, log)
+}
+
+function handOver(parts: Opened, log: Log): Peer {
+  const { local, calls, scope } = parts
+  const close = (): Promise<void> => {
+    calls.close(new NodeError('STOPPING', 'the peer is closed', { retryable: true }))
+    return scope.close().finally(stayAwake())
+  }
+  const peer = publicPeer(local, calls, close)
+  const warn = (error: unknown): void => log.warn(`the peer did not close cleanly: ${sentenceOf(error)}`)
+  // Over HTTP, the answer to `stop` must leave before the listener closes.
+  local.shutDown = async () => void Promise.try(peer.shutDown).catch(warn)
+  void local.rpc.deps.store.homeGone.then((why) => calls.close(why))
+  local.ended.then(close).catch(warn)
+  opened.set(peer.identity, parts)
+  return peer
+}
+
+/** Throws REQUEST_INVALID. */
+export function partsOf(peer: unknown): Opened {
+  const parts = opened.get((peer as Peer | undefined)?.identity as Peer['identity'])
+  if (!parts) throw wrongArgument('peer', 'the result of createPeer', peer)
+  return parts
+}
+
+export async function serve(protocol: Protocol, peer: unknown, options: Options): Promise<Listener> {
+  const { local, calls, scope } = partsOf(peer)
+  calls.requireOpen()
+  const address = parseSetting(protocol, options.address, protocol === 's3' ? 'serveS3' : 'serveWebdav') as string
+  // Programs for earlier releases, in which the setting opened nothing, may give the same address twice.
+  const served = address === local.settings[protocol] && !address.endsWith(':0') && local.page.protocols[protocol]
+  if (served) return { address: served, [Symbol.asyncDispose]: async () => {} }
+  await using opening = new Scope()
+  const listener = opening.use(await openProtocol(protocol, local, { address, log: logFrom(options.log) }))
+  calls.requireOpen()
+  const own = scope.use(opening.move())
+  return { address: listener.address, [Symbol.asyncDispose]: () => own.close() }
+}
+
+async function openListeners(deps: ServersDeps, given: Partial<Config>): Promise<void> {
+  await openProtocols(deps, given, given)
+  if (deps.peer.settings.hub && (given.hub || given.routing))
+    await openHubIndex(deps).catch((error: unknown) => {
+      // Several hubs of one machine cannot all have the default port, and relay without it.
+      if (given.routing) throw error
+      deps.log.warn(sentenceOf(error))
+    })
+  // Links are part of the gateway.
+  await openServers(deps, { ...(given['links.home'] && { gateway: freePort }), ...given })
+}
+
+async function homeFrom({ home, temporary }: Options, scope: Scope): Promise<Home> {
+  if (typeof (temporary ?? false) !== 'boolean') throw wrongArgument('temporary', 'a boolean', temporary)
+  if (typeof (home ?? '') !== 'string') throw wrongArgument('home', 'a path', home)
+  if (!temporary) return new Home(homePath(home as string | undefined, process.env))
+  if (typeof home === 'string')
+    throw new NodeError('CONFIG_INVALID', "a temporary peer deletes its home, so it takes no 'home'")
+  const path = await mkdtemp(join(tmpdir(), 'potluck-')).catch((cause: unknown) => {
+    throw new NodeError('HOME_INVALID', `cannot create a temporary home: ${sentenceOf(cause)}`, { cause })
+  })
+  scope.defer(() => rm(path, { recursive: true, force: true, maxRetries: 5 }))
+  return new Home(path)
+}
+
+/** Settings may be inherited or be getters. Throws CONFIG_INVALID. */
+function settingsFrom(options: Options, log: Log): Partial<Config> {
+  const settings: Options = {}
+  for (const key of new Set([...Object.keys(options), ...Object.keys(configKeys)]).difference(ownOptions)) {
+    const value = options[key]
+    if (value === undefined) continue
+    settings[key] = parseSetting(key, value, 'createPeer')
+    const warning = settingWarning(key, value)
+    if (warning) log.warn(warning)
+  }
+  return settings
+}
+
+/** A logger may lack levels, need its `this`, or fail. None of that may reach the peer's background work. */
+function logFrom(log: unknown): Log {
+  if (log && Object(log) !== log) throw wrongArgument('log', 'an object such as console', log)
+  const at = (level: LogLevel) => (sentence: string) => {
+    if (log) Promise.try(() => (log as Partial<Log>)[level]?.(sentence)).catch(() => {})
+  }
+  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
+}

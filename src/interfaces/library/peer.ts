@@ -1,0 +1,78 @@
+// The object that an application holds, built from the table of operations. Its methods need no `this`, and it leads to none of
+// the peer's components.
+import type { CID } from 'multiformats/cid'
+import { libraryOperations } from '../../api/library.ts'
+import { named } from '../../api/operation.ts'
+import type { MemoryEntry } from '../../content/files/add/add-entries.ts'
+import type { LocalPeer } from '../../peer/operations/local-peer.ts'
+import { Blocks } from './blockstore.ts'
+import type { Calls } from './calls.ts'
+import { Protocols } from './protocols.ts'
+import { Topics } from './topics.ts'
+import type { AddAllOptions, Peer } from './types.ts'
+import { addUndocumented } from './undocumented.ts'
+
+type Group = Record<string, unknown>
+type Method = (...given: unknown[]) => unknown
+
+export function publicPeer(local: LocalPeer, calls: Calls, close: () => Promise<void>): Peer {
+  const deps = { ...local.rpc.deps, follow: local.follow }
+  const protocols = new Protocols(deps)
+  const peer = exposeAll(local, calls, {
+    addAll: (directory: AsyncIterable<MemoryEntry>, options: AddAllOptions) => local.add({ directory }, options),
+    dag: { put: local.dag.putValue.bind(local.dag), get: local.dag.getValue.bind(local.dag) },
+    blockstore: new Blocks(deps),
+    topics: new Topics(deps),
+    protocols,
+    stop: () => peer.shutDown().then(() => ({ pid: process.pid })),
+  })
+  const whileOpen = <T>(work: () => T): T => {
+    calls.requireOpen()
+    return work()
+  }
+  peer.protocols.handle = (id, handler) => whileOpen(() => protocols.handle(id, handler))
+  addBytesToPairs(peer.blockstore)
+  addUndocumented(peer, local, calls)
+  const { stop } = peer
+  Object.defineProperty(peer, 'settings', { enumerable: true, get: () => structuredClone(local.settings) })
+  return Object.assign(peer, {
+    identity: () => whileOpen(() => local.identity()),
+    ended: local.ended,
+    // Like `close`, it may be called twice.
+    stop: (...given: Parameters<typeof stop>) =>
+      calls.isClosed ? close().then(() => ({ pid: process.pid })) : stop(...given),
+    close,
+    shutDown: close,
+    [Symbol.asyncDispose]: close,
+  })
+}
+
+/** `own` has the methods that differ from the local peer's. They return nothing that the peer keeps. */
+function exposeAll(local: LocalPeer, calls: Calls, own: Group): Peer {
+  const peer: Group = {}
+  for (const { name, operation } of named(libraryOperations)) {
+    const isOwn = Object.hasOwn(own, name[0]!)
+    let [group, owner] = [peer, isOwn ? own : (local as unknown as Group)]
+    for (const key of name.slice(0, -1)) {
+      group[key] ??= {}
+      group = group[key] as Group
+      owner = owner[key] as Group
+    }
+    const key = name.at(-1)!
+    const method: Method = (...given) => (owner[key] as Method)(...given)
+    group[key] = calls.expose(operation, method, isOwn ? (result) => result : structuredClone)
+  }
+  return peer as unknown as Peer
+}
+
+function addBytesToPairs(blockstore: Peer['blockstore']): void {
+  const { get, getMany, getAll } = blockstore
+  async function* withBytes(
+    cids: AsyncIterable<unknown>,
+    options: Parameters<typeof get>[1],
+  ): ReturnType<typeof getAll> {
+    for await (const cid of cids as AsyncIterable<CID>) yield { cid, bytes: get(cid, options) }
+  }
+  blockstore.getMany = (cids, options) => withBytes(getMany(cids, options), options)
+  blockstore.getAll = (options) => withBytes(getAll(options), options)
+}

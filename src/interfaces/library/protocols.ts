@@ -1,0 +1,167 @@
+// An application's own protocols: libp2p streams as pairs of web streams, with backpressure in both directions. Noise has authenticated
+// the other side. A stream that breaks never looks like one that has ended.
+import type { Abortable } from '../../base/abort.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { TurnsByKey } from '../../base/turns.ts'
+import { membersOnly } from '../../core/members-only.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Channel } from '../../core/ports.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { NetError } from '../../network/p2p/errors.ts'
+import type { Belonging } from '../../peer/node/online-lifecycle.ts'
+import type { Online, OnlineDeps } from '../../peer/node/online.ts'
+import { isPrivate, requireMayTalkTo, requireTakingPart } from './audience.ts'
+import { bytesFrom } from './bytes.ts'
+import { wrongArgument } from './errors.ts'
+import type { ProtocolStream } from './types.ts'
+
+const protocolLimits = {
+  /** All IDs must fit into libp2p's identify message of 8 KiB, beside potluck's own and the addresses. */
+  idCharactersMax: 100,
+  handlersMax: 32,
+  /** Of one protocol, to one peer. */
+  streamsMax: 64,
+}
+
+const reserved = /^\/(potluck|ipfs|libp2p|meshsub|floodsub|multistream|noise|yamux)(\/|$)/
+
+type Handler = (stream: ProtocolStream) => unknown
+
+interface ProtocolsDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
+  needOnline: () => Online
+  follow: Belonging['follow']
+}
+
+export class Protocols {
+  readonly #deps: ProtocolsDeps
+  readonly #handlers = new Map<string, Disposable>()
+  readonly #dialing = new Set<{ peer: PeerId; id: string }>()
+  /** A handler is registered only after the one before it has been removed. */
+  readonly #turns = new TurnsByKey<string>()
+
+  constructor(deps: ProtocolsDeps) {
+    this.#deps = deps
+  }
+
+  handle(id: string, handler: Handler): Disposable & AsyncDisposable {
+    requireId(id)
+    if (typeof handler !== 'function') throw wrongArgument('handler', 'a function', handler)
+    requireTakingPart(this.#deps.needOnline())
+    if (this.#handlers.has(id)) throw new NodeError('REQUEST_INVALID', `${id} has a handler already`)
+    if (this.#handlers.size >= protocolLimits.handlersMax)
+      throw new NodeError('REQUESTS_FULL', `a peer can handle at most ${protocolLimits.handlersMax} protocols`)
+    const stop = this.#deps.follow((online) => this.#register(online, id, handler))
+    const registration = {
+      [Symbol.dispose]: (): void => {
+        if (this.#handlers.get(id) === registration) this.#handlers.delete(id)
+        stop()
+      },
+      [Symbol.asyncDispose]: (): Promise<void> => {
+        registration[Symbol.dispose]()
+        return this.#turns.run(id, async () => {})
+      },
+    }
+    this.#handlers.set(id, registration)
+    return registration
+  }
+
+  async dial(peer: PeerId, id: string, { signal }: Abortable): Promise<ProtocolStream> {
+    requireId(id)
+    const online = requireTakingPart(this.#deps.needOnline())
+    if (peer === online.host.network.self) throw new NetError('DIAL_FAILED', 'a peer cannot dial itself')
+    const dial = { peer, id }
+    const dialing = this.#dialing
+      .values()
+      .filter((other) => other.peer === peer && other.id === id)
+      .toArray().length
+    if (dialing + (online.host.network.openStreams?.(peer, id) ?? 0) >= protocolLimits.streamsMax) {
+      const why = `${protocolLimits.streamsMax} streams of ${id} to this peer are open; one ends when both sides have closed their writable`
+      throw new NodeError('REQUESTS_FULL', why, { retryable: true })
+    }
+    requireMayTalkTo(online, peer)
+    this.#dialing.add(dial)
+    const addresses = [...(online.components.members.member(peer)?.addresses ?? [])]
+    return streamOf(
+      online,
+      await online.host.network.open({ peer, addresses }, [id], { signal }).finally(() => this.#dialing.delete(dial)),
+    )
+  }
+
+  #register(online: Online, id: string, handler: Handler): () => void {
+    const { clock, log } = this.#deps
+    const { network, admission } = online.host
+    const { membership } = online.components.circles.readable
+    const admitting = isPrivate(online) ? membersOnly(network, { membership, admission, clock }) : network
+    const serve = async (channel: Channel): Promise<void> => {
+      requireMayTalkTo(online, channel.peer)
+      try {
+        await handler(streamOf(online, channel))
+      } catch (error) {
+        log[channel.gone.aborted ? 'debug' : 'warn'](`the handler of ${id} failed: ${sentenceOf(error)}`)
+        throw error
+      }
+    }
+    // A stream ends here a little later than at its dialer, which reports the limit more clearly.
+    const streamsMax = 2 * protocolLimits.streamsMax
+    const handling = this.#turns.run(id, () => admitting.handle(id, { streamsMax }, serve))
+    handling.catch((error) => log.warn(`${id} is not served: ${sentenceOf(error)}`))
+    return () => void this.#turns.run(id, async () => (await handling)()).catch(() => {})
+  }
+}
+
+function requireId(id: unknown): void {
+  const { idCharactersMax } = protocolLimits
+  if (typeof id !== 'string' || !/^\/[!-~]+$/.test(id) || id.length > idCharactersMax)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `a protocol ID looks like /chat/1.0.0, with at most ${idCharactersMax} ASCII characters and no spaces`,
+    )
+  if (reserved.test(id)) throw new NodeError('REQUEST_INVALID', `${id} is reserved for potluck and libp2p`)
+}
+
+function streamOf(online: Online, channel: Channel): ProtocolStream {
+  channel.resetUnlessClosed?.()
+  const drop = (cause?: unknown): void =>
+    channel.abort(new NetError('STREAM_BROKEN', 'this side has dropped the stream', { cause }))
+  const orDropped = async (work: () => Promise<void>): Promise<void> => {
+    try {
+      await work()
+    } catch (error) {
+      drop(error)
+      throw error
+    }
+  }
+  let isCancelled = false
+  let pending: ReturnType<Channel['read']> | undefined
+  const source: UnderlyingDefaultSource<Uint8Array<ArrayBuffer>> = {
+    pull: (controller) =>
+      orDropped(async () => {
+        pending = channel.read()
+        const pieces = await pending
+        pending = undefined
+        if (isCancelled) return
+        requireMayTalkTo(online, channel.peer)
+        if (!pieces) controller.close()
+        for (const piece of pieces ?? []) controller.enqueue(new Uint8Array(piece))
+      }),
+    // As in TCP, an answer can still be written, and the stream is reset only if more data comes.
+    cancel() {
+      isCancelled = true
+      void (pending ?? channel.read()).then((pieces) => pieces && drop(), drop)
+    },
+  }
+  const writable = new WritableStream<Uint8Array | string>({
+    start(controller) {
+      channel.gone.addEventListener('abort', () => controller.error(channel.gone.reason))
+      // `abort` would be called only after a write that is waiting.
+      controller.signal.addEventListener('abort', () => queueMicrotask(() => drop(controller.signal.reason)))
+    },
+    write: (chunk) =>
+      orDropped(async () => {
+        requireMayTalkTo(online, channel.peer)
+        await channel.write([bytesFrom(chunk, 'each chunk')])
+      }),
+    close: () => channel.close(),
+  })
+  return { peerId: channel.peer, readable: new ReadableStream(source, { highWaterMark: 0 }), writable }
+}

@@ -1,0 +1,138 @@
+// The types of the library's peer. Every name here is a promise to applications, so none leads to libp2p or to the peer's wiring.
+import type { CID } from 'multiformats/cid'
+import type { Added } from '../../api/content.ts'
+import type { DagPutOptions, DagStored } from '../../api/dag.ts'
+import type { addAllOptions } from '../../api/library.ts'
+import type { LongOptions } from '../../api/operation.ts'
+import type { Peer as Operations } from '../../api/operations.ts'
+import type { ObjectOf } from '../../api/schema.ts'
+import type { Abortable } from '../../base/abort.ts'
+import type { Log } from '../../base/log.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Config } from '../../peer/home/config.ts'
+import type { LocalPeer } from '../../peer/operations/local-peer.ts'
+
+type Chunk = Uint8Array | ArrayBuffer | string
+type Bytes = Uint8Array<ArrayBuffer>
+type Items<T> = Iterable<T> | AsyncIterable<T>
+
+/** What a file can be made from. Text is stored as UTF-8; only the first argument of `add` takes a string for a path. */
+export type Content = Chunk | Blob | AsyncIterable<Chunk> | ReadableStream<Chunk>
+
+export type AddAllOptions = ObjectOf<typeof addAllOptions> & LongOptions
+
+export interface TopicMessage {
+  /** The author, proven by its signature. */
+  from: string
+  data: Bytes
+}
+
+export interface ProtocolStream {
+  /** The other side, proven by the handshake. */
+  peerId: string
+  readable: ReadableStream<Bytes>
+  /** Close it when everything is written; abort it to reset both directions. */
+  writable: WritableStream<Uint8Array | string>
+}
+
+type BlockBytes = Uint8Array | Items<Uint8Array>
+type BlockOptions = Abortable & { offline?: boolean | undefined }
+type Pairs = AsyncGenerator<{ cid: CID; bytes: AsyncGenerator<Bytes> }>
+
+/** A `Blockstore` of interface-blockstore. */
+interface Blockstore {
+  /** Asks no other machine. */
+  has(cid: CID, options?: Abortable): Promise<boolean>
+  get(cid: CID, options?: BlockOptions): AsyncGenerator<Bytes>
+  /** The block stays until it is deleted or `gc` is called, and has no copies until it is pinned. */
+  put(cid: CID, bytes: BlockBytes, options?: Abortable): Promise<CID>
+  /** The block stays if a pin, a folder or a running operation needs it. */
+  delete(cid: CID, options?: Abortable): Promise<void>
+  getMany(cids: Items<CID>, options?: BlockOptions): Pairs
+  putMany(pairs: Items<{ cid: CID; bytes: BlockBytes }>, options?: Abortable): AsyncGenerator<CID>
+  deleteMany(cids: Items<CID>, options?: Abortable): AsyncGenerator<CID>
+  /** The blocks that were put here since the last `gc`. */
+  getAll(options?: Abortable): Pairs
+}
+
+type Argument<T> = T extends AsyncIterable<Uint8Array> ? Content : T
+type Arguments<A extends unknown[]> = { [K in keyof A]: Argument<A[K]> }
+type Result<R> = R extends AsyncIterable<infer T> ? AsyncGenerator<T extends Uint8Array ? Bytes : T> : R
+
+/** The declared operations, with any content where they take bytes. */
+type Exposed<T> = {
+  readonly [K in keyof T]: T[K] extends (...given: infer A) => infer R
+    ? (...given: Arguments<A>) => Result<R>
+    : Exposed<T[K]>
+}
+
+type Declared = Exposed<Omit<Operations, 'status' | 'config' | 'dag' | typeof Symbol.asyncDispose>>
+
+/** Earlier releases offered these without documenting them. */
+export interface Undocumented extends Pick<LocalPeer, 'goOnline' | 'machineNames' | 'routing' | 'shutDown'> {
+  readonly keys: Pick<LocalPeer['keys'], 'ended' | 'onRevoked'>
+  readonly links: Pick<LocalPeer['links'], 'wake'>
+  readonly mounts: Pick<LocalPeer['mounts'], 'resume' | typeof Symbol.asyncDispose>
+  readonly overview: Pick<LocalPeer['overview'], 'spaceSamples'>
+}
+
+type Inherited = Declared & Undocumented & { [Symbol.asyncDispose](): Promise<void> } & AsyncDisposable
+
+export interface Peer extends Inherited {
+  readonly status: Operations['status']
+  /** Reads the saved settings, or saves one. */
+  config(
+    ...given: Parameters<Operations['config']>
+  ): Promise<Partial<Config> & Awaited<ReturnType<Operations['config']>>>
+  /** The settings in force. */
+  readonly settings: Config
+  identity(): { peerId: PeerId; addresses: string[] }
+  /** Adds files from memory as one directory with one pin. A path that ends with `/` and has no content is an empty directory. */
+  addAll(entries: Items<{ path: string; content?: Content }>, options?: AddAllOptions): Promise<Added>
+  readonly dag: {
+    /** Stores a value as DAG-CBOR, and pins it with everything that its `CID` objects link to. */
+    put(value: unknown, options?: DagPutOptions): Promise<DagStored>
+    /** A path selects a value inside the record, and follows links. `T` is not checked. */
+    get<T = unknown>(ref: string | CID, options?: LongOptions): Promise<T>
+  }
+  readonly blockstore: Blockstore
+  readonly topics: {
+    /** `recipients` counts the connected subscribers that it was sent to. */
+    publish(topic: string, data: Chunk, options?: Abortable): Promise<{ recipients: number }>
+    /** The messages of other peers, from this call on. */
+    subscribe(topic: string, options?: Abortable): AsyncGenerator<TopicMessage>
+  }
+  readonly protocols: {
+    /** Serves a protocol until the result is disposed. A handler that throws resets its stream. */
+    handle(id: string, handler: (stream: ProtocolStream) => unknown): Disposable & AsyncDisposable
+    dial(peerId: string, id: string, options?: Abortable): Promise<ProtocolStream>
+  }
+  /** Resolves with the reason if the peer has to end by itself, as when its home is deleted. */
+  readonly ended: Promise<Error>
+  /** Ends all calls with STOPPING, and frees the home. It may be called twice. */
+  close(): Promise<void>
+}
+
+export interface CreatePeerOptions extends Partial<Config> {
+  /** The directory of the peer; created if missing. Default: `$POTLUCK_HOME`, else `~/.potluck`. */
+  home?: string
+  /** For tests: a new home that is deleted at close, a free loopback port, and no mDNS or UPnP. */
+  temporary?: boolean
+  /** Gets a line for each event. Default: none. */
+  log?: Partial<Log>
+  /** Cancels the opening. */
+  signal?: AbortSignal
+}
+
+export interface ServeOptions {
+  /** HOST:PORT; port 0 picks a free one. Beyond loopback the peer needs the settings `tls.cert` and `tls.key`, or `insecure`. */
+  address: string
+  /** Gets internal errors. Default: none. */
+  log?: Partial<Log>
+}
+
+/** A listener. It also closes with its peer. */
+export interface Listener extends AsyncDisposable {
+  /** Its URL. */
+  readonly address: string
+}

@@ -1,0 +1,251 @@
+// Shares the changes of a mount: after a moment of quiet it has the peer store the closed files, and commits all in one change.
+// Those that a rule excludes become local files instead. What fails stays staged and is tried again, without delaying the rest.
+
+import type { Clock } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { eachOf } from '../../base/parallel.ts'
+import { Turns } from '../../base/turns.ts'
+import { databaseOf } from '../../folders/disk/sqlite/journals.ts'
+import { isRulesPath } from '../../folders/ignore/protection.ts'
+import { changesOf, committable, isReady, lacksContent, type Taken, take } from './batch.ts'
+import type { ContentReader } from './content-reader.ts'
+import { type Databases, isLogWithPages } from './databases.ts'
+import { rebased } from './extents.ts'
+import { dropRepeated, isFragment, setFragmentsAside } from './fragments.ts'
+import { contentOf, isBeingWritten, type Place } from './inode.ts'
+import { type Journal, sourcesOf } from './journal.ts'
+import { mountLimits } from './limits.ts'
+import type { LocalFiles } from './local-files.ts'
+import type { Overlay } from './overlay.ts'
+import type { PeerCalls, Pending, Unstored } from './protocol.ts'
+import type { RemovedPaths } from './removed.ts'
+import type { Rules } from './rules.ts'
+
+export interface CommitterDeps {
+  peer: PeerCalls
+  clock: Clock
+  overlay: Overlay
+  journal: Journal
+  local: LocalFiles
+  removed: RemovedPaths
+  contents: ContentReader
+  databases: Databases
+  rules: Rules
+}
+
+export class Committer {
+  readonly #deps: CommitterDeps
+  readonly #turns = new Turns()
+  /** Why content could not be stored, until the next retry. */
+  #failures = new WeakMap<object, string>()
+  #why: string | undefined
+  #retryMs = 0
+  #cancelRetry: (() => void) | undefined
+  /** The first and last change that no batch has taken. */
+  #waiting: { firstMs: number; lastMs: number } | undefined
+  #reportedPaths = 0
+  #hasReleased = false
+
+  constructor(deps: CommitterDeps) {
+    this.#deps = deps
+  }
+
+  get pending(): Pending {
+    const places = [...this.#deps.overlay.changed]
+    const open = places.filter(({ inode, isPinned }) => (isPinned ? inode?.writers : isBeingWritten(inode))).length
+    const local = this.#deps.rules.report
+    return { paths: places.length, open, why: this.#why, ...(local && { local }) }
+  }
+
+  /** Records places that one operation has changed. */
+  add(places: readonly Place[]): void {
+    this.#record(places)
+    this.schedule()
+  }
+
+  readonly #record = (places: readonly Place[]): void => {
+    for (const place of places) {
+      place.changes++
+      this.#deps.overlay.settle(place)
+    }
+    this.#deps.journal.append(places)
+  }
+
+  schedule(): void {
+    const nowMs = this.#deps.clock.monotonicMs()
+    if (this.#reportedPaths === 0) this.#report()
+    if (this.#waiting) this.#waiting.lastMs = nowMs
+    else {
+      this.#waiting = { firstMs: nowMs, lastMs: nowMs }
+      this.#runWhenDue(this.#waiting)
+    }
+  }
+
+  /** Slows down a program that makes changes faster than they are shared. */
+  async admit(): Promise<void> {
+    if (this.#deps.overlay.changed.size >= mountLimits.changedPathsMax && !this.#why) await this.flush()
+  }
+
+  /** Tries everything now. Never throws. */
+  flush(): Promise<Pending> {
+    this.#failures = new WeakMap()
+    return this.#turns.run(async () => {
+      await this.#run()
+      // The first round may have staged local files.
+      if (this.#hasReleased) await this.#run()
+      return this.pending
+    })
+  }
+
+  #runWhenDue(waiting: { firstMs: number; lastMs: number }): void {
+    const { clock } = this.#deps
+    const leftMs = (): number =>
+      Math.min(waiting.lastMs + mountLimits.quietMs, waiting.firstMs + mountLimits.delayMaxMs) - clock.monotonicMs()
+    const check = async (): Promise<void> => {
+      if (waiting === this.#waiting) await (leftMs() > 0 ? this.#runWhenDue(waiting) : this.#run())
+    }
+    clock.timer(Math.max(1, Math.ceil(leftMs())), () => void this.#turns.run(check))
+  }
+
+  async #run(): Promise<void> {
+    const { overlay, journal, local, removed, clock } = this.#deps
+    this.#waiting = undefined
+    this.#hasReleased = false
+    try {
+      const why = overlay.changed.size > 0 || local.mayExist || !removed.isEmpty ? await this.#share() : undefined
+      await journal.compact()
+      this.#why = why
+    } catch (error) {
+      this.#why = sentenceOf(error)
+    }
+    this.#report()
+    if (!this.#why) this.#retryMs = 0
+    if (!this.#why || this.#cancelRetry) return
+    this.#retryMs = Math.min(2 * this.#retryMs || mountLimits.delayMaxMs, mountLimits.retryMaxMs)
+    this.#cancelRetry = clock.timer(this.#retryMs, () => {
+      this.#cancelRetry = undefined
+      if (this.#why) void this.flush()
+    })
+  }
+
+  /** Returns why something is left. */
+  async #share(): Promise<string | undefined> {
+    const { overlay, databases, rules, local } = this.#deps
+    await setFragmentsAside(this.#deps, this.#record)
+    await dropRepeated(this.#deps, rules.stranded, this.#record)
+    const ofDatabases = await databases.settle(this.#record).catch(sentenceOf)
+    // Before the rules are read, so that the batch has nothing that was saved after them.
+    let batch = [...overlay.changed].filter((one) => isReady(one) && !databases.isHeldBack(one)).map(take)
+    const ofRules = await rules.read()
+    if (ofRules) batch = batch.filter(({ path }) => isRulesPath(path.split('/')))
+    else await this.#release()
+    for (const one of batch) {
+      if (await rules.isLocal(one)) one.local = 'due'
+      else if (one.now && local.entryAt(one.path)?.local) one.isBeside = true
+    }
+    const ofLocal = await this.#keepLocal(batch.filter(({ local }) => local))
+    const ofShared = await this.#store(batch.filter((one) => !one.local && lacksContent(one)))
+    batch = committable(batch)
+    await rules.keepDeletions(batch)
+    await this.#commit(batch)
+    return ofRules ?? ofShared ?? ofLocal ?? ofDatabases
+  }
+
+  /** Stages the local files that no rule excludes, for the next batch. */
+  async #release(): Promise<void> {
+    const { overlay, rules } = this.#deps
+    for (const path of await rules.released()) {
+      using holds = new DisposableStack()
+      const place = await overlay.hold(path, holds)
+      if (!overlay.changed.has(place)) this.add([place])
+      this.#hasReleased = true
+    }
+  }
+
+  /** Returns why the first of them that failed did so. */
+  async #keepLocal(all: readonly Taken[]): Promise<string | undefined> {
+    const { local, rules } = this.#deps
+    let why: string | undefined
+    await eachOf(all, mountLimits.localWritesAtOnce, async (one) => {
+      try {
+        await local.write(one.path, one.now!, one.content!)
+        one.local = 'written'
+        const hasCommits =
+          isLogWithPages(one.path, one.content!) &&
+          !rules.ignores(one.path, false) &&
+          !rules.ignores(databaseOf(one.path)!, false)
+        if (isFragment(one.path) || hasCommits) rules.stranded.add(one.path)
+      } catch (error) {
+        why ??= `'${one.path}': ${sentenceOf(error)}`
+      }
+    })
+    await local.sync()
+    return why
+  }
+
+  /** Of paths that were deleted, or that the folder has now. */
+  async #removeLocal(batch: readonly Taken[]): Promise<void> {
+    const { local, rules, journal } = this.#deps
+    const gone = batch.filter((one) => !one.local && local.entryAt(one.path)).map(({ path }) => path)
+    if (gone.length === 0) return
+    // A file that was renamed may be only staged under its new name.
+    await journal.sync().catch(() => {})
+    for (const path of gone.sort().reverse()) await local.remove(path, (above) => rules.ignores(above, true))
+    await local.sync()
+  }
+
+  /** Returns why the first of them that failed did so. */
+  async #store(all: readonly Taken[]): Promise<string | undefined> {
+    const failures = this.#failures
+    const tried = all.filter(({ content }) => !failures.has(content!))
+    const contents = tried.map(({ content }): Unstored => (content!.target ? { target: content!.target } : content!))
+    for (const [at, result] of (tried.length > 0 ? await this.#deps.peer.store(contents) : []).entries())
+      if ('why' in result) failures.set(tried[at]!.content!, result.why)
+      else tried[at]!.stored = result
+    const failed = all.find(lacksContent)
+    return failed && `'${failed.path}': ${failures.get(failed.content!)}`
+  }
+
+  async #commit(batch: readonly Taken[]): Promise<void> {
+    const { peer, overlay, journal, clock } = this.#deps
+    const real = batch.filter(({ before, now, local }) => !local && (before !== null || now))
+    if (real.length > 0) {
+      for (const { place, stored } of real) place.sent = stored?.cid
+      journal.append(real.filter(({ stored }) => stored).map(({ place }) => place))
+      // Without it, a power cut costs only a needless conflict copy.
+      await journal.sync({ ifDurable: true }).catch(() => {})
+      overlay.ownUntilMs = Number.POSITIVE_INFINITY
+      const tags = await peer.commit(changesOf(real)).finally(() => {
+        overlay.ownUntilMs = Math.ceil(clock.nowMs())
+      })
+      overlay.noteCommit()
+      for (const [at, one] of real.entries()) adopt(one, tags[at] ?? null)
+    }
+    await this.#removeLocal(batch)
+    for (const { inode } of batch.filter(({ local }) => local)) inode!.origin = undefined
+    if (real.length < batch.length) overlay.noteCommit()
+    for (const { place, changes } of batch) {
+      place.changes -= changes
+      overlay.settle(place)
+    }
+  }
+
+  #report(): void {
+    const { pending } = this
+    this.#reportedPaths = pending.paths
+    this.#deps.peer.report(pending).catch(() => {})
+  }
+}
+
+/** Bases a place and its inode on the version that the folder has now. */
+function adopt({ place, path, inode, content, stored }: Taken, tag: string | null): void {
+  place.before = tag
+  place.sent = undefined
+  if (!inode || tag === null) return
+  inode.origin = { path, tag, cid: stored?.cid }
+  if (!content || !stored) return
+  const sources = sourcesOf([content])
+  for (const later of new Set([inode.content, inode.saved!, inode.closed!]))
+    later.extents = rebased(later.extents, sources, stored.cid)
+  Object.assign(content, { stored, extents: contentOf(stored).extents })
+}

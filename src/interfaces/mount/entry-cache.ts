@@ -1,0 +1,71 @@
+// The folder's entries as the peer last reported them. Everything is dropped when the folder changes, and asked for again as needed.
+import { withDeadline } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { Lru } from '../../base/lru.ts'
+import { mountLimits } from './limits.ts'
+import { nameOf, parentOf } from './paths.ts'
+import type { Entry, PeerCalls } from './protocol.ts'
+
+type Listing = ReadonlyMap<string, Entry>
+
+// A very large directory stays beside the small ones above it, until the next very large one comes.
+const weightOf = ({ size }: Listing): number => Math.min(size + 1, 0.75 * mountLimits.entriesCached)
+const emptyCache = (): { listings: Lru<string, Listing>; entries: Lru<string, Entry | null> } => ({
+  listings: new Lru(mountLimits.entriesCached, weightOf),
+  entries: new Lru(mountLimits.pageEntries),
+})
+
+export class EntryCache {
+  readonly #peer: PeerCalls
+  readonly #clock: Clock
+  #cache = emptyCache()
+
+  constructor({ peer, clock }: { peer: PeerCalls; clock: Clock }) {
+    this.#peer = peer
+    this.#clock = clock
+  }
+
+  /** Answers that are on their way go to the dropped cache. */
+  clear(): void {
+    this.#cache = emptyCache()
+  }
+
+  /** If a cached listing has it, as it does for each entry of `ls -l`. */
+  listed(path: string): Entry | undefined {
+    return this.#cache.listings.get(parentOf(path))?.get(nameOf(path))
+  }
+
+  async lookup(path: string): Promise<Entry | undefined> {
+    const [{ listings, entries }, name] = [this.#cache, nameOf(path)]
+    const listing = listings.get(parentOf(path))
+    const known = listing?.get(name) ?? entries.get(path)
+    if (known !== undefined || (listing && !mayBeUnlisted(path))) return known ?? undefined
+    const answer = await this.#ask(this.#peer.lookup(path))
+    const found = new Map(answer.entries)
+    if (answer.isAll) listings.set(parentOf(path), found)
+    else entries.set(path, found.get(name) ?? null)
+    return found.get(name)
+  }
+
+  async list(path: string): Promise<Listing> {
+    const { listings } = this.#cache
+    const known = listings.get(path)
+    if (known) return known
+    const listing = new Map<string, Entry>()
+    let cursor: number | undefined
+    do {
+      const page = await this.#ask(this.#peer.list({ path, cursor }))
+      for (const [name, entry] of page.entries) listing.set(name, entry)
+      cursor = page.cursor
+    } while (cursor !== undefined)
+    listings.set(path, listing)
+    return listing
+  }
+
+  #ask<T>(answer: Promise<T>): Promise<T> {
+    return withDeadline(this.#clock, mountLimits.answerMs, 'asking the peer', () => answer)
+  }
+}
+
+/** The top, and the history. That has a second name for folders with a `.versions` of their own. */
+export const mayBeUnlisted = (path: string): boolean => path === '' || path === '.versions' || path === '.versions~'

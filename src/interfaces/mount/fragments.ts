@@ -1,0 +1,72 @@
+// A file whose writing this mount has made fail is a fragment. It never replaces a whole file: it gets a name of its own, under which
+// it stays on this machine, and its path shows the earlier content again.
+import type { Clock } from '../../base/clock.ts'
+import { nameBeside, timeInName } from '../../folders/map/conflict-names.ts'
+import type { ContentReader } from './content-reader.ts'
+import { type Content, newInode, type Place, setInode } from './inode.ts'
+import type { Overlay } from './overlay.ts'
+import { childOf, nameOf, parentOf } from './paths.ts'
+import { readLimits } from './read-limits.ts'
+
+const suffix = / \(incomplete, \d{4}-\d\d-\d\d \d\d\.\d\d\.\d\d\)(\.[^./]*)?$/
+
+export const isFragment = (path: string): boolean => suffix.test(path)
+
+interface FragmentsDeps {
+  clock: Clock
+  overlay: Overlay
+  contents: ContentReader
+}
+
+/** For those that no program has open any more. `onChanged` gets the places that this changes. */
+export async function setFragmentsAside(
+  { clock, overlay }: FragmentsDeps,
+  onChanged: (places: Place[]) => void,
+): Promise<void> {
+  const isDue = ({ inode }: Place): boolean => inode?.failed !== undefined && inode.handles === 0
+  for (const place of [...overlay.changed].filter(isDue)) {
+    using holds = new DisposableStack()
+    let aside: Place | undefined
+    for (let atMs = clock.nowMs(); !aside || aside.inode; atMs += 1_000) {
+      const name = nameBeside(nameOf(place.path), `incomplete, ${timeInName(atMs)}`)
+      aside = await overlay.hold(childOf(parentOf(place.path), name), holds)
+    }
+    if (!isDue(place) || place.holds > 0) continue
+    const inode = place.inode!
+    const { content, closed, closedMtimeMs: mtimeMs = inode.mtimeMs } = inode
+    if (content.sizeBytes > 0) setInode(aside, newInode(inode, content))
+    const hasEarlier = closed !== undefined && place.changes > 0
+    if (hasEarlier)
+      Object.assign(inode, { content: closed, saved: closed, mtimeMs, failed: undefined, isTouched: false })
+    else overlay.revert(place)
+    onChanged([...(aside.inode ? [aside] : []), ...(hasEarlier ? [place] : [])])
+  }
+}
+
+/** Removes the fragments whose write has been repeated: all their bytes are in the file that is about to be shared. */
+export async function dropRepeated(
+  { overlay, contents }: FragmentsDeps,
+  fragments: Iterable<string>,
+  onChanged: (places: Place[]) => void,
+): Promise<void> {
+  for (const path of [...fragments].filter(isFragment)) {
+    const whole = overlay.placeAt(path.replace(suffix, '$1'))
+    const content = whole?.changes ? whole.inode?.closed : undefined
+    if (!content || content.stored) continue
+    using holds = new DisposableStack()
+    const place = await overlay.hold(path, holds)
+    const part = place.inode?.content
+    if (!part || !(await startsWith(contents, content, part).catch(() => false))) continue
+    if (place.inode?.content !== part || place.inode.handles > 0) continue
+    setInode(place, undefined)
+    onChanged([place])
+  }
+}
+
+async function startsWith(contents: ContentReader, whole: Content, part: Content): Promise<boolean> {
+  for (let at = 0; at < part.sizeBytes; at += readLimits.chunkBytes) {
+    const bytes = await contents.bytes(part, at, readLimits.chunkBytes)
+    if (Buffer.compare(bytes, await contents.bytes(whole, at, bytes.byteLength)) !== 0) return false
+  }
+  return true
+}

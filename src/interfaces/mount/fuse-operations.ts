@@ -1,0 +1,160 @@
+// Translates the requests of FUSE into calls of the file system, and its errors into error numbers.
+
+import { constants } from 'node:fs'
+import { constants as system } from 'node:os'
+import type Fuse from 'fuse-napi'
+import { codeOf } from '../../base/errors.ts'
+import { limits } from '../../core/limits.ts'
+import { errno } from './errno.ts'
+import type { FileSystem } from './file-system.ts'
+import type { Inode } from './inode.ts'
+import { mountLimits } from './limits.ts'
+import type { OpenFlags } from './path-operations.ts'
+import { nameOf } from './paths.ts'
+import type { Attributes } from './protocol.ts'
+import { isReplacement } from './replaced.ts'
+import { ShortNames } from './short-names.ts'
+
+type Callback<T> = (code: number, value?: T) => void
+type Operations = Fuse.CommonOperations
+export type TimeMarks = Pick<typeof Fuse, 'UTIME_NOW' | 'UTIME_OMIT'>
+
+const typeBits = { file: constants.S_IFREG, folder: constants.S_IFDIR, link: constants.S_IFLNK }
+const [uid, gid] = [process.getuid?.() ?? 0, process.getgid?.() ?? 0]
+const [renameNoReplace, blockBytes] = [1, 4096]
+const numbers: Record<string, number | undefined> = system.errno
+
+const numberOf = (error: unknown): number => -(numbers[codeOf(error) ?? ''] ?? system.errno.EIO)
+
+async function answer<T>(done: Callback<T>, work: () => T | Promise<T>): Promise<void> {
+  let value: T
+  try {
+    value = await work()
+  } catch (error) {
+    return done(numberOf(error))
+  }
+  done(0, value)
+}
+
+export function fuseOperations(fs: FileSystem, marks: TimeMarks): Fuse.OPERATIONS {
+  const directories = new Map<number, { path: string; entries: [string, Pick<Attributes, 'type'>][] }>()
+  let lastDirectory = 0
+  const { names, files } = fs
+  const shortNames = new ShortNames(fs.overlay)
+  const { inner } = shortNames
+  const change = async (
+    path: string | null,
+    handle: Fuse.FileHandle,
+    changes: Parameters<typeof names.setAttributes>[1],
+  ) =>
+    path === null
+      ? names.setAttributes(files.inodeOf(Number(handle)), changes)
+      : names.use(await inner(path), (inode) => names.setAttributes(inode, changes))
+  return {
+    ...pathOperations(fs, shortNames),
+    ...handleOperations(fs),
+    // Asynchronous reads share a short queue in the kernel, where those of sleeping machines would block all others.
+    initWithConfig: (_, done) => done(0, { asyncRead: false }),
+    createWithFlags: (path, mode, flags, done) =>
+      answer(done, async () => names.create(await inner(path), mode & 0o7777, flagsOf(flags))),
+    read: (_, handle, bytes, length, offset, done) =>
+      files.read(Number(handle), bytes.subarray(0, length), Number(offset)).catch(numberOf).then(done),
+    write: (_, handle, bytes, length, offset, done) =>
+      files.write(Number(handle), bytes.subarray(0, length), Number(offset)).catch(numberOf).then(done),
+    renameWithFlags: (from, to, flags, done) =>
+      answer(done, async () => {
+        if (flags & ~renameNoReplace) throw errno('EINVAL')
+        if (isReplacement(to)) return fs.replaced.rename(await inner(from), await inner(to))
+        return names.rename(await inner(from), await inner(to), { replaces: flags === 0 })
+      }),
+    chmodWithHandle: (path, handle, mode, done) => answer(done, () => change(path, handle, { mode: mode & 0o7777 })),
+    // The kernel has checked that the caller may. A folder stores no owners, as with a shared directory.
+    chownWithHandle: (path, handle, _owner, _group, done) => answer(done, () => change(path, handle, {})),
+    utimensWithHandle: (path, handle, atime, mtime, done) =>
+      answer(done, () => change(path, handle, timesOf({ atimeMs: atime, mtimeMs: mtime }, marks, fs.clock.nowMs()))),
+    opendir: (path, _, done) => {
+      directories.set(++lastDirectory, { path, entries: [] })
+      done(0, lastDirectory)
+    },
+    readdirPaged: async (_, handle, offset, done) => {
+      const [open, from] = [directories.get(Number(handle))!, Number(offset)]
+      if (from === 0) open.entries = [...dots, ...(await shortNames.list(await inner(open.path)))]
+      const page = open.entries.slice(from, from + mountLimits.namesPerRequest)
+      const [listed, types] = [page.map(([name]) => name), page.map(([, { type }]) => ({ mode: typeBits[type] }))]
+      const offsets = page.map((_, at) => from + at + 1)
+      done(0, listed, types, offsets)
+    },
+    releasedir: (_, handle, done) => answer(done, () => void directories.delete(Number(handle))),
+  }
+}
+
+const dots = ['.', '..'].map((name): [string, { type: 'folder' }] => [name, { type: 'folder' }])
+
+function pathOperations({ names, files, room }: FileSystem, { inner }: ShortNames): Operations {
+  return {
+    getattr: (path, done) =>
+      inner(path!)
+        .then((found) => names.stat(found))
+        .then(
+          (inode) => (inode ? done(0, statOf(inode, !files.unnamed.has(nameOf(path!)))) : done(-system.errno.ENOENT)),
+          (error: unknown) => done(numberOf(error)),
+        ),
+    readlink: (path, done) => answer(done, async () => names.readLink(await inner(path))),
+    open: (path, flags, done) => answer(done, async () => names.open(await inner(path), flagsOf(flags))),
+    truncate: (path, size, done) =>
+      answer(done, async () => names.use(await inner(path!), (inode) => files.truncate(inode, Number(size)))),
+    mkdir: (path, mode, done) =>
+      answer(done, async () => names.make(await inner(path), { type: 'folder', mode: mode & 0o7777 })),
+    symlink: (target, path, done) =>
+      answer(done, async () => names.make(await inner(path), { type: 'link', mode: 0o777, target })),
+    unlink: (path, done) => answer(done, async () => names.remove(await inner(path))),
+    rmdir: (path, done) => answer(done, async () => names.remove(await inner(path), { isDirectory: true })),
+    link: (from, to, done) => answer(done, async () => names.link(await inner(from), await inner(to))),
+    // libfuse makes regular files with `create`.
+    mknod: (_path, _mode, _device, done) => done(-system.errno.EPERM),
+    statfs: (_, done) =>
+      answer(done, async () => {
+        const { totalBytes, freeBytes } = await room.space()
+        const [blocks, bfree] = [Math.floor(totalBytes / blockBytes), Math.floor(freeBytes / blockBytes)]
+        return { bsize: blockBytes, frsize: blockBytes, blocks, bfree, bavail: bfree, namemax: limits.nameBytesMax }
+      }),
+  }
+}
+
+function handleOperations({ names, files }: FileSystem): Operations {
+  return {
+    fgetattr: (_, handle, done) =>
+      answer(done, () => {
+        const inode = files.inodeOf(Number(handle))
+        return statOf(inode, inode.place !== undefined)
+      }),
+    ftruncate: (_, handle, size, done) =>
+      answer(done, () => files.truncate(files.inodeOf(Number(handle)), Number(size))),
+    flush: (_, handle, done) => answer(done, () => files.flush(Number(handle))),
+    fsync: (_path, _isDataOnly, handle, done) => answer(done, () => files.sync(Number(handle))),
+    fsyncdir: (_path, _isDataOnly, _handle, done) => answer(done, () => files.sync()),
+    release: (_, handle, done) => answer(done, () => names.release(Number(handle))),
+  }
+}
+
+function statOf({ type, mode, atimeMs, mtimeMs, ctimeMs, content }: Inode, hasName: boolean): Fuse.Stats {
+  const [size, blocks, nlink] = [content.sizeBytes, Math.ceil(content.sizeBytes / 512), Number(hasName)]
+  return { mode: typeBits[type] | mode, uid, gid, size, blocks, nlink, atime: atimeMs, mtime: mtimeMs, ctime: ctimeMs }
+}
+
+function flagsOf(flags: number): OpenFlags {
+  const has = (flag: number): boolean => (flags & flag) !== 0
+  const isWriter = has(constants.O_WRONLY | constants.O_RDWR)
+  return { isWriter, truncates: has(constants.O_TRUNC), isExclusive: has(constants.O_EXCL) }
+}
+
+function timesOf(times: Record<string, Fuse.Timespec>, marks: TimeMarks, nowMs: number): Record<string, number> {
+  const msOf = ({ seconds, nanoseconds }: Fuse.Timespec): number => {
+    const ms =
+      nanoseconds === marks.UTIME_NOW ? Math.floor(nowMs) : Number(seconds) * 1e3 + Math.floor(nanoseconds / 1e6)
+    if (!Number.isSafeInteger(ms)) throw errno('EINVAL')
+    return ms
+  }
+  const given = Object.entries(times).filter(([, { nanoseconds }]) => nanoseconds !== marks.UTIME_OMIT)
+  return Object.fromEntries(given.map(([name, time]) => [name, msOf(time)]))
+}

@@ -1,0 +1,77 @@
+// The entries below the staged changes of a mount: the local files, over those of the folder's entries that were not removed here.
+import { databaseOf, hasDatabaseSize } from '../../folders/disk/sqlite/journals.ts'
+import type { EntryCache } from './entry-cache.ts'
+import type { Extent } from './extents.ts'
+import type { LocalFiles } from './local-files.ts'
+import { childOf } from './paths.ts'
+import type { Entry } from './protocol.ts'
+import type { RemovedPaths } from './removed.ts'
+import type { Staging } from './staging.ts'
+
+interface LayersDeps {
+  entries: EntryCache
+  local: LocalFiles
+  removed: RemovedPaths
+  staging: Staging
+}
+
+export class Layers {
+  readonly #deps: LayersDeps
+
+  constructor(deps: LayersDeps) {
+    this.#deps = deps
+  }
+
+  clear(): void {
+    this.#deps.entries.clear()
+  }
+
+  listed(path: string): Entry | undefined {
+    const { entries, local, removed } = this.#deps
+    const shared = databaseOf(path) === undefined && !removed.has(path) ? entries.listed(path) : undefined
+    return shared && upperOf(local.entryAt(path), shared)
+  }
+
+  async lookup(path: string): Promise<Entry | undefined> {
+    const { entries, local, removed } = this.#deps
+    const [shared, database] = [await entries.lookup(path), databaseOf(path)]
+    const isHidden = shared && database !== undefined && isForeignJournal(shared, await entries.lookup(database))
+    return upperOf(local.entryAt(path), isHidden || removed.has(path) ? undefined : shared)
+  }
+
+  async list(path: string): Promise<Map<string, Entry>> {
+    const { entries, local, removed } = this.#deps
+    const listing = new Map(await entries.list(path))
+    for (const [name, entry] of listing)
+      if (removed.has(childOf(path, name)) || isForeignJournal(entry, listing.get(databaseOf(name) ?? '')))
+        listing.delete(name)
+    for (const name of local.namesIn(path)) {
+      const entry = upperOf(local.entryAt(childOf(path, name)), listing.get(name))
+      if (entry) listing.set(name, entry)
+    }
+    return listing
+  }
+
+  /** The bytes of a local file as they are now, whatever replaces it later. */
+  extentsOf(path: string, sizeBytes: number): Extent[] {
+    const { local, staging } = this.#deps
+    return sizeBytes === 0 ? [] : [[0, sizeBytes, staging.adopt(local.placeOf(path))]]
+  }
+}
+
+/** A local entry has no tag, so no change of it replaces or deletes what it hides. */
+function upperOf(local: Entry | undefined, shared: Entry | undefined): Entry | undefined {
+  return !local || shared?.isFrozen || (local.type === 'folder' && shared?.type === 'folder') ? shared : local
+}
+
+/**
+ * An upload or an earlier release can put a journal into the folder, and SQLite would apply it to any database beside it. It is
+ * shown only with the version that its own writer left. Names and sizes decide, since a lookup must fetch nothing.
+ */
+function isForeignJournal(own: Entry, database: Entry | undefined): boolean {
+  if (own.type !== 'file' || database?.type !== 'file') return false
+  // Headers, frames and pages are all multiples of eight bytes.
+  if (own.stored!.sizeBytes % 8 !== 0 || database.stored!.sizeBytes === 0 || !hasDatabaseSize(database.stored!))
+    return false
+  return own.writer !== database.writer || own.changedMs < database.changedMs
+}

@@ -1,0 +1,25 @@
+// Loads fuse-napi, which an installation has in `dist/fuse`, and a checkout that was not built in `tools/fuse`. See tools/fuse.js.
+import { existsSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import type Fuse from 'fuse-napi'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+
+/**
+ * Throws EFUSEDEPENDENCY or EMACFUSEDEPENDENCY without the system's library, EFUSEMISSING if this installation lacks fuse-napi, and
+ * EFUSEBINARY if none of its binaries fits.
+ */
+export function loadFuse(root = new URL('../../', import.meta.url)): typeof Fuse {
+  const built = new URL('dist/fuse/index.cjs', root)
+  try {
+    if (existsSync(built)) return createRequire(built)('./index.cjs')
+    return createRequire(new URL('tools/fuse/', root))('fuse-napi')
+  } catch (cause) {
+    if (codeOf(cause)?.includes('FUSE')) throw cause
+    const why = sentenceOf(cause).split('\n')[0]
+    const [code, message] =
+      codeOf(cause) === 'MODULE_NOT_FOUND'
+        ? ['EFUSEMISSING', 'this installation was built without fuse-napi; install potluck again']
+        : ['EFUSEBINARY', `mounting needs Node.js 24 or 26 on Linux or macOS, on x64 or arm64 (${why})`]
+    throw Object.assign(new Error(message, { cause }), { code })
+  }
+}

@@ -1,0 +1,226 @@
+// The open files of a mount: reading, writing, syncing and closing by handle. A file becomes a version when its last writer closes it.
+import type { Clock } from '../../base/clock.ts'
+import type { Committer } from './committer.ts'
+import type { ContentReader } from './content-reader.ts'
+import type { Databases } from './databases.ts'
+import { errno } from './errno.ts'
+import { overwrite, within } from './extents.ts'
+import { type Content, cutOff, type Inode, isBeingWritten, isUnfinished, touch } from './inode.ts'
+import type { Journal } from './journal.ts'
+import { mountLimits } from './limits.ts'
+import type { Overlay } from './overlay.ts'
+import type { PeerCalls } from './protocol.ts'
+import type { RemoteReader } from './remote-reader.ts'
+import type { StagingRoom } from './room.ts'
+import type { Staging } from './staging.ts'
+
+export interface OpenFilesDeps {
+  peer: PeerCalls
+  clock: Clock
+  overlay: Overlay
+  journal: Journal
+  staging: Staging
+  committer: Committer
+  reader: RemoteReader
+  contents: ContentReader
+  databases: Databases
+  room: StagingRoom
+}
+
+export class OpenFiles {
+  /** Open files that were deleted or replaced, by the temporary name under which the kernel knows them. */
+  readonly unnamed = new Map<string, Inode>()
+  readonly #deps: OpenFilesDeps
+  readonly #handles = new Map<number, { inode: Inode; isWriter: boolean }>()
+  #lastHandle = 0
+  #isFinished = false
+
+  constructor(deps: OpenFilesDeps) {
+    this.#deps = deps
+  }
+
+  inodes(): Set<Inode> {
+    return new Set(this.#handles.values().map(({ inode }) => inode))
+  }
+
+  inodeOf(handle: number): Inode {
+    const open = this.#handles.get(handle)
+    if (!open) throw errno('EBADF')
+    return open.inode
+  }
+
+  requireWritable(inode: Inode): void {
+    if (inode.isFrozen || this.#isFinished) throw errno('EROFS')
+  }
+
+  /** Keeps a copy onto a full disk from leaving empty files, which would be shared. */
+  async requireRoom(): Promise<void> {
+    const bytes = mountLimits.firstWriteBytes
+    if (!this.#deps.staging.take(bytes)) await this.#deps.room.wait(bytes)
+  }
+
+  open(inode: Inode, isWriter: boolean): number {
+    if (isWriter) this.requireWritable(inode)
+    inode.handles++
+    if (isWriter) inode.writers++
+    if (isWriter && inode.place) this.#deps.databases.opened(inode.place.path)
+    this.#handles.set(++this.#lastHandle, { inode, isWriter })
+    return this.#lastHandle
+  }
+
+  /** Returns the number of bytes, which is less than asked for only at the end of the file. */
+  async read(handle: number, into: Uint8Array, offset: number): Promise<number> {
+    return await this.#deps.contents.read(this.inodeOf(handle).content, into, offset, handle)
+  }
+
+  async write(handle: number, bytes: Uint8Array, offset: number): Promise<number> {
+    const [inode, { staging, room }] = [this.inodeOf(handle), this.#deps]
+    try {
+      if (offset + bytes.byteLength > mountLimits.fileBytesMax) throw errno('EFBIG')
+      if (!staging.take(bytes.byteLength)) await room.wait(bytes.byteLength)
+      this.requireWritable(inode)
+      if (inode.file && !staging.takesWrites(inode.file)) this.#closeFile(inode)
+      inode.file ??= staging.create()
+      const written = staging.write(inode.file, bytes, offset)
+      if (written === 0) return 0
+      const content = this.#changing(inode)
+      overwrite(content.extents, [offset, offset + written, inode.file.name])
+      content.sizeBytes = Math.max(content.sizeBytes, offset + written)
+      if (inode.failed) noteRepeated(inode, offset, offset + written)
+      return written
+    } catch (error) {
+      if (!this.#isFinished) this.#noteFailed(inode, offset, offset + bytes.byteLength)
+      throw error
+    }
+  }
+
+  #noteFailed(inode: Inode, start: number, end: number): void {
+    const { place, saved, closed } = inode
+    // SQLite undoes or repeats such a write from its journal.
+    if (!place || this.#deps.databases.isHeldBack(place)) return
+    inode.failed ??= []
+    overwrite(inode.failed, [start, end, ''])
+    if (saved !== closed) this.#deps.journal.append([place])
+  }
+
+  truncate(inode: Inode, sizeBytes: number): void {
+    this.requireWritable(inode)
+    if (sizeBytes > mountLimits.fileBytesMax) throw errno('EFBIG')
+    const content = this.#changing(inode)
+    content.extents = within(content.extents, 0, sizeBytes)
+    content.sizeBytes = sizeBytes
+    // The journal may still refer to the bytes of the old file.
+    if (sizeBytes === 0) this.#closeFile(inode)
+    // The program starts over, or takes back an append.
+    if (inode.failed && sizeBytes === 0) inode.failed = [[0, 1, '']]
+    if (inode.failed && sizeBytes > 0 && sizeBytes === inode.closed?.sizeBytes)
+      noteRepeated(inode, sizeBytes, Number.POSITIVE_INFINITY)
+    if (inode.writers === 0) this.#endWriting(inode)
+  }
+
+  /** Afterwards the file survives the end of this process. */
+  async flush(handle: number): Promise<void> {
+    const open = this.#handles.get(handle)
+    if (!open?.isWriter) return
+    const replaces = isUnfinished(open.inode) && !open.inode.outlastsFlush
+    if (!this.#save(open.inode)) return
+    if (replaces) this.#expectRelease(open.inode)
+    await this.#deps.journal.requireWritten()
+  }
+
+  /** The kernel releases a file just after its last `close`. */
+  #expectRelease(inode: Inode): void {
+    const { content, closed } = inode
+    this.#deps.clock.timer(mountLimits.quietMs, () => {
+      if (inode.closed !== closed || inode.writers === 0 || content.sizeBytes === 0 || this.#isFinished) return
+      inode.outlastsFlush = true
+      if (inode.place) this.#deps.journal.append([inode.place])
+    })
+  }
+
+  /** Afterwards the file, and every earlier change of a name, survives a power cut. */
+  async sync(handle?: number): Promise<void> {
+    const inode = handle === undefined ? undefined : this.inodeOf(handle)
+    const wasUnfinished = inode !== undefined && isUnfinished(inode)
+    if (inode) inode.isSynced = isBeingWritten(inode)
+    if (inode && this.#save(inode, wasUnfinished)) await this.#deps.journal.requireWritten()
+    await this.#deps.journal.sync()
+  }
+
+  release(handle: number): void {
+    const inode = this.inodeOf(handle)
+    if (this.#handles.get(handle)!.isWriter && --inode.writers === 0) this.#endWriting(inode)
+    this.#handles.delete(handle)
+    this.#deps.reader.release(handle)
+    if (--inode.handles > 0) return
+    // Its staged bytes may be unused now, or it may have kept a database or a fragment waiting.
+    if (!inode.content.stored || (inode.place && this.#deps.databases.isHeldBack(inode.place)))
+      this.#deps.committer.schedule()
+    if (inode.place) this.#deps.overlay.settle(inode.place)
+    else for (const [name, other] of this.unnamed) if (other === inode) this.unnamed.delete(name)
+  }
+
+  /** Treats all files as closed, and refuses further changes. That makes the next write of their programs fail. */
+  finish(): void {
+    this.#isFinished = true
+    for (const inode of this.inodes()) {
+      if (isUnfinished(inode) && !this.#deps.databases.isHeldBack(inode.place!)) inode.failed = cutOff()
+      this.#endWriting(inode)
+    }
+  }
+
+  /** The content of a file for a second name. Later writes to either do not reach the other. */
+  copyOf(inode: Inode): Content {
+    this.#closeFile(inode)
+    return { ...inode.content, extents: [...inode.content.extents] }
+  }
+
+  #changing(inode: Inode): Content {
+    const { content, place } = inode
+    if (content === inode.closed) inode.closedMtimeMs = inode.mtimeMs
+    touch(inode, this.#deps.clock.nowMs(), { isModified: true })
+    if (content === inode.saved) {
+      inode.content = { sizeBytes: content.sizeBytes, extents: [...content.extents] }
+      // The last flush did not end the save after all.
+      inode.outlastsFlush ||= content !== inode.closed && content.sizeBytes > 0
+      if (place && content !== inode.closed && isUnfinished(inode)) this.#deps.journal.append([place])
+    }
+    if (place && (content === inode.closed || content.sizeBytes === 0)) {
+      this.#deps.overlay.settle(place)
+      this.#deps.committer.schedule()
+    }
+    return inode.content
+  }
+
+  #save(inode: Inode, isForced = false): boolean {
+    if (!inode.place || (inode.saved === inode.content && !isForced)) return false
+    inode.saved = inode.content
+    this.#deps.journal.append([inode.place])
+    return true
+  }
+
+  #endWriting(inode: Inode): void {
+    this.#closeFile(inode)
+    Object.assign(inode, { isSynced: false, outlastsFlush: false })
+    if (!isBeingWritten(inode)) inode.failed = undefined
+    if (!isBeingWritten(inode)) return
+    if (inode.failed) {
+      this.#save(inode, true)
+      this.#deps.committer.schedule()
+      return
+    }
+    inode.saved = inode.content
+    inode.closed = inode.content
+    if (inode.place) this.#deps.committer.add([inode.place])
+  }
+
+  #closeFile(inode: Inode): void {
+    this.#deps.staging.close(inode.file)
+    inode.file = undefined
+  }
+}
+
+function noteRepeated(inode: Inode, start: number, end: number): void {
+  const left = [...within(inode.failed!, 0, start), ...within(inode.failed!, end, Number.POSITIVE_INFINITY)]
+  inode.failed = left.length > 0 ? left : undefined
+}

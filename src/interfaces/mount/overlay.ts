@@ -1,0 +1,154 @@
+// What a mount shows: the paths that are open, in use or changed on this machine, over the folder's entries for all others.
+import { Lru } from '../../base/lru.ts'
+import { contentOf, type Inode, inodeOf, isBeingWritten, newInode, type Place, setInode } from './inode.ts'
+import type { Layers } from './layers.ts'
+import { mountLimits } from './limits.ts'
+import { childOf, nameOf, parentOf } from './paths.ts'
+import type { Attributes, Entry } from './protocol.ts'
+
+type LocalAttributes = Pick<Inode, 'mode' | 'atimeMs' | 'mtimeMs' | 'ctimeMs'>
+
+export class Overlay {
+  /** The places that differ from the folder. */
+  readonly changed = new Set<Place>()
+  /** Changes of directories up to this time are taken for this mount's own. */
+  ownUntilMs = 0
+  readonly #entries: Layers
+  readonly #places = new Map<string, Place>()
+  /** By directory, the paths in it that have a place at or below them. */
+  readonly #below = new Map<string, Set<string>>()
+  /** Without these, sharing a file would change its times, and `tar` and `git` would take that for an edit. */
+  readonly #local = new Lru<string, { tag: string | null; changedMs: number; attributes: LocalAttributes }>(
+    mountLimits.pathsRemembered,
+  )
+  #commits = 0
+
+  constructor(entries: Layers) {
+    this.#entries = entries
+  }
+
+  /** To be called before committed places are dropped: earlier answers of the peer may lack them. */
+  noteCommit(): void {
+    this.#commits++
+    this.#entries.clear()
+  }
+
+  /** Only if it is open, in use or changed. */
+  placeAt(path: string): Place | undefined {
+    return this.#places.get(path)
+  }
+
+  inodes(): Inode[] {
+    return [...this.#places.values()].flatMap(({ inode }) => inode ?? [])
+  }
+
+  /** For reading only. */
+  find(path: string): Inode | Promise<Inode | undefined> {
+    const listed = this.#places.has(path) ? undefined : this.#entries.listed(path)
+    if (listed) return this.#inodeOf(path, listed)!
+    return this.#withEntry(path, (place, entry) => (place ? place.inode : this.#inodeOf(path, entry)))
+  }
+
+  /** The place does not follow the folder until `holds` is disposed of. */
+  hold(path: string, holds: DisposableStack): Promise<Place> {
+    return this.#withEntry(path, (known, entry) => {
+      const inode = known ? undefined : this.#inodeOf(path, entry)
+      if (inode?.type === 'file' && entry?.local)
+        inode.content.extents = this.#entries.extentsOf(path, entry.local.sizeBytes)
+      const place = known ?? this.add(path, entry?.tag || null, inode)
+      place.holds++
+      return holds.adopt(place, () => {
+        place.holds--
+        this.settle(place)
+      })
+    })
+  }
+
+  async list(path: string): Promise<Map<string, Attributes>> {
+    const commits = this.#commits
+    const listing = new Map<string, Attributes>(await this.#entries.list(path))
+    if (commits !== this.#commits) return await this.list(path)
+    for (const child of this.#below.get(path) ?? []) {
+      const [place, name] = [this.#places.get(child), nameOf(child)]
+      // What is only in use is listed as the folder has it.
+      const shown = place && this.changed.has(place) ? place.inode : (listing.get(name) ?? this.#inodeOf(child))
+      if (shown) listing.set(name, shown)
+      else listing.delete(name)
+    }
+    return listing
+  }
+
+  add(path: string, before: string | null, inode: Inode | undefined): Place {
+    const place: Place = { path, before, inode: undefined, changes: 0, holds: 0 }
+    setInode(place, inode)
+    this.#places.set(path, place)
+    for (let at = path; at !== '' && !this.#below.get(parentOf(at))?.has(at); at = parentOf(at))
+      this.#below.set(parentOf(at), (this.#below.get(parentOf(at)) ?? new Set<string>()).add(at))
+    return place
+  }
+
+  /** To be called after any change of a place. Drops it if nothing needs it. */
+  settle(place: Place): void {
+    const { path, inode } = place
+    if (place.changes > 0 || place.isPinned || isBeingWritten(inode)) this.changed.add(place)
+    else this.changed.delete(place)
+    if (this.changed.has(place) || place.holds > 0 || inode?.handles) return
+    if (inode?.isTouched) {
+      const { mode, atimeMs, mtimeMs, ctimeMs, changedMs } = inode
+      this.#local.set(path, { tag: place.before, changedMs, attributes: { mode, atimeMs, mtimeMs, ctimeMs } })
+    }
+    this.drop(place)
+  }
+
+  /** Gives up the changes of a place, so that the path shows what it did before them. */
+  revert(place: Place): void {
+    place.changes = 0
+    this.changed.delete(place)
+    this.#local.delete(place.path)
+    this.drop(place)
+  }
+
+  drop(place: Place): void {
+    if (this.#places.get(place.path) !== place) return
+    setInode(place, undefined)
+    this.#places.delete(place.path)
+    for (let at = place.path; at !== '' && !this.#places.has(at) && !this.#below.has(at); at = parentOf(at)) {
+      const siblings = this.#below.get(parentOf(at))!
+      if (siblings.delete(at) && siblings.size === 0) this.#below.delete(parentOf(at))
+    }
+  }
+
+  /** The paths at and below one, parents first. */
+  async *walk(path: string): AsyncGenerator<string> {
+    yield path
+    for (const [name, { type }] of await this.list(path))
+      if (type === 'folder') yield* this.walk(childOf(path, name))
+      else yield childOf(path, name)
+  }
+
+  async #withEntry<T>(path: string, use: (place: Place | undefined, entry: Entry | undefined) => T): Promise<T> {
+    const commits = this.#commits
+    const entry = this.#places.has(path) ? undefined : await this.#entries.lookup(path)
+    return commits === this.#commits ? use(this.#places.get(path), entry) : await this.#withEntry(path, use)
+  }
+
+  #inodeOf(path: string, entry?: Entry): Inode | undefined {
+    // Another machine may have deleted the directory of a file that is changed here.
+    if (!entry) return this.#hasChangesBelow(path) ? newInode(plainDirectory, contentOf(undefined)) : undefined
+    const [inode, local] = [inodeOf(path, entry), this.#local.get(path)]
+    if (local && (local.tag ?? '') === entry.tag && entry.changedMs <= Math.max(local.changedMs, this.ownUntilMs))
+      return Object.assign(inode, local.attributes)
+    if (local) this.#local.delete(path)
+    return inode
+  }
+
+  #hasChangesBelow(path: string): boolean {
+    for (const child of this.#below.get(path) ?? []) {
+      const place = this.#places.get(child)
+      if ((place?.inode && this.changed.has(place)) || this.#hasChangesBelow(child)) return true
+    }
+    return false
+  }
+}
+
+const plainDirectory: Attributes = { type: 'folder', mode: 0o755, mtimeMs: 0 }

@@ -1,0 +1,223 @@
+// The operations of a mount that take paths. Each first holds the places that it needs, and then changes them without waiting, so
+// that no batch sees half of it. The kernel checks permissions.
+
+import { Lru } from '../../base/lru.ts'
+import { limits } from '../../core/limits.ts'
+import { errno } from './errno.ts'
+import { contentOf, type Inode, isBeingWritten, newInode, type Place, setInode, touch } from './inode.ts'
+import { mountLimits } from './limits.ts'
+import type { OpenFiles, OpenFilesDeps } from './open-files.ts'
+import { nameOf, parentOf, requireDepth, requireNewPath, requireShortName, requireUnicode } from './paths.ts'
+import type { Attributes } from './protocol.ts'
+
+export interface OpenFlags {
+  isWriter: boolean
+  truncates?: boolean
+  isExclusive?: boolean
+}
+
+/** libfuse renames an open file to such a name instead of deleting it. */
+const hiddenName = /^\.fuse_hidden[0-9a-f]{16}$/
+/** `git clone` gives up if a link has another inode, and copies if there is no link. */
+const gitObject = /(^|\/)objects\/([0-9a-f]{2}|pack|info)\//
+
+export class Names {
+  readonly #deps: OpenFilesDeps
+  readonly #files: OpenFiles
+  /** The sizes of files that the kernel may have cached. */
+  readonly #reported = new Lru<string, number>(mountLimits.pathsRemembered)
+
+  constructor(deps: OpenFilesDeps, files: OpenFiles) {
+    this.#deps = deps
+    this.#files = files
+  }
+
+  async stat(path: string): Promise<Inode | undefined> {
+    const inode = this.#files.unnamed.get(nameOf(path)) ?? (await this.#deps.overlay.find(path))
+    if (!inode && nameOf(path).length > limits.nameUnitsMax) throw errno('ENAMETOOLONG')
+    if (inode?.type === 'file') this.#reported.set(path, inode.content.sizeBytes)
+    return inode
+  }
+
+  async readLink(path: string): Promise<string> {
+    const { type, content } = existing(await this.stat(path))
+    if (type !== 'link') throw errno('EINVAL')
+    return await this.#deps.contents.target(content)
+  }
+
+  /** Lends an inode that may be changed. */
+  async use<T>(path: string, work: (inode: Inode) => T): Promise<T> {
+    using holds = new DisposableStack()
+    return work(this.#files.unnamed.get(nameOf(path)) ?? existing((await this.#deps.overlay.hold(path, holds)).inode))
+  }
+
+  async open(path: string, flags: OpenFlags): Promise<number> {
+    if (flags.truncates) await this.#files.requireRoom()
+    // The kernel may have cached a name that has gone. It looks again, and creates the file if the program asked for that.
+    if (!this.#files.unnamed.has(nameOf(path)) && !(await this.#deps.overlay.find(path))) throw errno('ESTALE')
+    return await this.use(path, (inode) => {
+      // With the size of an earlier version, the kernel would cut reads short and append in the middle. This makes it look again.
+      const isStale = (this.#reported.get(path) ?? inode.content.sizeBytes) !== inode.content.sizeBytes
+      if (isStale && !inode.isTouched && inode.handles === 0 && this.#reported.delete(path)) throw errno('ESTALE')
+      return this.#open(inode, flags)
+    })
+  }
+
+  release(handle: number): void {
+    const { place, content } = this.#files.inodeOf(handle)
+    if (place) this.#reported.set(place.path, content.sizeBytes)
+    this.#files.release(handle)
+  }
+
+  async create(path: string, mode: number, flags: OpenFlags): Promise<number> {
+    await this.#files.requireRoom()
+    using holds = new DisposableStack()
+    const { place, parent } = await this.#holdNew(path, holds)
+    if (place.inode && flags.isExclusive) throw errno('EEXIST')
+    if (place.inode) return this.#open(place.inode, flags)
+    const inode = this.#make({ place, parent }, { type: 'file', mode })
+    if (flags.isWriter) Object.assign(inode, { saved: undefined, closed: undefined })
+    else this.#deps.committer.add([place])
+    return this.#files.open(inode, flags.isWriter)
+  }
+
+  /** Makes a directory, a link or an empty file. */
+  async make(path: string, what: Omit<Attributes, 'mtimeMs'> & { target?: string }): Promise<void> {
+    const { target } = what
+    requireUnicode(target ?? '')
+    using holds = new DisposableStack()
+    const held = await this.#holdNew(path, holds)
+    if (held.place.inode) throw errno('EEXIST')
+    const { content } = this.#make(held, what)
+    if (target) Object.assign(content, { target, sizeBytes: Buffer.byteLength(target) })
+    this.#deps.committer.add([held.place])
+  }
+
+  /** A folder has no hard links, so the second name gets a copy, as it does on the other machines of a shared directory. */
+  async link(from: string, to: string): Promise<void> {
+    using holds = new DisposableStack()
+    const source = this.#files.unnamed.get(nameOf(from)) ?? (await this.#deps.overlay.hold(from, holds)).inode
+    const { place, parent } = await this.#holdNew(to, holds)
+    const inode = existing(source)
+    if (place.inode) throw errno('EEXIST')
+    if (inode.type === 'folder' || inode.failed || gitObject.test(to)) throw errno('EPERM')
+    setInode(place, newInode(inode, this.#files.copyOf(inode)))
+    touch(parent.inode!, this.#deps.clock.nowMs(), { isModified: true })
+    this.#deps.committer.add([place])
+  }
+
+  async remove(path: string, { isDirectory = false } = {}): Promise<void> {
+    using holds = new DisposableStack()
+    const { place, parent } = await this.#hold(path, holds)
+    await this.#requireRemovable(place, isDirectory)
+    setInode(place, undefined)
+    this.#deps.committer.add([place, ...this.#leave(parent)])
+  }
+
+  async rename(from: string, to: string, { replaces = true } = {}): Promise<void> {
+    using holds = new DisposableStack()
+    const [source, target] = [await this.#hold(from, holds), await this.#holdNew(to, holds)]
+    const inode = existing(source.place.inode)
+    this.#files.requireWritable(inode)
+    if (from === to) return
+    if (inode.handles > 0 && hiddenName.test(nameOf(to))) {
+      this.#files.unnamed.set(nameOf(to), inode)
+      return await this.remove(from)
+    }
+    if (to.startsWith(`${from}/`)) throw errno('EINVAL')
+    if (target.place.inode && !replaces) throw errno('EEXIST')
+    if (target.place.inode) await this.#requireRemovable(target.place, inode.type === 'folder')
+    const moves: [Place, Place][] =
+      inode.type === 'folder' ? await this.#holdTrees(from, to, holds) : [[source.place, target.place]]
+    for (const [old, next] of moves) {
+      const moved = old.inode!
+      moved.saved ??= moved.content
+      next.isPinned ||= old.isPinned
+      setInode(old, undefined)
+      setInode(next, moved)
+    }
+    if (nameOf(from) !== nameOf(to)) inode.copyOfMs = undefined
+    this.#reported.set(to, inode.content.sizeBytes)
+    touch(inode, this.#deps.clock.nowMs())
+    touch(target.parent.inode!, inode.ctimeMs, { isModified: true })
+    this.#deps.committer.add([...moves.flat(), ...this.#leave(source.parent)])
+  }
+
+  setAttributes(inode: Inode, changes: Partial<Pick<Inode, 'mode' | 'atimeMs' | 'mtimeMs'>>): void {
+    this.#files.requireWritable(inode)
+    const { mode, mtimeMs, place } = inode
+    touch(Object.assign(inode, changes), this.#deps.clock.nowMs())
+    const isShared = inode.mode !== mode || (inode.type === 'file' && inode.mtimeMs !== mtimeMs)
+    if (!isShared || !place || place.path === '') return
+    if (isBeingWritten(inode)) this.#deps.journal.append([place])
+    else this.#deps.committer.add([place])
+  }
+
+  #open(inode: Inode, { isWriter, truncates }: OpenFlags): number {
+    if (inode.type !== 'file') throw errno('ESTALE')
+    if (truncates) this.#files.requireWritable(inode)
+    const handle = this.#files.open(inode, isWriter)
+    if (truncates) this.#files.truncate(inode, 0)
+    return handle
+  }
+
+  #make({ place, parent }: Held, what: Omit<Attributes, 'mtimeMs'>): Inode {
+    const mtimeMs = Math.floor(this.#deps.clock.nowMs())
+    const inode = newInode({ ...what, mtimeMs }, contentOf(undefined))
+    for (const one of [inode, parent.inode!]) touch(one, mtimeMs, { isModified: true })
+    setInode(place, inode)
+    return inode
+  }
+
+  /** Notes that a directory has lost an entry. Returns it if it must be written to outlast its last one. */
+  #leave(parent: Place): Place[] {
+    const inode = parent.inode!
+    touch(inode, this.#deps.clock.nowMs(), { isModified: true })
+    return inode.isImplied ? [parent] : []
+  }
+
+  async #requireRemovable({ path, inode }: Place, isDirectory: boolean): Promise<void> {
+    this.#files.requireWritable(existing(inode))
+    if (isDirectory !== (inode!.type === 'folder')) throw errno(isDirectory ? 'ENOTDIR' : 'EISDIR')
+    if (isDirectory && (await this.#deps.overlay.list(path)).size > 0) throw errno('ENOTEMPTY')
+  }
+
+  async #holdNew(path: string, holds: DisposableStack): Promise<Held> {
+    requireNewPath(path)
+    const held = await this.#hold(path, holds)
+    // A long name from another machine can be saved over. A new one could be neither kept as a local file nor always shared.
+    if (!held.place.inode && held.place.before === null) requireShortName(path)
+    return held
+  }
+
+  async #hold(path: string, holds: DisposableStack): Promise<Held> {
+    const { overlay, committer } = this.#deps
+    await committer.admit()
+    const [parent, place] = [await overlay.hold(parentOf(path), holds), await overlay.hold(path, holds)]
+    if (existing(parent.inode).type !== 'folder') throw errno('ENOTDIR')
+    this.#files.requireWritable(parent.inode!)
+    return { place, parent }
+  }
+
+  async #holdTrees(from: string, to: string, holds: DisposableStack): Promise<[Place, Place][]> {
+    const { overlay } = this.#deps
+    const moves: [Place, Place][] = []
+    for await (const path of overlay.walk(from)) {
+      const next = to + path.slice(from.length)
+      requireDepth(next)
+      if (moves.length >= mountLimits.movedPathsMax) throw errno('EXDEV')
+      moves.push([await overlay.hold(path, holds), await overlay.hold(next, holds)])
+    }
+    return moves.filter(([{ inode }]) => inode)
+  }
+}
+
+interface Held {
+  place: Place
+  parent: Place
+}
+
+function existing(inode: Inode | undefined): Inode {
+  if (!inode) throw errno('ENOENT')
+  return inode
+}

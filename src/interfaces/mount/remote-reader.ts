@@ -1,0 +1,143 @@
+// Reads stored content through the peer, in chunks. An open file is read ahead by as much as it has been read in sequence.
+import { abortable, withDeadline } from '../../base/abort.ts'
+import { free } from '../../base/bytes.ts'
+import type { Clock } from '../../base/clock.ts'
+import { codeOf } from '../../base/errors.ts'
+import { Lru } from '../../base/lru.ts'
+import { errno } from './errno.ts'
+import { mountLimits } from './limits.ts'
+import type { PeerCalls } from './protocol.ts'
+import { interim, readLimits } from './read-limits.ts'
+
+interface Place {
+  cid: string
+  offset: number
+  end: number
+}
+
+/** Consecutive reads of one open file. */
+interface Run {
+  cid: string
+  next: number
+  bytes: number
+  startMs: number
+  /** The last chunk that was asked for. */
+  asked: number
+}
+
+const { chunkBytes } = readLimits
+const indexOf = (offset: number): number => Math.floor(offset / chunkBytes)
+const keyOf = ({ cid, end }: Place, index: number): string =>
+  `${cid}/${index}/${Math.min(end, (index + 1) * chunkBytes)}`
+
+export class RemoteReader {
+  readonly #peer: PeerCalls
+  readonly #clock: Clock
+  readonly #chunks = new Lru<string, Uint8Array>(readLimits.memoryBytes, ({ byteLength }) =>
+    Math.max(byteLength, readLimits.chunkBytesMin),
+  )
+  /** Requests that are under way, or have just failed. */
+  readonly #requests = new Map<string, Promise<Uint8Array>>()
+  readonly #runs = new Map<number, Run>()
+  /** The handles that read ahead, and when they last did. */
+  readonly #streams = new Map<number, number>()
+  #waiting = 0
+
+  constructor({ peer, clock }: { peer: PeerCalls; clock: Clock }) {
+    this.#peer = peer
+    this.#clock = clock
+  }
+
+  /** Fills `into`. The file consists of this CID up to `end`. `handle` identifies an open file. */
+  async read(handle: number, place: Place, into: Uint8Array): Promise<void> {
+    const [{ offset }, coming] = [place, [] as Promise<void>[]]
+    let isOver = false
+    for (let index = indexOf(offset); index * chunkBytes < offset + into.byteLength; index++) {
+      const start = index * chunkBytes - offset
+      // At once, since the chunk may be freed, and `into` belongs to FUSE again after a failure.
+      const copy = (chunk: Uint8Array): void => {
+        if (!isOver) into.set(chunk.subarray(Math.max(0, -start), into.byteLength - start), Math.max(0, start))
+      }
+      const chunk = this.#chunk(place, index)
+      if (chunk instanceof Uint8Array) copy(chunk)
+      else coming.push(chunk.then(copy))
+    }
+    this.#readAhead(handle, place, into.byteLength)
+    try {
+      if (coming.length > 0) await this.#wait(Promise.all(coming))
+    } finally {
+      isOver = true
+    }
+  }
+
+  release(handle: number): void {
+    this.#runs.delete(handle)
+    this.#streams.delete(handle)
+  }
+
+  async readLink(cid: string): Promise<string> {
+    const target = this.#cached(cid, async () => Buffer.from(await this.#peer.readLink(cid)))
+    return Buffer.from(await this.#wait(Promise.resolve(target))).toString()
+  }
+
+  #wait<T>(result: Promise<T>): Promise<T> {
+    this.#waiting++
+    return result.finally(() => this.#waiting--)
+  }
+
+  #readAhead(handle: number, place: Place, length: number): void {
+    const [{ cid, offset, end }, nowMs] = [place, this.#clock.monotonicMs()]
+    let run = this.#runs.get(handle)
+    // The kernel's own read-ahead arrives slightly out of order.
+    if (run?.cid !== cid || Math.abs(offset - run.next) > chunkBytes)
+      run = { cid, next: offset, bytes: 0, startMs: nowMs, asked: 0 }
+    this.#runs.set(handle, run)
+    run.next = Math.max(run.next, offset + length)
+    run.bytes += length
+    if (run.bytes < chunkBytes) return
+    this.#streams.set(handle, nowMs)
+    for (const [other, atMs] of this.#streams) if (nowMs - atMs > readLimits.idleMs) this.#streams.delete(other)
+    const paced = run.bytes * Math.min(1, readLimits.aheadMs / (nowMs - run.startMs))
+    const ahead = Math.min(Math.ceil(paced / chunkBytes), Math.floor(readLimits.aheadChunks / this.#streams.size))
+    const current = indexOf(run.next - 1)
+    run.asked = Math.max(run.asked, current)
+    while (run.asked < Math.min(current + ahead, indexOf(end - 1)) && this.#requests.size < readLimits.waitingMax)
+      void this.#chunk(place, ++run.asked)
+    // The kernel has cached it.
+    const key = keyOf(place, current - 2)
+    const passed = this.#chunks.get(key)
+    if (passed && this.#chunks.delete(key)) free(passed)
+  }
+
+  #chunk(place: Place, index: number): Uint8Array | Promise<Uint8Array> {
+    const [{ cid, end }, offset] = [place, index * chunkBytes]
+    const length = Math.min(chunkBytes, end - offset)
+    return this.#cached(keyOf(place, index), () => this.#peer.read({ cid, offset, length }))
+  }
+
+  #cached(key: string, call: () => Promise<Uint8Array>): Uint8Array | Promise<Uint8Array> {
+    const known = this.#chunks.get(key) ?? this.#requests.get(key)
+    if (known) return known
+    const request = this.#ask(call)
+    const forget = (): void => void this.#requests.delete(key)
+    const keep = (bytes: Uint8Array): void => {
+      for (const [, evicted] of this.#chunks.set(key, bytes)) free(evicted)
+      forget()
+    }
+    this.#requests.set(key, request)
+    request.then(keep, () => this.#clock.timer(readLimits.failureMs, forget))
+    return request
+  }
+
+  async #ask(call: () => Promise<Uint8Array>): Promise<Uint8Array> {
+    for (;;) {
+      try {
+        return await withDeadline(this.#clock, mountLimits.answerMs, 'reading', (signal) => abortable(call(), signal))
+      } catch (error) {
+        const code = codeOf(error)
+        if (code !== interim.moving && code !== interim.stalled) throw error
+        if (code === interim.stalled && this.#waiting > readLimits.waitingMax) throw errno('EIO')
+      }
+    }
+  }
+}

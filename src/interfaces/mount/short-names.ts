@@ -1,0 +1,52 @@
+// The FUSE binding cannot list a name of over 255 bytes, so such an entry is listed as `STEM (~HASH).EXT`. Both names lead to it.
+import { Lru } from '../../base/lru.ts'
+import { sha256Text } from '../../core/block.ts'
+import { nameBeside } from '../../folders/map/conflict-names.ts'
+import { isLongName } from '../../folders/map/names.ts'
+import { mountLimits } from './limits.ts'
+import type { Overlay } from './overlay.ts'
+import { childOf } from './paths.ts'
+import type { Attributes } from './protocol.ts'
+
+const mark = / \(~[0-9a-f]{12}\)/
+
+export class ShortNames {
+  readonly #overlay: Overlay
+  readonly #longNames = new Lru<string, string>(mountLimits.shortNamesCached)
+
+  constructor(overlay: Overlay) {
+    this.#overlay = overlay
+  }
+
+  /** An entry that really has the short name keeps it. */
+  async list(directory: string): Promise<[string, Pick<Attributes, 'type'>][]> {
+    const entries = await this.#overlay.list(directory)
+    return [...entries].flatMap(([name, entry]) => {
+      if (!isLongName(name)) return [[name, entry]]
+      const short = this.#shorten(name)
+      return entries.has(short) ? [] : [[short, entry]]
+    })
+  }
+
+  /** The path in the folder for one that the kernel gives. */
+  readonly inner = async (given: string): Promise<string> => {
+    if (!mark.test(given)) return given.slice(1)
+    let path = ''
+    for (const name of given.slice(1).split('/')) path = childOf(path, await this.#resolve(path, name))
+    return path
+  }
+
+  async #resolve(directory: string, name: string): Promise<string> {
+    if (!mark.test(name) || (await this.#overlay.find(childOf(directory, name)))) return name
+    const long =
+      this.#longNames.get(name) ??
+      (await this.#overlay.list(directory)).keys().find((other) => isLongName(other) && this.#shorten(other) === name)
+    return long !== undefined && (await this.#overlay.find(childOf(directory, long))) ? long : name
+  }
+
+  #shorten(name: string): string {
+    const short = nameBeside(name, `~${sha256Text(name, 'hex').slice(0, 12)}`)
+    this.#longNames.set(short, name)
+    return short
+  }
+}

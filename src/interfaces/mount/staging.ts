@@ -1,0 +1,190 @@
+// The files that hold written bytes until the folder has them. They are sparse: each byte has the offset that it has in the user's
+// file. Reads and writes are synchronous, since they go to the page cache and must not interleave with changes of extents.
+// A file for which the home has no room is on an added disk, and is a symbolic link here.
+
+import {
+  closeSync,
+  copyFileSync,
+  existsSync,
+  fsyncSync,
+  linkSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readSync,
+  statfsSync,
+  statSync,
+  symlinkSync,
+  writeSync,
+} from 'node:fs'
+import { open, readlink, rm } from 'node:fs/promises'
+import { basename, join } from 'node:path'
+import { codeOf } from '../../base/errors.ts'
+import { eachOf } from '../../base/parallel.ts'
+import { reservedOf, reserves } from '../../core/reserves.ts'
+import { errno } from './errno.ts'
+import { isStaged, stagedPrefix } from './extents.ts'
+import { mountLimits } from './limits.ts'
+
+export interface StagedFile {
+  readonly name: string
+  /** While it takes writes. */
+  fd: number | undefined
+  /** At least what it takes on the disk. */
+  bytes: number
+  endBytes: number
+  unsyncedWrites: number
+  /** The directory on an added disk that has it. */
+  spill?: string | undefined
+}
+
+export class Staging {
+  readonly directory: string
+  readonly #files = new Map<string, StagedFile>()
+  #lastNumber = 0
+  #uncheckedBytes = 0
+  #unsyncedNames = 0
+  /** Where new files go, if not here. */
+  #spill: string | undefined
+
+  constructor(directory: string) {
+    this.directory = directory
+    if (!existsSync(directory)) mkdirSync(directory, { mode: 0o700 })
+    for (const name of readdirSync(directory).filter(isStaged)) {
+      const { blocks = 0, size = 0 } = statSync(join(directory, name), { throwIfNoEntry: false }) ?? {}
+      this.#files.set(name, { name, fd: undefined, bytes: 512 * blocks, endBytes: size, unsyncedWrites: 1 })
+      this.#lastNumber = Math.max(this.#lastNumber, Number(name.slice(stagedPrefix.length)) || 0)
+    }
+  }
+
+  create(): StagedFile {
+    const name = stagedPrefix + ++this.#lastNumber
+    const [place, spill] = [join(this.directory, name), this.#spill]
+    const target = spill && join(spill, `${basename(this.directory)}-${name}`)
+    const fd = openSync(target ?? place, target ? 'w+' : 'wx+', 0o600)
+    if (target) symlinkSync(target, place)
+    const file = { name, fd, bytes: 0, endBytes: 0, unsyncedWrites: 0, spill }
+    this.#files.set(name, file)
+    this.#unsyncedNames++
+    return file
+  }
+
+  /** False once new bytes go to another disk. */
+  takesWrites({ spill }: StagedFile): boolean {
+    return spill === this.#spill
+  }
+
+  /** Gives a file that never changes a name here, and returns that. */
+  adopt(path: string): string {
+    const name = stagedPrefix + ++this.#lastNumber
+    try {
+      linkSync(path, join(this.directory, name))
+    } catch {
+      copyFileSync(path, join(this.directory, name))
+    }
+    this.#files.set(name, { name, fd: undefined, bytes: 0, endBytes: 0, unsyncedWrites: 1 })
+    this.#unsyncedNames++
+    return name
+  }
+
+  /** Sends new bytes to the disk with this directory of blocks, if that is there and has more room than the home. */
+  spillTo(blocks: string | undefined): void {
+    const isBetter =
+      blocks !== undefined && existsSync(blocks) && this.space(blocks).freeBytes > this.space(this.directory).freeBytes
+    this.#spill = isBetter ? `${blocks}-staging` : undefined
+    if (this.#spill && !existsSync(this.#spill)) mkdirSync(this.#spill, { mode: 0o700 })
+    this.#uncheckedBytes = 0
+  }
+
+  /** Returns how many bytes were written. */
+  write(file: StagedFile, bytes: Uint8Array, offset: number): number {
+    const written = writeSync(file.fd!, bytes, 0, bytes.byteLength, offset)
+    file.unsyncedWrites++
+    file.endBytes = Math.max(file.endBytes, offset + written)
+    file.bytes = Math.min(file.bytes + written, file.endBytes)
+    return written
+  }
+
+  read(name: string, into: Uint8Array, offset: number): void {
+    const known = this.#files.get(name)?.fd
+    const fd = known ?? openSync(join(this.directory, name), 'r')
+    try {
+      if (readSync(fd, into, 0, into.byteLength, offset) < into.byteLength) throw errno('EIO')
+    } finally {
+      if (known === undefined) closeSync(fd)
+    }
+  }
+
+  close(file: StagedFile | undefined): void {
+    if (file?.fd === undefined) return
+    closeSync(file.fd)
+    file.fd = undefined
+  }
+
+  /** Calls must not overlap. */
+  async sync(names: Iterable<string>): Promise<void> {
+    const unsyncedNames = this.#unsyncedNames
+    await eachOf(this.#unsynced(names), 4, async (file) => {
+      const writes = file.unsyncedWrites
+      await syncPath(join(this.directory, file.name))
+      if (file.spill) await syncPath(file.spill)
+      file.unsyncedWrites -= writes
+    })
+    if (unsyncedNames > 0) await syncPath(this.directory)
+    this.#unsyncedNames -= unsyncedNames
+  }
+
+  /** The same without letting anything else run. */
+  syncNow(names: Iterable<string>): void {
+    for (const name of [...this.#unsynced(names).map((file) => file.name), '.']) {
+      const fd = openSync(join(this.directory, name), 'r')
+      try {
+        fsyncSync(fd)
+      } finally {
+        closeSync(fd)
+      }
+    }
+  }
+
+  async removeExcept(needed: ReadonlySet<string>): Promise<void> {
+    const unneeded = [...this.#files.values()].filter(({ name, fd }) => fd === undefined && !needed.has(name))
+    await eachOf(unneeded, 2, async ({ name }) => {
+      const target = await readlink(join(this.directory, name)).catch(() => undefined)
+      if (target) await rm(target, { force: true }).catch(() => {})
+      await rm(join(this.directory, name), { force: true })
+      this.#files.delete(name)
+    })
+  }
+
+  /** Every staged byte needs room for its copy in the store too, or it could never be shared. */
+  space(directory = this.#spill && existsSync(this.#spill) ? this.#spill : this.directory): {
+    totalBytes: number
+    freeBytes: number
+  } {
+    const { blocks, bavail, bsize } = statfsSync(directory)
+    const reserveBytes = reservedOf(blocks * bsize, reserves.mount)
+    const promised = this.#files.values().reduce((sum, { bytes }) => sum + bytes, reserveBytes)
+    return { totalBytes: blocks * bsize, freeBytes: Math.max(0, Math.floor((bavail * bsize - promised) / 2)) }
+  }
+
+  /** False if the disk has no room for that many bytes. */
+  take(bytes: number): boolean {
+    if (this.#spill && this.#uncheckedBytes < bytes && !existsSync(this.#spill)) this.#spill = undefined
+    if (this.#uncheckedBytes < bytes)
+      this.#uncheckedBytes = Math.min(this.space().freeBytes, bytes + mountLimits.uncheckedBytesMax)
+    if (this.#uncheckedBytes < bytes) return false
+    this.#uncheckedBytes -= bytes
+    return true
+  }
+
+  #unsynced(names: Iterable<string>): StagedFile[] {
+    return [...names].flatMap((name) => this.#files.get(name) ?? []).filter((file) => file.unsyncedWrites > 0)
+  }
+}
+
+export async function syncPath(path: string): Promise<void> {
+  await using handle = await open(path, 'r').catch((error: unknown) => {
+    throw codeOf(error) === 'ENOENT' ? errno('EIO') : error
+  })
+  await handle.datasync()
+}

@@ -1,0 +1,57 @@
+// Content of files: where a browser loads it from, and what can be shown of it. A file is `{ folder, path, cid }`: `path` is a string,
+// and `cid`, which is optional, selects a version and lets the browser cache it.
+import { load, pass } from './peer.js'
+
+const kinds = {
+  image: 'jpg jpeg png gif webp avif bmp ico svg tif tiff heic heif',
+  video: 'mp4 m4v webm mov ogv mkv',
+  sound: 'mp3 m4a aac ogg oga opus wav flac',
+  text: 'txt md csv tsv log json xml yaml yml toml ini conf js mjs ts css html htm py rb go rs c h cpp java sh sql tex srt vtt',
+}
+
+/** `image`, `video`, `sound`, `text` or `file`, by the name alone. */
+export function kindOf(name) {
+  const ending = /\.([^.]+)$/.exec(name)?.[1].toLowerCase()
+  return Object.keys(kinds).find((kind) => kinds[kind].split(' ').includes(ending)) ?? 'file'
+}
+
+/** The part of the pass that can only read files; see src/interfaces/http/sessions.ts. */
+const fileKey = () => pass().slice(0, 22)
+
+/**
+ * `format: 'zip'` archives a directory, or the entries of it that `only` names. `size` asks for a thumbnail.
+ * @param {{ folder: string, path?: string, cid?: string | null }} file
+ * @param {{ download?: boolean, format?: 'zip', size?: 'small' | 'large', only?: string[] }} [options]
+ */
+export function addressOf({ folder, path = '', cid }, { download = false, format, size, only = [] } = {}) {
+  const query = new URLSearchParams({
+    ...(cid && !format && { cid }),
+    ...(download && { download }),
+    ...(format && { format }),
+    ...(size && { size }),
+    key: fileKey(),
+  })
+  for (const name of only) query.append('only', name)
+  const names = [folder, ...path.split('/').filter(Boolean)]
+  return `/file/${names.map((name) => encodeURIComponent(name.toWellFormed())).join('/')}?${query}`
+}
+
+/** The beginning of a file as text; `isCut` if there is more. */
+export async function textOf(file, { most = 200_000, signal } = {}) {
+  const bytes = await load(addressOf(file), { most: most + 1, signal })
+  return { text: decoded(bytes.subarray(0, most)), isCut: bytes.byteLength > most }
+}
+
+/** Old files, and those of Windows, are often not UTF-8. */
+function decoded(bytes) {
+  const [first, second] = bytes
+  const wide =
+    first === 0xff && second === 0xfe ? 'utf-16le' : first === 0xfe && second === 0xff ? 'utf-16be' : undefined
+  if (wide) return new TextDecoder(wide).decode(bytes)
+  try {
+    // The end may be inside a character.
+    return new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: true })
+  } catch {
+    return new TextDecoder('windows-1252').decode(bytes)
+  }
+}

@@ -1,0 +1,25 @@
+// The button in the settings that tries the alerts, and what came of it.
+// It does what `potluck alerts test` does.
+import { html } from 'htm/preact'
+import { useState } from 'preact/hooks'
+import { ask } from '../peer.js'
+import { Act } from './act.js'
+
+/** @typedef {import('../../../api/alerts.ts').AlertsTested['channels']} Channels */
+
+const names = { url: 'Alert address', heartbeat: 'Heartbeat', desktop: 'Desktop' }
+const states = { sent: 'sent', off: 'off', unavailable: 'this machine has none', failed: 'failed' }
+
+export function AlertTest() {
+  const [channels, set] = useState(/** @type {Channels} */ ([]))
+  const run = async () => {
+    set([])
+    set((await ask('alerts/test')).channels)
+  }
+  return html`
+    <div class="buttons"><${Act} run=${run}>Send a test alert<//></div>
+    <div role="status">
+      ${channels.map(({ channel, state, why }) => html`<p key=${channel} class=${why ? 'wrong' : 'quiet'}>${names[channel]}: ${why ?? states[state]}.</p>`)}
+    </div>
+  `
+}

@@ -1,0 +1,32 @@
+// Says that the cluster has private folders which this machine cannot read, and how to get them. Without it the cluster looks empty,
+// and people add the folder a second time.
+import { html } from 'htm/preact'
+import { useEffect } from 'preact/hooks'
+import { useNow } from '../live.js'
+import { counted } from '../words.js'
+import { useAnswer } from './answer.js'
+
+/** @typedef {import('../../../api/folder-access.ts').HiddenFolder} HiddenFolder */
+
+/** No event reports a grant. */
+const pollMs = 5_000
+
+/** @param {HiddenFolder[]} hidden */
+export function accessAdvice(hidden) {
+  const writers = [...new Set(hidden.flatMap((one) => one.writers))].join(' or ')
+  if (writers === '') return 'No machine is left that can grant access, so restore from your recovery kit.'
+  if (hidden.every(({ granted }) => granted))
+    return `Access is granted, and begins once this machine reaches ${writers}.`
+  return `To get one here, open it on ${writers}, and choose “Who can read it” in its menu.`
+}
+
+export function HiddenFolders() {
+  /** @type {ReturnType<typeof useAnswer<HiddenFolder[]>>} */
+  const { value: hidden = [], isLoading, reload } = useAnswer('folder/hidden')
+  const now = useNow(pollMs)
+  useEffect(() => void (isLoading || reload()), [now])
+  if (hidden.length === 0) return null
+  return html`<p class="banner">
+    Your cluster has ${counted(hidden.length, 'private folder')} that this machine cannot read. ${accessAdvice(hidden)}
+  </p>`
+}

@@ -1,0 +1,42 @@
+// How the page names a machine, and shows what it holds and has free. Home, the list of machines and the dialog of one machine
+// use the same words.
+import { html } from 'htm/preact'
+import { freeBytes } from '../space.js'
+import { sizeText } from '../words.js'
+
+/** @typedef {import('../../../api/cluster.ts').MemberInfo} MemberInfo */
+
+/**
+ * In the order of their names, so that each keeps its colour.
+ * @param {MemberInfo[]} members
+ */
+export const zonesOf = (members) => [...new Set(members.map(({ zone }) => zone))].sort()
+
+/**
+ * What people call it, or the end of its key.
+ * @param {{ name?: string | undefined, peerId: string }} member
+ */
+export const nameOf = ({ name, peerId }) => name ?? `machine ${peerId.slice(-6)}`
+
+/** @param {{ liveness: string }} member */
+export const isAway = ({ liveness }) => liveness === 'dead'
+
+/**
+ * Releases before 0.4.0 report only what they keep for others.
+ * @param {MemberInfo} member
+ */
+export function spaceText(member) {
+  const { stored, used, capacity } = member
+  if (used === null) return 'Usage unknown'
+  const held = stored === undefined ? `Keeps ${sizeText(used)} for others` : `Holds ${sizeText(stored)}`
+  return `${held}, ${capacity === 0 ? 'offers no space' : `${sizeText(freeBytes(member))} free`}`
+}
+
+/** @param {{ member: MemberInfo }} props */
+export function SpaceBar({ member }) {
+  const held = member.stored ?? member.used
+  if (held === null || member.capacity === 0) return null
+  const total = held + freeBytes(member) || 1
+  // A little must look different from nothing.
+  return html`<progress aria-hidden="true" max=${total} value=${held && Math.max(held, total / 100)}></progress>`
+}

@@ -1,0 +1,34 @@
+// The folders of the cluster that are not open on this machine. No event reports them, so they are polled.
+import { useEffect, useState } from 'preact/hooks'
+import { useLive, useNow } from '../live.js'
+import { ask } from '../peer.js'
+
+/** @typedef {import('../../../api/folders.ts').ListedFolder} ListedFolder */
+
+const pollMs = 5_000
+
+/** Undefined until the first answer. */
+export function useOtherFolders() {
+  /** @type {{ name: string }[] | undefined} */
+  const open = useLive((/** @type {{ folders?: { name: string }[] }} */ live) => live.folders)
+  const [known, setKnown] = useState(/** @type {ListedFolder[] | undefined} */ (undefined))
+  const now = useNow(pollMs)
+  useEffect(() => {
+    // While the peer is away, the frame says so.
+    ask('folder/ls').then(setKnown, () => {})
+  }, [open?.length, now])
+  return known
+    ?.map((one) => ({ ...one, hasNamesake: known.some((other) => other !== one && other.name === one.name) }))
+    .filter(({ name, path, hasNamesake }) => path === null && (hasNamesake || !open?.some((one) => one.name === name)))
+}
+
+/**
+ * For operations that refuse an ambiguous name: the ID of the folder that the page shows under this name, if it needs one.
+ * @param {string} name
+ */
+export async function exactName(name) {
+  const named = /** @type {ListedFolder[]} */ (await ask('folder/ls')).filter((one) => one.name === name)
+  const open = named.filter(({ files }) => files !== null)
+  const shown = open.length > 1 ? open.find(({ path }) => path !== null) : open[0]
+  return (named.length > 1 && shown?.id) || name
+}

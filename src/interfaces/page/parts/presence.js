@@ -1,0 +1,46 @@
+// Whether a machine stays on, and when it was last seen, in the words of the page.
+// The setting is `presence`, which only the user of that machine sets.
+import { agoText } from '../words.js'
+import { isAway } from './members.js'
+
+/** @typedef {import('../../../api/cluster.ts').MemberInfo} MemberInfo */
+
+export const presenceChoices = [
+  {
+    value: 'always',
+    label: 'It stays on',
+    hint: 'A NAS or a server. The others report it when it is gone.',
+  },
+  {
+    value: 'sometimes',
+    label: 'It sleeps or is switched off',
+    hint: 'A laptop or a desktop. Its copies count meanwhile, and nothing waits for it.',
+  },
+]
+
+/** @param {MemberInfo} member */
+export const presenceText = ({ presence }) =>
+  presence === 'always' ? 'always on' : presence === 'sometimes' ? 'on sometimes' : 'presence not set'
+
+/**
+ * `seen 3 minutes ago`; empty if that is not known.
+ * @param {MemberInfo} member
+ * @param {number} nowMs
+ */
+export const seenText = ({ lastSeen }, nowMs) => (lastSeen ? `last seen ${agoText(lastSeen, nowMs)}` : '')
+
+/** True if the cluster has other machines and none is here. @param {MemberInfo[]} members */
+export function isAlone(members) {
+  const others = members.filter(({ self, state }) => !self && state !== 'left')
+  return others.length > 0 && others.every(isAway)
+}
+
+/**
+ * True for a machine that is away although it is not known to sleep. A laptop that reaches nobody cannot tell who has gone.
+ * @param {MemberInfo} member
+ * @param {MemberInfo[]} members
+ */
+export function isMissed(member, members) {
+  const isOffline = isAlone(members) && members.some(({ self, presence }) => self && presence === 'sometimes')
+  return isAway(member) && member.presence !== 'sometimes' && !isOffline
+}

@@ -1,0 +1,131 @@
+// The small picture of a file, or its icon. A browser has six connections to the peer, so only a few thumbnails load at a time,
+// and those that scroll away are dropped. The original is never loaded.
+import { html } from 'htm/preact'
+import { useEffect, useRef, useState } from 'preact/hooks'
+import { after } from '../clock.js'
+import { addressOf, kindOf } from '../content.js'
+import { useIsConnected } from '../live.js'
+import { load } from '../peer.js'
+import { Icon } from './icon.js'
+import { cachedThumbnail } from './thumbnail-cache.js'
+
+/** @typedef {import('../../../api/folder-files.ts').FolderEntry} Entry */
+/** @typedef {{ name: string, path: string[], entry: Entry }} Place */
+
+const loadingMax = 4
+/** Pauses before the retries of one thumbnail. */
+const retryPausesMs = [1, 2, 5, 15, 30, 60, 60, 120, 300].map((seconds) => seconds * 1000)
+/** @type {Set<() => void>} */
+const waiting = new Set()
+/** @type {Set<() => void>} */
+const loading = new Set()
+
+/** @param {string} name */
+export const mayHaveThumbnail = (name) => /\.(jpe?g|png|gif|webp|avif|tiff?|hei[cf])$/i.test(name)
+
+/** @param {Entry} entry */
+export const iconOf = (entry) => (entry.type === 'folder' ? 'folder' : kindOf(entry.name))
+
+/**
+ * Undefined for an entry that has no thumbnail.
+ * @param {Place} place
+ * @param {'small' | 'large'} size
+ */
+export function thumbnailAddress({ name, path, entry }, size) {
+  if (entry.type !== 'file' || !mayHaveThumbnail(entry.name)) return undefined
+  return addressOf({ folder: name, path: [...path, entry.name].join('/'), cid: entry.cid }, { size })
+}
+
+/**
+ * For the row of a list.
+ * @param {Place} place
+ */
+export function Thumbnail(place) {
+  const src = thumbnailAddress(place, 'small')
+  const icon = html`<${Icon} name=${iconOf(place.entry)} size=${22} />`
+  return html`
+    <span class=${`thumbnail ${iconOf(place.entry)}`}>
+      ${src ? html`<${QueuedImage} key=${src} src=${src} alt="" fallback=${icon} />` : icon}
+    </span>
+  `
+}
+
+/** @param {{ src: string, alt: string, fallback: unknown }} props `src` must also be the key. */
+export function QueuedImage({ src, alt, fallback }) {
+  const image = useRef(/** @type {HTMLImageElement | null} */ (null))
+  const [state, setState] = useState('pending')
+  const hasFailed = state === 'failed'
+  useRetry(src, hasFailed, () => setState('pending'))
+  useEffect(() => {
+    const element = image.current
+    if (!element) return
+    const left = new AbortController()
+    const show = (/** @type {string} */ address) => element.setAttribute('src', address)
+    const fail = () => left.signal.aborted || element.dispatchEvent(new Event('error'))
+    const start = () =>
+      location.protocol === 'https:' ? cachedThumbnail(src, left.signal).then(show, fail) : show(src)
+    element.onload = element.onerror = (event) => {
+      setState(/** @type {Event} */ (event).type === 'load' ? 'loaded' : 'failed')
+      release(start)
+    }
+    enqueue(start)
+    return () => {
+      element.onload = element.onerror = null
+      left.abort()
+      URL.revokeObjectURL(element.src)
+      // This cancels the request.
+      element.removeAttribute('src')
+      release(start)
+    }
+  }, [hasFailed])
+  return hasFailed ? fallback : html`<img ref=${image} class=${state} alt=${alt} draggable=${false} />`
+}
+
+/**
+ * Calls `onAvailable` when a thumbnail that failed can be loaded. An image does not say why it failed, so this requests one byte.
+ * @param {string} src
+ * @param {boolean} hasFailed
+ * @param {() => void} onAvailable
+ */
+function useRetry(src, hasFailed, onAvailable) {
+  const isConnected = useIsConnected()
+  const [retries, setRetries] = useState(0)
+  useEffect(() => {
+    const pauseMs = retryPausesMs[retries]
+    if (!hasFailed || !isConnected || pauseMs === undefined) return
+    const left = new AbortController()
+    const start = async () => {
+      const failure = await load(src, { most: 1, signal: left.signal }).then(onAvailable, (error) => error)
+      if (!left.signal.aborted) setRetries(failure?.code === 'NO_THUMBNAIL' ? retryPausesMs.length : retries + 1)
+    }
+    const cancel = after(pauseMs, () => enqueue(start))
+    return () => {
+      cancel()
+      left.abort()
+      release(start)
+    }
+  }, [hasFailed, isConnected, retries])
+}
+
+/** @param {() => void} start */
+function enqueue(start) {
+  waiting.add(start)
+  advance()
+}
+
+/** @param {() => void} start */
+function release(start) {
+  waiting.delete(start)
+  loading.delete(start)
+  // Later, so that tiles that are removed together do not start each other.
+  queueMicrotask(advance)
+}
+
+function advance() {
+  for (const start of waiting) {
+    if (loading.size >= loadingMax) return
+    waiting.delete(start)
+    loading.add(start)
+    start()
+  }
+}

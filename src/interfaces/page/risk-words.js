@@ -1,0 +1,126 @@
+// The findings of the risk report as sentences: what is affected, why, and what to do. Pure.
+import { to } from './place.js'
+import { counted, sizeText } from './words.js'
+
+const withoutReaders = {
+  loss: 'No printed key or recovery kit would bring it back.',
+  access: 'Its recovery key is the only way back.',
+  unknown: 'If they are lost too, only its recovery key brings it back.',
+}
+
+/** @typedef {import('../../api/risk.ts').RiskFinding} RiskFinding */
+/** @typedef {{ title: string, advice?: string, link?: [text: string, href: string] }} Description */
+
+/** @type {Pick<Description, 'advice' | 'link'>} */
+const addMachine = {
+  advice:
+    'Add a machine with enough space, and keep the number of copies at 2 or more. A storage machine helps only private folders.',
+  link: ['Add a machine', to('machines', 'add')],
+}
+
+/** @type {Pick<Description, 'advice' | 'link'>} */
+const addZone = {
+  advice: 'Add a machine in another house, and name its zone. A storage machine helps only private folders.',
+  link: ['Add a machine', to('machines', 'add')],
+}
+
+/**
+ * @param {RiskFinding} finding
+ * @param {boolean} [isZone]
+ * @returns {Description}
+ */
+export function describeFinding({ kind, severity, folder, count, bytes, obstacles, kits, unreadable }, isZone = false) {
+  const [elsewhere, addOne] = isZone ? ['in another zone', addZone] : ['on another machine', addMachine]
+  const amount = (/** @type {string} */ word) => `${counted(count, word)}${bytes > 0 ? ` (${sizeText(bytes)})` : ''}`
+  const lack = `with no ${severity === 'loss' ? '' : 'proven '}copy ${elsewhere}`
+  const hasCandidate = obstacles.some(({ reason }) => reason !== 'lean')
+  const remedy = hasCandidate ? { link: ['See the machines', to('machines')] } : addOne
+  const open = folder === undefined ? {} : { link: ['Open the folder', to('folders', folder)] }
+  const descriptions = {
+    files: unreadable
+      ? {
+          title: `${amount('file')} cannot be read even now`,
+          ...(!hasCandidate && { advice: 'Add them again from a backup, unless a missing disk has them.' }),
+        }
+      : { title: `${amount('file')} ${lack}`, ...remedy },
+    versions: { title: `${amount('earlier version')} ${lack}`, ...remedy },
+    pins: { title: `${amount('pin')} ${lack}`, ...remedy },
+    names: { title: `${amount('name')} ${lack}`, ...remedy },
+    encrypted: { title: `Encrypted data of ${amount('private folder')} ${lack}`, ...remedy },
+    changes: { title: `The latest changes have no proven copy ${elsewhere}`, advice: 'Check again in a moment.' },
+    staged: {
+      title: 'Changes in a mount are not shared yet',
+      advice: 'Close the files in it, and check again.',
+      ...open,
+    },
+    unscanned: {
+      title: 'Not all changes on this disk have been read',
+      advice: 'Check again when the folder is up to date.',
+      ...open,
+    },
+    paused: {
+      title: 'Changes on this disk are not being read',
+      advice: 'Whatever has changed since exists only here.',
+      ...open,
+    },
+    unshareable: {
+      title: `${amount('file')} cannot be shared`,
+      advice: 'The folder gives the reason for each.',
+      ...open,
+    },
+    localChanges: {
+      title: `${amount('local change')} in a receive-only folder`,
+      advice: 'They are never sent. Copy these files into a folder that sends.',
+      ...open,
+    },
+    records: { title: `${amount('record')} locating folders and pins may be lost`, ...addOne },
+    soleReader: {
+      title:
+        severity === 'unknown'
+          ? 'No other reader of this private folder is online'
+          : `No ${isZone ? 'machine in another zone' : 'other machine'} can read this private folder`,
+      advice: kits
+        ? `The recovery kit ${kits.join(' or ')} brings it back. Store its page in another place.`
+        : `${withoutReaders[severity]} Store the key away from the machine, or grant another machine access.`,
+      ...open,
+    },
+    soleAdmin: soleAdmin(severity, isZone),
+    unchecked: { title: 'Not everything could be checked' },
+    remote: {
+      title: isZone
+        ? 'The disks and private folders of other machines there are not known to be safe'
+        : 'Its disks and its private folders cannot be checked from here',
+      ...(obstacles.length === 0 && { advice: `Open this view on ${isZone ? 'one of them' : 'that machine'}.` }),
+    },
+  }
+  return /** @type {Description} */ (descriptions[kind])
+}
+
+/**
+ * @param {RiskFinding['severity']} severity
+ * @param {boolean} isZone
+ */
+function soleAdmin(severity, isZone) {
+  return {
+    title:
+      severity === 'unknown' ? 'No other admin is online' : isZone ? 'All admins are there' : 'It is the only admin',
+    advice: 'Nobody could add or remove machines or change roles any more. Make another machine of your own an admin.',
+    link: ['See the machines', to('machines')],
+  }
+}
+
+/** @param {import('../../api/risk.ts').Obstacle} obstacle */
+export function obstacleText({ reason, machine, peerId }) {
+  const name = machine ?? peerId ?? 'Another machine'
+  return {
+    offline: `${name} is offline. Start it, then check again.`,
+    copying: `${name} is still copying, or has not proven its copy yet. Check again later.`,
+    unproven: `${name} may have a copy, but has no current proof. Check its disk.`,
+    full: `${name} has no room. Check its disks and “Space for others” in its settings, or add a machine.`,
+    lean: `The files on ${name} do not count, because the folder is lean or partial there.`,
+    untracked: 'No machine that is online tracks these copies. Start the others.',
+    plain: `${name} is a storage machine, and keeps only private folders. Make the folder private.`,
+    exposed: `${name} also lacks proof of some copies. Open this view there.`,
+    silent: `${name} gave no answer. Start it, or update it if it runs an earlier release.`,
+  }[reason]
+}

@@ -1,0 +1,161 @@
+// The requests of an upload: each is ended when it stalls, and repeated while the connection or the peer is down.
+import { after } from '../clock.js'
+import { pass } from '../peer.js'
+import { fileCid } from './file-cid.js'
+import { patienceMs, pauseMs, reactionTo, uploadLimits } from './policy.js'
+
+/** @typedef {import('./policy.js').Failure} Failure */
+/** @typedef {import('../../../api/folder-uploads.ts').PlacedFile} PlacedFile */
+/** @typedef {{ placed?: PlacedFile, failed?: { code: string, message: string } }} Result */
+/**
+ * @typedef {object} Upload
+ * @property {string} folder
+ * @property {string} path
+ * @property {File} file
+ * @property {boolean} [isMedia]
+ * @property {boolean} anyName
+ * @property {number} offset How much of it the peer has, or is about to have.
+ * @property {number} restarts
+ * @property {string | undefined} [cid]
+ * @property {boolean} [wasSent]
+ */
+/** @typedef {{ signal: AbortSignal, onConnection: (isUp: boolean) => void }} Context */
+/** @typedef {{ stalls: number, failures: number }} Attempts */
+
+/** @returns {never} */
+function throwUnreadable() {
+  const message = 'the file cannot be read; it may have been changed or removed, so choose it again'
+  throw { status: 0, code: 'UNREADABLE', message }
+}
+
+let requestBytes = uploadLimits.requestBytes
+
+/**
+ * Sends what the peer lacks of a file. `onProgress` also says whether the bytes crossed the network. Throws a Failure.
+ * @param {Upload} upload
+ * @param {Context & { onProgress: (offset: number, isSent: boolean) => void }} context
+ */
+export async function transfer(upload, context) {
+  const { signal, onProgress, onConnection } = context
+  const { folder: name, path, file } = upload
+  const cid = upload.cid ?? (await fileCid(file, { signal }).catch(throwUnreadable))
+  upload.cid = cid
+  const claim = { name, file: path, cid, size: file.size }
+  let [furthest, vainWrites] = [0, 0]
+  await withRetries(context, async (attempts) => {
+    const { offset: start } = await post('check', JSON.stringify(claim), { signal, attempts })
+    onConnection(true)
+    for (let offset = start; ; ) {
+      if (offset > furthest) attempts.failures = vainWrites = 0
+      // A proxy that refuses a large body may close the connection before its answer can be read.
+      if (vainWrites++ >= uploadLimits.vainWritesMax) requestBytes = uploadLimits.requestBytesMin
+      furthest = Math.max(furthest, offset)
+      onProgress(offset, false)
+      if (offset >= file.size) return
+      const query = new URLSearchParams({ ...claim, size: String(file.size), offset: String(offset) })
+      const body = file.slice(offset, offset + requestBytes)
+      const onSent = (/** @type {number} */ bytes) => onProgress(offset + bytes, true)
+      upload.wasSent = true
+      const answer = await post(`write?${query}`, body, { signal, attempts, onSent }).catch((failure) =>
+        explain(failure, body),
+      )
+      // Another request for the same content got there first.
+      if (answer.offset !== offset + body.size) throw { status: 0, message: 'the upload makes no progress' }
+      offset = answer.offset
+    }
+  })
+}
+
+/**
+ * @param {Failure} failure
+ * @param {Blob} body
+ * @returns {Promise<never>}
+ */
+async function explain(failure, body) {
+  // A browser reports a file that it cannot read as a network error.
+  if (failure.status === 0) await body.slice(0, 1).arrayBuffer().catch(throwUnreadable)
+  if (failure.status !== 413 || body.size <= uploadLimits.requestBytesMin) throw failure
+  requestBytes = uploadLimits.requestBytesMin
+  throw { ...failure, status: 0, code: undefined }
+}
+
+/**
+ * Adds files that have been sent to their folder, in one change. Throws a Failure.
+ * @param {string} name
+ * @param {Upload[]} uploads
+ * @param {Context & { replace?: boolean }} context
+ * @returns {Promise<{ results: Result[], wasRepeated: boolean }>}
+ */
+export function finish(name, uploads, context) {
+  const { signal, replace } = context
+  const files = uploads.map(({ path, cid, file, anyName }) => {
+    return { file: path, cid, size: file.size, modifiedMs: Math.round(file.lastModified), anyName }
+  })
+  return withRetries(context, async (attempts) => {
+    // The peer writes a whole batch to its disk before it answers.
+    attempts.stalls = Math.max(attempts.stalls, 2)
+    const { results } = await post('finish', JSON.stringify({ name, files, replace }), { signal, attempts })
+    context.onConnection(true)
+    return { results, wasRepeated: attempts.failures > 0 }
+  })
+}
+
+/**
+ * @template T
+ * @param {Context} context
+ * @param {(attempts: Attempts) => Promise<T>} work
+ */
+async function withRetries({ signal, onConnection }, work) {
+  for (const attempts = { stalls: 0, failures: 0 }; ; attempts.failures++) {
+    try {
+      return await work(attempts)
+    } catch (failure) {
+      if (signal.aborted || reactionTo(/** @type {Failure} */ (failure), attempts.failures) !== 'retry') throw failure
+      onConnection(false)
+      await new Promise((resolve) => after(pauseMs(attempts.failures), resolve))
+    }
+  }
+}
+
+/**
+ * Only XMLHttpRequest reports how much has been sent.
+ * @param {string} operation
+ * @param {string | Blob} body
+ * @param {{ signal: AbortSignal, attempts: Attempts, onSent?: (bytes: number) => void }} options
+ * @returns {Promise<{ offset: number, results: Result[] }>}
+ */
+function post(operation, body, { signal, attempts, onSent }) {
+  signal.throwIfAborted()
+  const request = new XMLHttpRequest()
+  const abort = () => request.abort()
+  let cancelTimer = () => {}
+  const watch = () => {
+    cancelTimer()
+    cancelTimer = after(patienceMs(attempts.stalls), () => {
+      attempts.stalls++
+      abort()
+    })
+  }
+  request.upload.onprogress = ({ loaded }) => {
+    watch()
+    onSent?.(loaded)
+  }
+  request.open('POST', `/api/v1/folder/upload/${operation}`)
+  request.responseType = 'json'
+  request.setRequestHeader('content-type', typeof body === 'string' ? 'application/json' : 'application/octet-stream')
+  request.setRequestHeader('accept', 'application/json')
+  request.setRequestHeader('x-potluck-page', pass())
+  signal.addEventListener('abort', abort)
+  return new Promise((resolve, reject) => {
+    request.onloadend = () => {
+      cancelTimer()
+      signal.removeEventListener('abort', abort)
+      const { status, response } = request
+      if (status === 200 && response) return resolve(response)
+      if (status === 0 || status === 200) return reject({ status: 0, message: 'potluck cannot be reached' })
+      reject({ message: `the server answered with status ${status}`, ...response?.error, status })
+    }
+    watch()
+    request.send(body)
+  })
+}

@@ -1,0 +1,150 @@
+// The entries of a directory as a list or a grid, selecting several of them, and the viewer for the one that the address names.
+import { html } from 'htm/preact'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { useNow } from '../live.js'
+import { Act } from '../parts/act.js'
+import { Grid, isMostlyPictures } from '../parts/grid.js'
+import { Icon } from '../parts/icon.js'
+import { LongList } from '../parts/long-list.js'
+import { Thumbnail } from '../parts/thumbnail.js'
+import { go, to } from '../place.js'
+import { useRemembered } from '../remembered.js'
+import { toggled } from '../selection.js'
+import { agoText, counted, sizeText } from '../words.js'
+import { useFileActions } from './file-actions.js'
+import { SelectionActions, ViewControls } from './file-toolbar.js'
+import { Viewer } from './viewer.js'
+
+/** @typedef {import('../../../api/folder-files.ts').FolderEntry} Entry */
+/** @typedef {import('../listing.js').Pager} Pager */
+/**
+ * @typedef {object} Props
+ * @property {string} name
+ * @property {string[]} path
+ * @property {import('../listing.js').Listing} listing
+ * @property {Pager} pager
+ * @property {string | null} viewed The name of the file in the viewer.
+ * @property {boolean} isReadOnly
+ * @property {string | null} order
+ * @property {(id: string) => void} setOrder
+ */
+
+const rowHeight = 60
+
+/** @param {Props} props */
+export function FileList({ name, path, listing: { entries, total, keepMs }, pager, viewed, isReadOnly, ...sorting }) {
+  const [layout, setLayout] = useRemembered(`layout.${name}`)
+  const { selected, select, selectAll, onToggle } = useSelection(entries, pager)
+  const onDone = () => pager.refresh().then(() => select(undefined))
+  const fileActions = useFileActions({ name, path, keepMs, onDone })
+  const actions = isReadOnly ? undefined : fileActions
+  const here = to('folders', name, ...path)
+  const viewing = (/** @type {string} */ file) => `${here}?${new URLSearchParams({ file })}`
+  const hrefOf = (/** @type {Entry} */ entry) =>
+    entry.type === 'folder' ? to('folders', name, ...path, entry.name) : viewing(entry.name)
+  const at = viewed === null ? -1 : entries.findIndex((entry) => entry.name === viewed)
+  useEffect(() => {
+    if (viewed !== null && (at < 0 || at + 10 > entries.length)) pager.more()
+  }, [viewed, entries])
+  const isGrid = layout ? layout === 'grid' : isMostlyPictures(entries)
+  const chosen = selected ? entries.filter((entry) => selected.has(entry.name)) : []
+  const isAll = chosen.length === total
+  const shown = { name, path, entries, hrefOf, selected, onToggle, onNearEnd: () => pager.more() }
+  const rename = () => actions?.rename(viewed ?? '', (typed) => location.replace(viewing(typed)))
+  return html`
+    <div class=${`file-toolbar ${selected ? 'selecting' : ''}`}>
+      ${
+        selected
+          ? html`<strong role="status">${chosen.length.toLocaleString('en')} selected</strong>
+              <${SelectionActions} ...${{ name, path, chosen, isAll, actions }} />
+              <${Act} run=${isAll ? () => select(new Set()) : selectAll}>${isAll ? 'Select none' : 'Select all'}<//>`
+          : html`<${ViewControls} ...${{ ...sorting, isGrid, setLayout, actions }} />`
+      }
+      <button key="select" disabled=${!selected && total === 0} onClick=${() => select(selected ? undefined : new Set())}>
+        ${selected ? 'Done' : 'Select'}
+      </button>
+    </div>
+    ${total === 0 ? html`<${Empty} isReadOnly=${isReadOnly} />` : html`<${isGrid ? Grid : Rows} ...${shown} />`}
+    ${
+      at >= 0 &&
+      html`<${Viewer} ...${{ name, path, entries, isReadOnly }} entry=${entries[at]} onClose=${() => go(here)}>
+        <button onClick=${rename}><${Icon} name="rename" />Rename</button>
+        <${Act} run=${() => actions?.remove([viewed ?? ''], () => go(here))}><${Icon} name="trash" />Delete<//>
+      <//>`
+    }
+    ${fileActions.dialog}
+  `
+}
+
+/**
+ * `selected` is undefined while the user is not selecting. Ctrl+A selects all, and Escape ends it.
+ * @param {Entry[]} entries
+ * @param {Pager} pager
+ */
+function useSelection(entries, pager) {
+  const [selected, select] = useState(/** @type {Set<string> | undefined} */ (undefined))
+  const last = useRef(/** @type {string | undefined} */ (undefined))
+  const selectAll = async () => {
+    const names = (await pager.all()).map((entry) => entry.name)
+    select((now) => now && new Set(names))
+  }
+  useLayoutEffect(() => {
+    if (!selected) return
+    const press = (/** @type {KeyboardEvent} */ event) => {
+      if (document.querySelector('dialog[open]')) return
+      if (event.key === 'Escape') select(undefined)
+      if (event.key !== 'a' || !(event.ctrlKey || event.metaKey)) return
+      event.preventDefault()
+      void selectAll()
+    }
+    addEventListener('keydown', press)
+    return () => removeEventListener('keydown', press)
+  }, [!selected, pager])
+  /** @type {(name: string, event: MouseEvent) => void} */
+  const onToggle = (name, { shiftKey }) => {
+    const click = { names: entries.map((entry) => entry.name), name, anchor: shiftKey ? last.current : undefined }
+    select((now) => now && toggled(now, click))
+    last.current = name
+  }
+  return { selected, select, selectAll, onToggle }
+}
+
+/** @param {import('../parts/grid.js').TileProps & { entries: Entry[], onNearEnd: () => void }} props */
+function Rows({ name, path, entries, hrefOf, selected, onToggle, onNearEnd }) {
+  const now = useNow()
+  const row = (/** @type {Entry} */ entry) => {
+    const size = `${entry.type === 'folder' ? `${counted(entry.files, 'file')}, ` : ''}${sizeText(entry.size)}`
+    const changed = agoText(entry.changedMs, now)
+    const content = html`
+      <${Thumbnail} name=${name} path=${path} entry=${entry} />
+      <span class="name">
+        <span class="cut">${entry.name}</span>
+        <small class="cut">${size}<span class="narrow-only"> · ${changed}</span></small>
+      </span>
+      ${entry.conflict && html`<span class="state care">Second version</span>`}
+      <span class="quiet wide-only">${changed}</span>
+    `
+    if (!selected) return html`<a href=${hrefOf(entry)}>${content}</a>`
+    const toggle = (/** @type {MouseEvent} */ event) => onToggle?.(entry.name, event)
+    return html`
+      <button class="row" role="checkbox" aria-checked=${selected.has(entry.name)} onClick=${toggle}>
+        <span class="tick"><${Icon} name="check" size=${16} /></span>${content}
+      </button>
+    `
+  }
+  const keyOf = (/** @type {Entry} */ entry) => entry.name
+  return html`
+    <div class="card list file-rows">
+      <${LongList} items=${entries} ...${{ row, keyOf, onNearEnd }} height=${rowHeight} label="Files" />
+    </div>
+  `
+}
+
+/** @param {{ isReadOnly: boolean }} props */
+const Empty = ({ isReadOnly }) => html`
+  <div class=${`empty ${isReadOnly ? '' : 'drop'}`}>
+    <${Icon} name=${isReadOnly ? 'folder' : 'up'} size=${36} />
+    <h2>Nothing in it yet</h2>
+    ${!isReadOnly && html`<p>Drop files or directories here, or add them with the button.</p>`}
+  </div>
+`

@@ -1,0 +1,172 @@
+// The first-run guide, which takes the place of Home on a new machine: its name and presence, its cluster, a folder, and starting automatically.
+// The peer stores the step, so a reload continues there. Every step can be done later elsewhere in the page.
+
+import { html } from 'htm/preact'
+import { useEffect, useRef, useState } from 'preact/hooks'
+import { useLive, useNow } from '../live.js'
+import { Act } from '../parts/act.js'
+import { useAnswer } from '../parts/answer.js'
+import { Autostart } from '../parts/autostart.js'
+import { Choice, Field, Form } from '../parts/fields.js'
+import { HiddenFolders } from '../parts/hidden-folders.js'
+import { Icon } from '../parts/icon.js'
+import { nameOf } from '../parts/members.js'
+import { presenceChoices } from '../parts/presence.js'
+import { useRole } from '../parts/roles.js'
+import { ask } from '../peer.js'
+import { counted } from '../words.js'
+import { Disks } from './disks.js'
+import { OpenHere, RecoverDialog, ShareDialog } from './folder-chooser.js'
+import { JoinForm } from './join.js'
+import { RestoreKitDialog } from './kit-dialogs.js'
+import { AlertAddress } from './settings.js'
+
+/** @typedef {import('../../../api/overview.ts').SetupStep} SetupStep */
+/** @typedef {{ status: import('../../../api/peer.ts').Status, members: import('../../../api/cluster.ts').MemberInfo[] }} Live */
+/** @typedef {Live & { next: () => Promise<void> }} StepProps */
+
+const steps = [
+  { step: 'name', label: 'Name', title: 'Welcome to potluck', View: NameStep },
+  { step: 'cluster', label: 'Cluster', title: 'Is this your first machine?', View: ClusterStep },
+  { step: 'folder', label: 'Folder', title: 'Choose a folder', View: FolderStep },
+  { step: 'login', label: 'Start', title: 'Keep it running', View: LoginStep },
+]
+
+/** @param {Live & { step: SetupStep, onChange: () => void }} props */
+export function FirstRun({ step, onChange, ...live }) {
+  const at = steps.findIndex((one) => one.step === step)
+  const { title, View } = /** @type {(typeof steps)[number]} */ (steps[at])
+  const heading = useRef(/** @type {HTMLElement | null} */ (null))
+  useEffect(() => heading.current?.focus(), [step])
+  const goTo = (/** @type {number} */ index) => async () => {
+    await ask('setup', { step: steps[index]?.step ?? 'done' })
+    onChange()
+  }
+  return html`
+    <div class="guide">
+      <ol class="progress" aria-label="Steps">
+        ${steps.map(({ label }, index) => html`<li class=${index <= at ? 'reached' : ''} aria-current=${index === at ? 'step' : undefined}>${label}</li>`)}
+      </ol>
+      <h1 tabindex="-1" ref=${heading}>${title}</h1>
+      <${View} ...${live} next=${goTo(at + 1)} />
+      <footer class="buttons">
+        ${at > 0 && html`<${Act} class="bare" run=${goTo(at - 1)}>Back<//>`}
+        ${at < steps.length - 1 && html`<${Act} class="bare" run=${goTo(steps.length)}>Skip the setup<//>`}
+      </footer>
+    </div>
+  `
+}
+
+/** @param {StepProps} props */
+function NameStep({ status, members, next }) {
+  // Nothing is chosen for the user.
+  const [presence, setPresence] = useState(/** @type {string} */ (members.find(({ self }) => self)?.presence ?? ''))
+  const [name, setName] = useState(status.name ?? '')
+  const save = async () => {
+    await ask('config', { key: 'name', value: name.trim() })
+    if (presence !== '') await ask('config', { key: 'presence', value: presence })
+    await next()
+  }
+  return html`
+    <p class="quiet">potluck keeps your folders on several of your own machines, with their earlier versions.</p>
+    <${Form}>
+      <${Field} label="Name of this machine" hint="Your other machines show this name." value=${name} onChange=${setName} />
+      <${Choice} legend="Does this machine stay on?" options=${presenceChoices} value=${presence} onChange=${setPresence} />
+      <${Act} class="main" run=${save}>Continue<//>
+    <//>
+    <details class="extras"><summary>Store the copies on a data disk</summary><${Disks} /></details>
+  `
+}
+
+/** @param {{ icon: string, title: string, hint: string, run: () => unknown }} props */
+const Way = ({ icon, title, hint, run }) => html`
+  <${Act} class="way" run=${run}>
+    <${Icon} name=${icon} size=${24} /><span class="name">${title}<small>${hint}</small></span><${Icon} name="right" size=${16} />
+  <//>
+`
+
+/** @param {StepProps} props */
+function ClusterStep({ members, next }) {
+  const [way, setWay] = useState('')
+  /** @type {ReturnType<typeof useAnswer<{ bootstrap: string[] }>>} */
+  const { value: settings, reload } = useAnswer('config', { key: 'bootstrap' })
+  const others = members.filter(({ self, state }) => !self && state !== 'left')
+  if (others.length > 0 && way !== 'join')
+    return html`
+      <p>This machine is in a cluster with ${others.length > 3 ? counted(others.length, 'machine') : others.map(nameOf).join(', ')}.</p>
+      <${Act} class="main" run=${next}>Continue<//>`
+  if (way === 'join')
+    return html`
+      <${JoinForm} onTried=${reload} onJoined=${next}>
+        <button type="button" onClick=${() => setWay('')}>I have no invite</button>
+      <//>`
+  // An invite is accepted even if its machines do not answer.
+  const first = settings?.bootstrap.length
+    ? {
+        icon: 'clock',
+        title: 'Wait for the cluster',
+        hint: 'The invite was accepted. This machine connects when the others answer.',
+      }
+    : { icon: 'plus', title: 'Create a cluster', hint: 'This is my first machine. I will invite others later.' }
+  return html`
+    <div class="form">
+      <${Way} ...${first} run=${next} />
+      <${Way} icon="machine" title="Join a cluster" hint="I have an invite from another machine." run=${() => setWay('join')} />
+      <${Way} icon="download" title="Restore from a kit" hint="My machines are lost, and I have the printed page." run=${() => setWay('kit')} />
+      <${Way} icon="download" title="Recover a private folder" hint="My machine is lost, and I have a recovery key." run=${() => setWay('recover')} />
+    </div>
+    ${way === 'kit' && html`<${RestoreKitDialog} onDone=${next} onClose=${() => setWay('')} />`}
+    ${way === 'recover' && html`<${RecoverDialog} onDone=${next} onClose=${() => setWay('')} />`}
+  `
+}
+
+/** @param {StepProps} props */
+function FolderStep({ next }) {
+  const { role } = useRole()
+  const [isSharing, setSharing] = useState(false)
+  const openCount = useLive((/** @type {{ folders?: unknown[] }} */ live) => live.folders?.length)
+  /** @type {ReturnType<typeof useAnswer<import('../../../api/folders.ts').ListedFolder[]>>} */
+  const { value: folders = [], isLoading, reload } = useAnswer('folder/ls')
+  // The folders of a cluster that was just joined arrive a moment later.
+  const now = useNow(2_000)
+  useEffect(() => void (isLoading || reload()), [now, openCount])
+  if (role === 'storage')
+    return html`
+      <p>This is a storage machine, so it needs no folder. It keeps encrypted copies for the others automatically.</p>
+      <${Act} class="main" run=${next}>Continue<//>`
+  const hasFolder = folders.some(({ path }) => path !== null)
+  const shared = () => {
+    setSharing(false)
+    reload()
+  }
+  return html`
+    <p class="quiet">A folder stays where it is. potluck keeps its versions and copies it to your other machines.</p>
+    <${HiddenFolders} />
+    ${
+      folders.length > 0 &&
+      html`<ul class="card rows list">
+        ${folders.map(
+          ({ name, id, path }) => html`
+            <li key=${id ?? name}>
+              <div>
+                <${Icon} name="folder" size=${24} />
+                <span class="name">${name}<small>${path ?? 'In your cluster'}</small></span>
+                ${path === null ? html`<${OpenHere} name=${name} id=${id} onDone=${reload} />` : html`<span class="state well">Added</span>`}
+              </div>
+            </li>`,
+        )}
+      </ul>`
+    }
+    <div class="form">
+      <${Way} icon="plus" title="Add a folder" hint="Share a directory of this machine." run=${() => setSharing(true)} />
+      <${Act} class=${hasFolder ? 'main' : ''} run=${next}>${hasFolder ? 'Continue' : 'Continue without a folder'}<//>
+    </div>
+    ${isSharing && html`<${ShareDialog} onDone=${shared} onClose=${() => setSharing(false)} />`}
+  `
+}
+
+/** @param {StepProps} props */
+function LoginStep({ next }) {
+  const [isUnsaved, setUnsaved] = useState(false)
+  return html`<${Autostart} /><div><${AlertAddress} onEdit=${setUnsaved} /></div><${Act} disabled=${isUnsaved} run=${next}>Finish<//>`
+}

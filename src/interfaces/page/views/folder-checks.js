@@ -1,0 +1,110 @@
+// What the checks of a folder's local disk have found, with buttons to check again, and to accept or revert local files.
+import { html } from 'htm/preact'
+import { useState } from 'preact/hooks'
+import { useNow } from '../live.js'
+import { Act } from '../parts/act.js'
+import { Dialog } from '../parts/dialog.js'
+import { say } from '../parts/notice.js'
+import { ask } from '../peer.js'
+import { agoText, counted } from '../words.js'
+
+/** @typedef {{ path: string, why: string }} Finding */
+/** @typedef {import('../../../folders/types.ts').Reverted} Reverted */
+
+const rowsMost = 50
+
+/** @param {{ folder: import('../../../api/folders.ts').FolderInfo }} props */
+export function FolderChecks({ folder: { name, lastScan, warnings = [], localChanges = [], held } }) {
+  const now = useNow()
+  const [isReverting, setReverting] = useState(false)
+  const [isAccepting, setAccepting] = useState(false)
+  const scan = async () => {
+    await ask('folder/scan', { name })
+    say(`${name} was checked`)
+  }
+  return html`
+    <div class="facts">
+      <span class="quiet">${lastScan ? `Last checked ${agoText(Date.parse(lastScan), now)}` : 'Not checked yet'}</span>
+      <${Act} class="plain" run=${scan}>Check now<//>
+    </div>
+    ${
+      held &&
+      html`<details class="banner care" open=${held.files <= 10}>
+        <summary>${counted(held.files, 'held file')}: not shared, overwritten or removed until you decide</summary>
+        <${Findings} findings=${heldFindings(held)} total=${held.files} />
+        <p class="buttons">
+          <button onClick=${() => setAccepting(true)}>Accept this disk's files …</button>
+          <button onClick=${() => setReverting(true)}>Revert to the folder …</button>
+        </p>
+      </details>`
+    }
+    ${isAccepting && html`<${AcceptDialog} name=${name} onClose=${() => setAccepting(false)} />`}
+    ${
+      localChanges.length > 0 &&
+      html`<details class="banner care" open=${localChanges.length <= 10}>
+        <summary>${counted(localChanges.length, 'local change')} in this receive-only folder</summary>
+        <${Findings} findings=${localChanges.map(({ path, change }) => ({ path, why: change }))} />
+        <button onClick=${() => setReverting(true)}>Revert local changes …</button>
+      </details>`
+    }
+    ${
+      warnings.length > 0 &&
+      html`<details class="banner">
+        <summary>${warnings.some(({ losses }) => losses.includes('syncthing rules')) ? 'Some files or attributes are not shared' : `Some attributes of ${counted(warnings.length, 'file')} are not carried over`}</summary>
+        <${Findings} findings=${warnings} />
+      </details>`
+    }
+    ${isReverting && html`<${RevertDialog} name=${name} onClose=${() => setReverting(false)} />`}
+  `
+}
+
+/** @param {import('../../../api/folder-held.ts').HeldInfo} held */
+function heldFindings({ paths, reasons }) {
+  return paths.map(({ path, reason }) => ({ path, why: reasons.find((one) => one.reason === reason)?.why }))
+}
+
+/** @param {{ name: string, onClose: () => void }} props */
+function AcceptDialog({ name, onClose }) {
+  const accept = async () => {
+    const { files } = await ask('folder/accept', { name })
+    say(`${counted(files, 'held file')} accepted`)
+    onClose()
+  }
+  return html`<${Dialog} title="Accept this disk's files?" onClose=${onClose}>
+    <p>Every machine gets the held files as they are on this disk, and deletes those that are missing here. What they replace stays as an earlier version.</p>
+    <div class="buttons">
+      <${Act} class="main" run=${accept}>Accept<//>
+      <button onClick=${onClose}>Cancel</button>
+    </div>
+  <//>`
+}
+
+/** @param {{ findings: Finding[], total?: number }} props */
+export function Findings({ findings, total = findings.length }) {
+  return html`<ul class="findings">
+    ${findings.slice(0, rowsMost).map(({ path, why }) => html`<li key=${path}><bdi>${path}</bdi>: ${why}</li>`)}
+    ${total > rowsMost && html`<li>and ${total - rowsMost} more</li>`}
+  </ul>`
+}
+
+/**
+ * The result stays until it is dismissed, because nothing else says where the local files went.
+ * @param {{ name: string, onClose: () => void }} props
+ */
+function RevertDialog({ name, onClose }) {
+  const [result, setResult] = useState(/** @type {Reverted | undefined} */ (undefined))
+  if (!result)
+    return html`<${Dialog} title="Revert local changes?" onClose=${onClose}>
+      <p>The shared versions are restored. Files that are held, or were changed or added on this machine, are moved out of the folder and kept.</p>
+      <div class="buttons">
+        <${Act} class="main" run=${async () => setResult(await ask('folder/revert', { name }))}>Revert<//>
+        <button onClick=${onClose}>Cancel</button>
+      </div>
+    <//>`
+  const { files, savedIn, skipped } = result
+  return html`<${Dialog} title=${`${counted(files, 'change')} reverted`} onClose=${onClose}>
+    ${savedIn.map((directory) => html`<p key=${directory} class="findings">The local files are kept in <bdi>${directory}</bdi></p>`)}
+    ${skipped.length > 0 && html`<div class="banner care">Not reverted:<${Findings} findings=${skipped} /></div>`}
+    <div class="buttons"><button onClick=${onClose}>Done</button></div>
+  <//>`
+}

@@ -1,0 +1,180 @@
+// The three ways to get a folder onto this machine: share a directory, open a folder of the cluster, or recover a private one from
+// its key. The list of folders and the first-run guide use the same dialogs.
+
+import { html } from 'htm/preact'
+import { useState } from 'preact/hooks'
+import { Act } from '../parts/act.js'
+import { Dialog } from '../parts/dialog.js'
+import { DirectoryPicker, lastName } from '../parts/directory-picker.js'
+import { Field, Option } from '../parts/fields.js'
+import { accessAdvice } from '../parts/hidden-folders.js'
+import { ask } from '../peer.js'
+import { counted, sentence, sizeText } from '../words.js'
+import { useHasStorage } from './folder-private.js'
+import { RecoveryKeyDialog } from './folder-readers.js'
+import { LeanOption, Selection } from './folder-selection.js'
+
+/** @typedef {{ onDone: (name: string) => void, onClose: () => void }} Outcomes */
+/** @typedef {Awaited<ReturnType<import('../../../api/operations.ts').PeerFolders['recover']>>} Recovered */
+
+const usePath = () => useState(/** @type {string | undefined} */ (undefined))
+
+/**
+ * Where a folder of this name goes when `path` is chosen: into it, unless it has that name already.
+ * @param {string} path
+ * @param {string} name
+ */
+function placeFor(path, name) {
+  if (lastName(path) === lastName(name)) return path
+  return path.replace(/[/\\]$/, '') + (path.startsWith('/') ? '/' : '\\') + lastName(name)
+}
+
+/** @param {Outcomes} props */
+export function ShareDialog({ onDone, onClose }) {
+  const [path, setPath] = usePath()
+  const [name, setName] = useState('')
+  const hasStorage = useHasStorage()
+  const [isPrivate = hasStorage, setPrivate] = useState(/** @type {boolean | undefined} */ (undefined))
+  const [warning, setWarning] = useState({ name: '', advice: '' })
+  const [lean, setLean] = useState(false)
+  const [shared, setShared] = useState('')
+  if (shared) return html`<${RecoveryKeyDialog} name=${shared} onClose=${() => onDone(shared)} />`
+  const folderName = name.trim() || lastName(path ?? '')
+  const isWarned = warning.advice !== '' && warning.name === folderName
+  const share = async () => {
+    const hidden = isWarned ? [] : await ask('folder/hidden', { name: folderName })
+    if (hidden.length > 0) return setWarning({ name: folderName, advice: accessAdvice(hidden) })
+    const result = await ask('folder/share', {
+      path,
+      name: name.trim() || undefined,
+      private: isPrivate,
+      lean,
+      yes: isWarned,
+    })
+    ;(isPrivate ? setShared : onDone)(result.name)
+  }
+  if (isWarned)
+    return html`
+      <${Dialog} key="warning" title=${`${folderName} may exist already`} onClose=${onClose}>
+        <p>This machine cannot read all private folders of your cluster, or see their names. ${warning.advice}</p>
+        <p>A folder that you add here is a separate one${!isPrivate && ', which every member can read'}.</p>
+        <div class="buttons"><button class="main" onClick=${onClose}>Cancel</button><${Act} run=${share}>Add a separate folder<//></div>
+      <//>`
+  return html`
+    <${Dialog} title="Which folder?" onClose=${onClose}>
+      <${DirectoryPicker} needsChoice onChange=${setPath} />
+      <${Option}
+        label="Private"
+        hint="Only private folders go to storage machines, such as one at a friend's house. Other machines keep it encrypted, unless you grant them access. A folder can be made private later, but not plain again."
+        checked=${isPrivate}
+        onChange=${setPrivate}
+      />
+      <details class="extras">
+        <summary>Name and disk space</summary>
+        <${Field} label="Name in the cluster" placeholder=${path && lastName(path)} value=${name} onChange=${setName} />
+        <${LeanOption} checked=${lean} onChange=${setLean} />
+      </details>
+      <${Act} class="main" disabled=${!path} run=${share}>${path ? `Add ${lastName(path)}` : 'Choose a directory above'}<//>
+    <//>
+  `
+}
+
+/**
+ * `id` names a private folder, whose name may not be unique.
+ * @param {Outcomes & { name: string, id?: string }} props
+ */
+function OpenDialog({ name, id = name, onDone, onClose }) {
+  const [parent, setParent] = usePath()
+  const [only, setOnly] = useState(/** @type {string[] | undefined} */ (undefined))
+  const [lean, setLean] = useState(false)
+  const path = parent && placeFor(parent, name)
+  const open = async () => onDone((await ask('folder/open', { name: id, path, only, lean: lean && !only })).name)
+  return html`
+    <${Dialog} title=${`Where should ${name} go?`} onClose=${onClose}>
+      <${DirectoryPicker} onChange=${setParent} />
+      <details class="extras">
+        <summary>Use less disk space</summary>
+        <${Selection} name=${id} only=${only} onChange=${setOnly} />
+        ${!only && html`<${LeanOption} checked=${lean} onChange=${setLean} />`}
+      </details>
+      <${Destination} path=${path} />
+      <${Act} class="main" disabled=${!path || only?.length === 0} run=${open}>Sync it here<//>
+    <//>
+  `
+}
+
+/** @param {{ path: string | undefined }} props */
+const Destination = ({ path }) =>
+  path &&
+  html`<p class="quiet wraps">It will be in <bdi>${path}</bdi>. Files that are there already become part of the folder.</p>`
+
+/** @param {Outcomes} props */
+export function RecoverDialog({ onDone, onClose }) {
+  const [parent, setParent] = usePath()
+  const [key, setKey] = useState('')
+  const [from, setFrom] = useState('')
+  const [name, setName] = useState('recovered')
+  const [result, setResult] = useState(/** @type {Recovered | undefined} */ (undefined))
+  if (result)
+    return html`<${RecoveryKeyDialog} name=${result.name} onClose=${() => onDone(result.name)}><${RecoveryResult} ...${result} /><//>`
+  const path = parent && name.trim() && placeFor(parent, name.trim())
+  const recover = async () =>
+    setResult(await ask('folder/recover', { key: key.trim(), path, from: multiaddrOf(from.trim()), name: name.trim() }))
+  return html`
+    <${Dialog} title="Recover a private folder" onClose=${onClose}>
+      <${Field} label="Recovery key" placeholder="potluckkey1-…" isLong value=${key} onChange=${setKey} />
+      <${Field}
+        label="Address of a machine that holds it"
+        hint="Its IP address or host name, with the port if that is not 4101. Its page shows the full address under Machines."
+        value=${from}
+        onChange=${setFrom}
+      />
+      <${Field} label="Name of the folder" value=${name} onChange=${setName} />
+      <${DirectoryPicker} onChange=${setParent} />
+      <${Destination} path=${path} />
+      <${Act} class="main" disabled=${!path || !key.trim() || !from.trim()} run=${recover}>Recover<//>
+      <p class="quiet">This downloads the whole folder. Keep the page open until it is done.</p>
+    <//>
+  `
+}
+
+/**
+ * Anything but `HOST` or `HOST:PORT` is passed on unchanged.
+ * @param {string} address
+ */
+function multiaddrOf(address) {
+  const [, host, port = 4101] = /^([\w.-]+)(?::(\d+))?$/.exec(address) ?? []
+  return host ? `/${/^[\d.]+$/.test(host) ? 'ip4' : 'dns4'}/${host}/tcp/${port}` : address
+}
+
+/** @param {Recovered} result */
+export function RecoveryResult({ path, files, size, lostFiles, lostVersions, unwritten, leftOut }) {
+  const isIncomplete = lostFiles + lostVersions > 0
+  return html`
+    <p class=${`banner ${isIncomplete || unwritten ? 'care' : ''}`}>
+      Recovered ${counted(files, 'file')} (${sizeText(size)}) into ${path}.
+      ${isIncomplete && ` That machine could not supply ${counted(lostFiles, 'file')} and ${counted(lostVersions, 'earlier version')}; another holder may have them.`}
+      ${unwritten && ` Some files are not on the disk yet. ${sentence(unwritten)}`}
+      ${' '}The folder has a new recovery key.
+    </p>
+    ${
+      leftOut &&
+      html`<details><summary>${counted(leftOut.files, 'file')} left out</summary>
+      ${leftOut.listed.map((one) => html`<p class="quiet wraps"><bdi>${one.path}</bdi>: ${one.why}</p>`)}
+    </details>`
+    }
+  `
+}
+
+/** @param {{ name: string, id?: string, onDone?: (name: string) => void }} props */
+export function OpenHere({ name, id, onDone }) {
+  const [isShown, setShown] = useState(false)
+  const done = (/** @type {string} */ opened) => {
+    setShown(false)
+    onDone?.(opened)
+  }
+  return html`
+    <button aria-label=${`Sync here: ${name}`} onClick=${() => setShown(true)}>Sync here</button>
+    ${isShown && html`<${OpenDialog} name=${name} id=${id} onDone=${done} onClose=${() => setShown(false)} />`}
+  `
+}

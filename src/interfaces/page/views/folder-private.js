@@ -1,0 +1,102 @@
+// Which folders go to storage machines, and making a plain folder private. The dialog lists what that affects before it is done.
+// The words are used wherever a user sees or chooses the kind of a folder.
+import { html } from 'htm/preact'
+import { useState } from 'preact/hooks'
+import { useLive } from '../live.js'
+import { Act } from '../parts/act.js'
+import { useAnswer } from '../parts/answer.js'
+import { Dialog } from '../parts/dialog.js'
+import { nameOf } from '../parts/members.js'
+import { ask } from '../peer.js'
+import { sentence } from '../words.js'
+import { RecoveryKeyDialog } from './folder-readers.js'
+
+/** @typedef {import('../../../api/cluster.ts').MemberInfo} MemberInfo */
+/** @typedef {import('../../../api/folder-conversion.ts').Converted} Converted */
+
+/** @returns {MemberInfo[]} */
+const useMembers = () => useLive((/** @type {{ members?: MemberInfo[] }} */ live) => live.members) ?? []
+
+export function useNames() {
+  const members = useMembers()
+  return (/** @type {readonly string[]} */ peers) =>
+    peers
+      .map((peerId) => nameOf(members.find((one) => one.peerId === peerId) ?? { name: undefined, peerId }))
+      .join(', ')
+}
+
+/** Returns the words for a private or plain folder. Without a storage machine, being plain needs none. */
+export function useKindText() {
+  const hasStorage = useHasStorage()
+  return (/** @type {boolean | undefined} */ isPrivate) => {
+    if (!hasStorage) return isPrivate ? 'Private' : ''
+    return isPrivate ? 'Private, goes to storage machines' : 'Not private, stays off storage machines'
+  }
+}
+
+export const useHasStorage = () => useMembers().some(({ role, state }) => role === 'storage' && state !== 'left')
+
+/** @param {{ converting: NonNullable<import('../../../api/folders.ts').FolderInfo['converting']> }} props */
+export function Converting({ converting: { waitingFor, peers = [], why } }) {
+  const names = useNames()
+  const texts = {
+    access:
+      'This folder was made private, and waits for its keys. If they do not come, grant access on a machine that reads it.',
+    move: 'This folder is being made private.',
+    copies: 'Its unencrypted copies stay until the encrypted ones are proven.',
+    lost: 'Its unencrypted copies stay until the files and versions that cannot be read are found, purged or expired.',
+    machines: `Its unencrypted copies stay for ${names(peers)}.`,
+  }
+  return html`<p class=${`banner ${why ? 'care' : ''}`} role="status">${texts[waitingFor]} ${why && sentence(why)}</p>`
+}
+
+/** @param {{ name: string, onClose: () => void }} props */
+export function MakePrivateDialog({ name, onClose }) {
+  /** @type {ReturnType<typeof useAnswer<{ conversion: Converted }>>} */
+  const { value, error } = useAnswer('folder/set', { name, private: true, dryRun: true })
+  const [isDone, setDone] = useState(false)
+  const names = useNames()
+  if (isDone) return html`<${RecoveryKeyDialog} name=${name} onClose=${onClose} />`
+  const { readers = [], affected = [] } = value?.conversion ?? {}
+  const convert = async () => {
+    await ask('folder/set', { name, private: true, yes: affected.length > 0 })
+    setDone(true)
+  }
+  return html`
+    <${Dialog} title=${`Make ${name} private?`} onClose=${onClose}>
+      <p>
+        It is encrypted with its versions and snapshots, and can then go to storage machines, such as one at a friend's house. Its
+        files stay where they are. This cannot be undone.
+      </p>
+      ${error && html`<p class="wrong" role="alert">${sentence(error.message)}</p>`}
+      ${value && html`<p>It will be read by ${names(readers)}. They have already seen it unencrypted, which cannot be taken back.</p>`}
+      ${value && html`<${Consequences} ...${value.conversion} />`}
+      <div class="buttons">
+        <${Act} class="main" disabled=${!value} run=${convert}>Make it private<//>
+        <button onClick=${onClose}>Cancel</button>
+      </div>
+      <p class="quiet">This machine needs room for a second copy for a while. Keep the page open until it is done.</p>
+    <//>
+  `
+}
+
+/** @param {Converted} props */
+export function Consequences({ locked, affected, unasked }) {
+  const names = useNames()
+  return html`
+    ${locked && html`<p class="banner care">Its unencrypted copies stay on their holders until its locks end.</p>`}
+    ${affected.map(
+      ({ kind, name, peerId = '' }) => html`
+        <p class="banner care">
+          <span class="wraps">
+            ${
+              kind === 'link'
+                ? html`The link to <bdi>${name}</bdi> on ${names([peerId])} goes on showing it to anybody who has the address.`
+                : html`The ${kind} <bdi>${name}</bdi> stops working for it.`
+            }
+          </span>
+        </p>`,
+    )}
+    ${unasked.length > 0 && html`<p class="quiet">Links on ${names(unasked)} could not be checked.</p>`}
+  `
+}

@@ -1,0 +1,65 @@
+// The form that joins a cluster, in the first-run guide and among the machines. Before anything is sent, it says what of this
+// machine the members will see.
+import { html } from 'htm/preact'
+import { useState } from 'preact/hooks'
+import { Act } from '../parts/act.js'
+import { useAnswer } from '../parts/answer.js'
+import { EndsAtLogout } from '../parts/autostart.js'
+import { Field, Form } from '../parts/fields.js'
+import { say } from '../parts/notice.js'
+import { ask } from '../peer.js'
+import { counted } from '../words.js'
+
+/** No ticket, and no invite with a rendezvous, is shorter. */
+const lineLeast = 100
+
+/** @param {{ onJoined: () => unknown, onTried?: () => void, isInUse?: boolean, children?: unknown }} props */
+export function JoinForm({ onJoined, onTried, isInUse, children }) {
+  const [line, setLine] = useState('')
+  /** @type {ReturnType<typeof useAnswer<import('../../../api/cluster.ts').Visible>>} */
+  const { value: visible } = useAnswer('join/preview', {})
+  /** @type {ReturnType<typeof useAnswer<import('../../../api/cluster.ts').JoinPreview>>} */
+  const { value: preview, isLoading } = useAnswer('join/preview', line.length > lineLeast ? { line } : {})
+  const [second, setSecond] = useState(/** @type {import('../../../api/setup.ts').SetupResult | undefined} */ (undefined))
+  if (second) return html`<${SecondHome} ...${second} />`
+  const isForFriend = isInUse && preview?.storage && preview.origin === 'other'
+  const join = async () => {
+    if (isForFriend) {
+      const result = await ask('setup/apply', { invite: line })
+      if (result.unconfirmed)
+        say("No member answers, and the ticket was not used. Try again while your friend's machine is on.")
+      return result.second ? setSecond(result) : onJoined()
+    }
+    /** @type {import('../../../api/cluster.ts').Joined} */
+    const { renamed = [] } = await ask('join', { line }).finally(onTried)
+    if (renamed.length > 0)
+      say(renamed.map(({ from, to }) => `The cluster has another ${from}, so yours is now ${to}.`).join(' '))
+    return onJoined()
+  }
+  return html`
+    <${Form}>
+      <${Field} label="Invite" hint="On your other machine, open Machines and choose “Add a machine”." placeholder="potluck join …" isLong value=${line} onChange=${setLine} />
+      ${isForFriend && html`<p class="banner">This ticket is for keeping a friend's encrypted copies, up to 100 GB. They get a second home with its own service, and your own cluster stays as it is.</p>`}
+      ${visible && !isForFriend && html`<${BroughtAlong} ...${visible} />`}
+      ${preview?.disclosure && html`<p class="banner care">Joining turns on the rendezvous, which connects homes without an open port: ${preview.disclosure}.</p>`}
+      <${Act} class="main" disabled=${line.trim() === '' || isLoading} run=${join}>Join<//>
+      ${children}
+    <//>`
+}
+
+/** @param {import('../../../api/setup.ts').SetupResult} props */
+const SecondHome = ({ home, service }) => html`
+  <p role="status" class="wraps">Your friend's copies go to <bdi>${home}</bdi>. <code>potluck ui</code> with that directory as <code>--home</code> opens its page.</p>
+  ${!service && html`<p class="banner care">No service was installed. It keeps copies only while <code>potluck start</code> runs with that <code>--home</code>.</p>`}
+  ${service?.starts === 'session' && html`<${EndsAtLogout} />`}`
+
+/** @param {import('../../../api/cluster.ts').Visible} props */
+function BroughtAlong({ folders, pins, names, keys }) {
+  const counts = Object.entries({ pin: pins, name: names, 'access key': keys }).filter(([, number]) => number > 0)
+  const things = [...folders, ...counts.map(([what, number]) => counted(number, what))]
+  if (things.length === 0) return null
+  return html`<p class="banner care">
+    Every member of that cluster will be able to read and change <bdi>${things.join(', ')}</bdi>, with earlier versions.
+    ${folders.length > 0 && ' A folder whose name the cluster uses stays apart under a new name.'}
+  </p>`
+}

@@ -1,0 +1,114 @@
+// Recovery kits: the list, and making, printing and revoking one. Paired devices have neither this view nor its operations.
+// A new key exists only in this view's state.
+import { html } from 'htm/preact'
+import { useState } from 'preact/hooks'
+import { Act } from '../parts/act.js'
+import { useAnswer } from '../parts/answer.js'
+import { Dialog } from '../parts/dialog.js'
+import { Option } from '../parts/fields.js'
+import { say } from '../parts/notice.js'
+import { QrCode } from '../parts/qr.js'
+import { ask } from '../peer.js'
+import { sentence } from '../words.js'
+import { useNames } from './folder-private.js'
+import { CheckKitDialog, RestoreKitDialog } from './kit-dialogs.js'
+
+/** @typedef {import('../../../api/kits.ts').KitInfo} KitInfo */
+/** @typedef {import('../../../api/kits.ts').KitCreated} KitCreated */
+
+const states = { active: ['well', 'Active'], unconfirmed: ['care', 'Gets no new keys'], revoked: ['calm', 'Revoked'] }
+const changes = {
+  revoke: ['Revoke', 'Holders refuse this kit from then on, and it gets no new keys. This cannot be undone.'],
+  confirm: [
+    'Confirm',
+    'Do this only if you have this kit and nobody else does. It will open every private folder of this machine.',
+  ],
+}
+
+export function Kits() {
+  /** @type {ReturnType<typeof useAnswer<KitInfo[]>>} */
+  const { value: kits = [], error, reload } = useAnswer('kit/ls')
+  const [made, setMade] = useState(/** @type {KitCreated | undefined} */ (undefined))
+  const [dialog, show] = useState('')
+  const close = () => {
+    setMade(undefined)
+    show('')
+    reload()
+  }
+  if (made) return html`<${NewKit} kit=${made} onDone=${close} />`
+  return html`
+    <header class="title">
+      <h1>Recovery kits</h1>
+      <div class="buttons">
+        <${Act} class="main" run=${async () => setMade(await ask('kit/create'))}>Create a kit<//>
+        <button onClick=${() => show('check')}>Check a kit</button>
+        <button onClick=${() => show('restore')}>Restore from a kit</button>
+      </div>
+    </header>
+    <p class="hint">
+      A kit is one printed page that brings back your private folders if all your machines are lost. Create it after your friend has
+      joined, because it contains that machine's address, and check it once a year.
+    </p>
+    ${error && html`<p class="wrong" role="alert">${sentence(error.message)}</p>`}
+    ${kits.length > 0 && html`<ul class="card rows list kits">${kits.map((kit) => html`<${Row} key=${kit.id} kit=${kit} onChanged=${reload} />`)}</ul>`}
+    ${dialog === 'check' && html`<${CheckKitDialog} onClose=${close} />`}
+    ${dialog === 'restore' && html`<${RestoreKitDialog} onDone=${close} onClose=${close} />`}`
+}
+
+/** @param {{ kit: KitInfo, onChanged: () => void }} props */
+function Row({ kit: { id, state, machine, maker, created, folders }, onChanged }) {
+  const [verb, choose] = useState(/** @type {keyof typeof changes | undefined} */ (undefined))
+  const names = useNames()
+  const change = async () => {
+    const { unreached } = await ask(`kit/${verb}`, { id })
+    if (unreached.length > 0) say(`This applies on ${names(unreached)} only after the next connection`)
+    choose(undefined)
+    onChanged()
+  }
+  return html`
+    <li>
+      <div>
+        <span class="name">${id}<small>Made on ${machine ?? maker}, ${created.slice(0, 10)}${folders.length > 0 && `; opens ${folders.join(', ')}`}</small></span>
+        <span class=${`state ${states[state][0]}`}>${states[state][1]}</span>
+        ${state === 'unconfirmed' && html`<button onClick=${() => choose('confirm')}>Confirm</button>`}
+        ${state !== 'revoked' && html`<button onClick=${() => choose('revoke')}>Revoke</button>`}
+      </div>
+      ${
+        verb &&
+        html`<${Dialog} title=${`${changes[verb][0]} the kit ${id}?`} onClose=${() => choose(undefined)}>
+          <p>${changes[verb][1]}</p>
+          <div class="buttons"><${Act} class="danger" run=${change}>${changes[verb][0]} it<//></div>
+        <//>`
+      }
+    </li>`
+}
+
+/** @param {{ kit: KitCreated, onDone: () => void }} props */
+function NewKit({ kit: { id, key, machine, maker, created, folders, localOnly, unreached }, onDone }) {
+  const [isStored, setStored] = useState(false)
+  const names = useNames()
+  return html`
+    <header class="title"><h1>Print this kit now</h1></header>
+    <div class="form kit">
+      <p>No machine keeps this key, so <strong>it cannot be shown again</strong>. Store it outside your home.</p>
+      ${folders.length === 0 && html`<p class="banner care">This machine reads no private folder yet. Plain folders are in no kit.</p>`}
+      ${localOnly && html`<p class="banner care">No other machine has an address that is known to work from everywhere, so a restore may need the address of a holder.</p>`}
+      ${unreached.length > 0 && html`<p class="banner care">${names(unreached)} cannot serve this kit before the next connection.</p>`}
+      <div class="buttons">
+        <button class="main" onClick=${() => print()}>Print</button>
+        <a class="button" download=${`potluck kit ${id}.txt`} href=${`data:text/plain;charset=utf-8,${encodeURIComponent(`${key}\n`)}`}>Save as a file</a>
+      </div>
+      <section class="card form paper" aria-label="The page to print">
+        <h2>potluck recovery kit ${id}</h2>
+        <p>Made on ${machine ?? maker}, ${created.slice(0, 10)}. Whoever has it can read the private folders.</p>
+        <${QrCode} text=${key.toUpperCase()} label="QR code of the key" />
+        <p class="secret">${key}</p>
+        <p>
+          To restore, install potluck on any machine, run <code>potluck start --open</code> and choose “Restore from a kit”. The key up
+          to its period is enough if you also give the address of a machine that holds the folders.
+        </p>
+      </section>
+      <${Option} label="I have printed or stored this kit" checked=${isStored} onChange=${setStored} />
+      <div class="buttons"><button disabled=${!isStored} onClick=${onDone}>Done</button></div>
+    </div>`
+}

@@ -1,0 +1,216 @@
+// Links that show files and folders to people without potluck: all of this machine, and the way to end each.
+import { html } from 'htm/preact'
+import { useEffect, useState } from 'preact/hooks'
+import { nowMs } from '../clock.js'
+import { useDevice } from '../live.js'
+import { Act } from '../parts/act.js'
+import { Copy } from '../parts/copy.js'
+import { Dialog } from '../parts/dialog.js'
+import { Field } from '../parts/fields.js'
+import { Icon } from '../parts/icon.js'
+import { say, sayWrong } from '../parts/notice.js'
+import { QrCode } from '../parts/qr.js'
+import { ask } from '../peer.js'
+import { to } from '../place.js'
+import { counted, dateText, sentence, sizeText } from '../words.js'
+
+export function Links() {
+  const [links, set] = useState()
+  const [shown, show] = useState()
+  const look = () => ask('link/ls').then(set, sayWrong)
+  useEffect(() => void look(), [])
+  if (!links) return html`<p class="quiet" role="status">Looking for links …</p>`
+  const end = async ({ url, name }) => {
+    await ask('link/rm', { link: url })
+    show(undefined)
+    say(`Nobody can open ${name} any more`)
+    await look()
+  }
+  const changed = (link) => {
+    show((open) => open && link)
+    look()
+  }
+  return html`
+    <header class="title"><h1>Links</h1></header>
+    <${CloseToHome} links=${links} onChange=${look} />
+    ${links.length === 0 && html`<${Nothing} />`}
+    ${
+      links.length > 0 &&
+      html`<ul class="card rows list">
+        ${links.map(
+          (link) => html`
+            <li key=${link.url}>
+              <button class="row" onClick=${() => show(link)}>
+                <${Icon} name=${link.type === 'file' ? 'file' : 'folder'} size=${22} />
+                <span class="name">${link.name || link.ref}<small>${endText(link)}</small></span>
+                <span class=${`state ${link.opens === 'everybody' ? 'well' : 'care'}`}>${whoText[link.opens]}</span>
+              </button>
+            </li>`,
+        )}
+      </ul>`
+    }
+    ${shown && html`<${LinkDialog} link=${shown} onChange=${changed} onClose=${() => show(undefined)} onEnd=${() => end(shown)} />`}
+  `
+}
+
+const whoText = { everybody: 'Everybody', home: 'Your network', machine: 'This machine' }
+
+const endText = ({ expires, password, upload }) =>
+  [
+    expires ? `Until ${dateText(expires)}` : 'Until you end it',
+    ...(password ? ['with a password'] : []),
+    ...(upload?.closed ? ['takes no more files: its folder was removed or made private'] : []),
+    ...(upload
+      ? [`has received ${counted(upload.files, 'file')}, ${sizeText(upload.size)} of ${sizeText(upload.maxSize)}`]
+      : []),
+  ].join(', ')
+
+const Nothing = () => html`
+  <div class="empty">
+    <${Icon} name="link" size=${36} />
+    <h2>No links yet</h2>
+    <p>A link shows a file or a folder to somebody without potluck. Open a file in <a href=${to('folders')}>your folders</a> to make one.</p>
+  </div>
+`
+
+/** A link, who can open it, and its QR code if another device could. `onChange` gets the link when its address has changed. */
+function LinkDialog({ link, onChange, onClose, onEnd }) {
+  const isLocal = link.opens === 'machine'
+  const view = viewAddressOf(link)
+  return html`
+    <${Dialog} title=${link.name || 'Link'} onClose=${onClose}>
+      <p role="status"><strong>${reachText[link.opens]}</strong>${link.upload && ' It receives files, and shows nothing.'}</p>
+      ${isLocal && html`<${OpenToHome} link=${link} onChange=${onChange} />`}
+      <${Copy} text=${link.url} what="Link" />
+      ${!isLocal && html`<${QrCode} text=${link.url} label="QR code of the link" />`}
+      ${link.opens === 'home' && html`<p class="quiet">To share it over the internet, put a web server in front of potluck and enter its address as links.url in <a href=${to('settings')}>Settings</a>.</p>`}
+      <div class="buttons">
+        ${view && html`<a class="button" href=${view} target="_blank" rel="noreferrer">View</a>`}
+        <${Act} class="danger" run=${onEnd}>End this link<//>
+      </div>
+    <//>
+  `
+}
+
+const reachText = {
+  everybody: 'Anyone who has this link can open it.',
+  home: 'Anyone on your home network who has this link can open it.',
+  machine: 'This link opens only on the machine that runs potluck.',
+}
+
+/** A tunnel forwards only the page's port. Links are served there under a host name of their own; see src/interfaces/http/hosts.ts. */
+function viewAddressOf({ url, opens }) {
+  const isLoopback = ({ hostname, protocol }) =>
+    protocol === 'http:' && ['127.0.0.1', 'localhost', '[::1]'].includes(hostname)
+  if (opens !== 'everybody' && isLoopback(location))
+    return `http://links.localhost:${location.port || 80}/link/${secretOf(url)}/`
+  return isLoopback(new URL(url)) ? undefined : url
+}
+
+const secretOf = (url) => url.split('/').at(-1)
+
+/** Another peer or program on the machine may use the first port. The port is saved, so that links keep their addresses. */
+const homePorts = [8103, 8104, 8105, 8106]
+
+async function openToHome([port, ...others] = homePorts) {
+  await ask('config', { key: 'links.home', value: `0.0.0.0:${port}` }).catch((error) => {
+    if (error.code !== 'API_FAILED' || others.length === 0) throw error
+    return openToHome(others)
+  })
+}
+
+/** Undefined until it is known. It is asked again when `after` changes. */
+function useIsHomeOpen(after) {
+  const [isOpen, set] = useState()
+  useEffect(() => {
+    ask('config', { key: 'links.home' }).then((settings) => set(settings['links.home'] !== ''), sayWrong)
+  }, [after])
+  return isOpen
+}
+
+function OpenToHome({ link, onChange }) {
+  const isOpen = useIsHomeOpen(link)
+  const open = async () => {
+    await openToHome()
+    const links = await ask('link/ls')
+    onChange(links.find(({ url }) => secretOf(url) === secretOf(link.url)) ?? link)
+  }
+  if (isOpen === undefined) return undefined
+  if (isOpen) return html`<p class="banner care">${sentence(link.note)}</p>`
+  return html`
+    <p>To get a QR code for a phone, open links to your home network. This applies to all links of this machine and shows nothing else. The connection is not encrypted.</p>
+    <div class="buttons"><${Act} class="main" run=${open}>Open to my home network<//></div>
+  `
+}
+
+function CloseToHome({ links, onChange }) {
+  const close = async () => {
+    await ask('config', { key: 'links.home', value: 'off' })
+    await onChange()
+  }
+  if (!useIsHomeOpen(links)) return undefined
+  return html`<p class="banner"><span>Links are open to your home network.</span><${Act} run=${close}>Turn off<//></p>`
+}
+
+const spans = [
+  ['A day', 1],
+  ['A week', 7],
+  ['A month', 30],
+  ['Until you end it', 0],
+]
+
+/** Makes a link to something, and shows it. `name` is what people see it called. */
+function MakeLink({ linkTo, name, upload, onClose }) {
+  const [maxSize, limit] = useState('1 GB')
+  const [link, set] = useState()
+  const [days, choose] = useState(7)
+  const [password, type] = useState('')
+  const make = async () => {
+    const expires = days === 0 ? {} : { expiresMs: nowMs() + days * 86_400_000 }
+    set(
+      await ask('link', {
+        ref: linkTo,
+        name,
+        ...expires,
+        ...(password && { password }),
+        ...(upload && { upload, maxSize }),
+      }),
+    )
+  }
+  const end = async () => {
+    await ask('link/rm', { link: link.url })
+    onClose()
+  }
+  if (link) return html`<${LinkDialog} link=${link} onChange=${set} onClose=${onClose} onEnd=${end} />`
+  return html`
+    <${Dialog} title=${upload ? `Ask for files for ${name}` : `Show ${name} to somebody`} onClose=${onClose}>
+      ${
+        upload
+          ? html`<p>Whoever has the link can send files into this directory. They do not need potluck, and cannot see or replace what is there.</p>
+              <${Field} label="How much in all?" value=${maxSize} onChange=${limit} />`
+          : html`<p>Whoever has the link can look at it and download it. They do not need potluck, and can change nothing.</p>`
+      }
+      <label>
+        How long?
+        <select value=${days} onChange=${(event) => choose(Number(event.target.value))}>
+          ${spans.filter(([, days]) => days > 0 || !upload).map(([text, days]) => html`<option value=${days}>${text}</option>`)}
+        </select>
+      </label>
+      <label>
+        Password, if you want one
+        <input type="text" autocomplete="off" value=${password} onInput=${(event) => type(event.target.value)} />
+      </label>
+      <div class="buttons"><${Act} class="main" run=${make}>Make the link<//></div>
+    <//>
+  `
+}
+
+/** The button that begins it. */
+export function LinkButton({ linkTo, name, upload = false }) {
+  const [isOpen, open] = useState(false)
+  if (useDevice()) return undefined
+  return html`
+    <button onClick=${() => open(true)}><${Icon} name="link" />${upload ? 'Ask for files' : 'Link'}</button>
+    ${isOpen && html`<${MakeLink} linkTo=${linkTo} name=${name} upload=${upload} onClose=${() => open(false)} />`}
+  `
+}

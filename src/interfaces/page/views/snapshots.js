@@ -1,0 +1,195 @@
+// The snapshots of a folder: taking, comparing, restoring and removing them, and their schedule. Also the banner of a mass change,
+// which offers the same for the state before it.
+
+import { html } from 'htm/preact'
+import { useEffect, useState } from 'preact/hooks'
+import { nowMs } from '../clock.js'
+import { Act } from '../parts/act.js'
+import { useAnswer } from '../parts/answer.js'
+import { Dialog } from '../parts/dialog.js'
+import { Message } from '../parts/message.js'
+import { say, sayWrong } from '../parts/notice.js'
+import { exactName } from '../parts/other-folders.js'
+import { AdminOnly, useRole } from '../parts/roles.js'
+import { ask } from '../peer.js'
+import { counted, sizeText } from '../words.js'
+
+/** @typedef {import('../../../api/folders.ts').FolderInfo} FolderInfo */
+/** @typedef {import('../../../api/folder-snapshots.ts').SnapshotInfo} SnapshotInfo */
+/** @typedef {{ name: string, snapshot: string, deletedOnly?: boolean, affectedOnly?: boolean, isReadOnly: boolean, onClose: () => void }} Chosen */
+
+const rowsMost = 200
+const timeText = (/** @type {string} */ at) =>
+  new Date(at).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'short' })
+const dayMs = 86_400_000
+const isLocked = (/** @type {string | undefined} */ until) => until !== undefined && Date.parse(until) > nowMs()
+const stay = (/** @type {Event} */ event) => event.preventDefault()
+
+/** @param {(value: string) => void} set */
+const typing = (set) => (/** @type {{ target: HTMLInputElement }} */ event) => set(event.target.value)
+
+/** @param {{ name: string, folder: FolderInfo | undefined, isReadOnly: boolean }} props */
+export function Snapshots({ name, folder, isReadOnly }) {
+  /** @type {ReturnType<typeof useAnswer<SnapshotInfo[]>>} */
+  const { value: all, error, reload } = useAnswer('folder/snapshot/ls', { name })
+  const [label, setLabel] = useState('')
+  const [shown, show] = useState(/** @type {{ View: Function, snapshot: string } | undefined} */ (undefined))
+  const { isAdmin } = useRole()
+  useEffect(reload, [folder?.snapshots])
+  const take = async (/** @type {number | undefined} */ lockMs) => {
+    const taken = await ask('folder/snapshot', { name, label: label.trim(), lockMs })
+    setLabel('')
+    reload()
+    say(`Snapshot ${taken.label} is kept`)
+    for (const { message } of taken.unshared ?? [])
+      sayWrong({ message: `The snapshot lacks some changes in ${message}` })
+  }
+  const close = () => {
+    show(undefined)
+    reload()
+  }
+  const row = (/** @type {SnapshotInfo} */ { label: snapshot, at, files, size, local, lockedUntil }) => html`
+    <li key=${snapshot}>
+      <div class="snapshot">
+        <span class="name"><bdi>${snapshot}</bdi><small>${timeText(at)}, ${counted(files, 'file')}, ${sizeText(size)}${local && ', only on this machine'}${lockedUntil && `, ${isLocked(lockedUntil) ? 'locked until' : 'lock ended'} ${timeText(lockedUntil)}`}</small></span>
+        <div class="buttons">
+          <button onClick=${() => show({ View: Changes, snapshot })}>${isReadOnly ? 'Compare' : 'Compare and restore'} …</button>
+          ${!isLocked(lockedUntil) && html`<button class="danger" disabled=${!isAdmin && !local} onClick=${() => show({ View: Removal, snapshot })}>Remove …</button>`}
+        </div>
+      </div>
+    </li>`
+  return html`
+    <form class="retention snapshot-form" onSubmit=${stay}>
+      <h2><label for="snapshot-label">Take a snapshot</label></h2>
+      <p class="quiet">It keeps the folder as it is now until an admin removes it, and takes only the space of what changes later.</p>
+      <div class="buttons">
+        <input id="snapshot-label" type="text" placeholder="Label, such as before-cleanup" value=${label} onInput=${typing(setLabel)} />
+        <${Act} class="main" disabled=${label.trim() === ''} run=${() => take(undefined)}>Take snapshot<//>
+        <button type="button" disabled=${label.trim() === ''} onClick=${() => show({ View: Locking, snapshot: label.trim() })}>Take and lock …</button>
+      </div>
+    </form>
+    ${error && html`<p class="banner care"><${Message} text=${error.message} /></p>`}
+    ${all?.length === 0 && html`<p class="quiet">This folder has no snapshots yet.</p>`}
+    ${all && all.length > 0 && html`<ul class="card rows list">${all.toReversed().map(row)}</ul><${AdminOnly} action="remove a snapshot or lower the schedule" />`}
+    ${folder && html`<${Schedule} key=${`${folder.keepMonthly} ${folder.keepYearly}`} ...${folder} />`}
+    ${shown && html`<${shown.View} name=${name} snapshot=${shown.snapshot} isReadOnly=${isReadOnly} take=${take} onClose=${close} />`}
+  `
+}
+
+/** @param {FolderInfo} folder */
+function Schedule({ name, keepMonthly = 0, keepYearly = 0 }) {
+  const [monthly, setMonthly] = useState(String(keepMonthly))
+  const [yearly, setYearly] = useState(String(keepYearly))
+  const isComplete = [monthly, yearly].every((typed) => /^\d+$/.test(typed))
+  const save = async () => {
+    const saved = await ask('folder/set', { name, keepMonthly: Number(monthly), keepYearly: Number(yearly) })
+    say(`${name}: ${saved.keepMonthly} monthly and ${saved.keepYearly} yearly snapshots are kept`)
+  }
+  return html`
+    <form class="retention snapshot-form" onSubmit=${stay}>
+      <h2>Schedule</h2>
+      <p class="quiet">A snapshot is taken at the start of each month and year. Lowering a number permanently removes the older ones.</p>
+      <div class="buttons">
+        <label>Monthly <input type="text" inputmode="numeric" value=${monthly} onInput=${typing(setMonthly)} /></label>
+        <label>Yearly <input type="text" inputmode="numeric" value=${yearly} onInput=${typing(setYearly)} /></label>
+        <${Act} disabled=${!isComplete} run=${save}>Save<//>
+      </div>
+    </form>
+  `
+}
+
+/** @param {Chosen} props */
+function Changes({ name, snapshot, deletedOnly = false, affectedOnly = false, isReadOnly, onClose }) {
+  /** @type {ReturnType<typeof useAnswer<import('../../../api/folders.ts').FolderChange[]>>} */
+  const { value, error, reload } = useAnswer('folder/diff', { name, snapshot })
+  const changes = value?.filter(({ change }) => !deletedOnly || change === 'deleted')
+  const restore = async (/** @type {string | undefined} */ file) => {
+    const scope = file === undefined ? { affectedOnly } : { file }
+    const { files } = await ask('folder/restore', { name: await exactName(name), snapshot, deletedOnly, ...scope })
+    say(`${counted(files, 'file')} restored from ${snapshot}`)
+    if (file === undefined) onClose()
+    else reload()
+  }
+  const undone = affectedOnly
+    ? 'the mass change on all machines, and keeps later work on other files'
+    : 'these changes on all machines'
+  const effect = deletedOnly
+    ? 'Restoring all brings back the files that the mass change deleted, and changes nothing else.'
+    : `Restoring all undoes ${undone}. What it replaces or removes stays as an earlier version.`
+  return html`
+    <${Dialog} title=${`Changes since ${snapshot}`} onClose=${onClose}>
+      ${error && html`<p class="wrong" role="alert"><${Message} text=${error.message} /></p>`}
+      ${!changes && !error && html`<p class="quiet" role="status">Comparing …</p>`}
+      ${changes && html`<p>${changes.length === 0 ? 'The folder has the same files as this snapshot.' : `${counted(changes.length, 'file')}. ${isReadOnly ? '' : effect}`}</p>`}
+      <ul class="snapshot-changes">
+        ${changes?.slice(0, rowsMost).map(
+          ({ path, change }) => html`
+            <li key=${path}>
+              <span class="name"><bdi>${path}</bdi><small>${change}</small></span>
+              ${!isReadOnly && change !== 'added' && html`<${Act} class="plain" run=${() => restore(path)}>Restore<//>`}
+            </li>`,
+        )}
+        ${changes && changes.length > rowsMost && html`<li class="quiet">And ${changes.length - rowsMost} more.</li>`}
+      </ul>
+      <div class="buttons">
+        ${!isReadOnly && html`<${Act} class="main" disabled=${!changes?.length} run=${() => restore(undefined)}>Restore all<//>`}
+        <button onClick=${onClose}>Close</button>
+      </div>
+    <//>
+  `
+}
+
+/** @param {Chosen & { take: (lockMs: number) => Promise<void> }} props */
+function Locking({ snapshot, take, onClose }) {
+  const [days, setDays] = useState('30')
+  const isValid = /^[1-9]\d{0,4}$/.test(days)
+  const untilMs = () => nowMs() + Number(days) * dayMs
+  const lock = async () => {
+    await take(untilMs())
+    onClose()
+  }
+  return html`
+    <${Dialog} title=${`Take and lock ${snapshot}?`} onClose=${onClose}>
+      <p>Nobody can remove the snapshot or its folder until the lock ends, not even an admin. The lock also keeps the folder's earlier versions, and cannot be shortened.</p>
+      <label>Days<input type="text" inputmode="numeric" value=${days} onInput=${typing(setDays)} /></label>
+      <p class="quiet" role="status">${isValid ? `The lock ends ${timeText(new Date(untilMs()).toISOString())}.` : 'Enter a whole number of days.'}</p>
+      <div class="buttons"><${Act} class="danger" disabled=${!isValid} run=${lock}>Lock it<//><button onClick=${onClose}>Cancel</button></div>
+    <//>
+  `
+}
+
+/** @param {Chosen} props */
+function Removal({ name, snapshot, onClose }) {
+  const remove = async () => {
+    await ask('folder/snapshot/rm', { name, label: snapshot })
+    say(`Snapshot ${snapshot} was removed`)
+    onClose()
+  }
+  return html`
+    <${Dialog} title=${`Remove ${snapshot}?`} onClose=${onClose}>
+      <p>Files that only this snapshot has are deleted permanently, on all machines. The folder and its recent versions stay.</p>
+      <div class="buttons"><${Act} class="danger" run=${remove}>Remove it<//><button onClick=${onClose}>Cancel</button></div>
+    <//>
+  `
+}
+
+/** @param {{ name: string, change: import('../../../api/folder-snapshots.ts').MassChange, isReadOnly: boolean }} props */
+export function MassChange({ name, change, isReadOnly }) {
+  const { snapshot, files, deleted, rewritten, machine, at, deletedOnly, undo, local } = change
+  const [shown, show] = useState(/** @type {{ View: Function } | undefined} */ (undefined))
+  const { isAdmin } = useRole()
+  const verb = deleted === 0 ? 'rewritten' : deletedOnly && rewritten === 0 ? 'deleted' : 'deleted or replaced'
+  return html`
+    <section class="banner care mass-change" role="alert">
+      <div>
+        <p><strong>${deleted + rewritten} of ${counted(files, 'file')} were ${verb}</strong>${machine && ` on ${machine}`}, from ${timeText(at)}.</p>
+        <p>The state before that is kept${local && ' on this machine'}. To undo it: <code>${undo}</code></p>
+      </div>
+      <div class="buttons">
+        <button class="main" onClick=${() => show({ View: Changes })}>${isReadOnly ? 'Show the files' : 'Review and undo'} …</button>
+        ${(isAdmin || local) && html`<button onClick=${() => show({ View: Removal })}>Dismiss …</button>`}
+      </div>
+    </section>
+    ${shown && html`<${shown.View} ...${{ name, snapshot, deletedOnly, affectedOnly: true, isReadOnly }} onClose=${() => show(undefined)} />`}
+  `
+}

@@ -1,0 +1,69 @@
+// Decides whether the host of a request names its bucket (virtual-hosted style) or the path does. Nothing else in a request tells the
+// two apart, so only hosts below `localhost` and the setting `s3.domain` name buckets.
+import { hostname } from 'node:os'
+import { Lru } from '../../base/lru.ts'
+import type { Config } from '../../peer/home/config.ts'
+import { S3Error } from './errors.ts'
+import { s3Limits } from './limits.ts'
+import type { S3Request } from './request.ts'
+
+export class Addressing {
+  readonly #settings: () => Pick<Config, 's3.domain' | 'name'>
+  readonly #systemName = firstLabel(hostname().toLowerCase())
+  /** Hosts at which signed path-style requests have arrived. */
+  readonly #endpoints = new Lru<string, true>(s3Limits.endpointsKept)
+
+  constructor(settings: () => Pick<Config, 's3.domain' | 'name'>) {
+    this.#settings = settings
+  }
+
+  /** The bucket that a Host header names; undefined for a path-style request. */
+  bucketOf(header: string): string | undefined {
+    const [host, domain] = [hostOf(header), this.#settings()['s3.domain']]
+    const local = [...this.#ownLabels(), 's3', 'potluck'].map((label) => `${label}.localhost`)
+    // The longest domain counts, as in `photos.s3.localhost`.
+    const domains = [domain, ...local, 'localhost'].filter(Boolean).sort((a, b) => b.length - a.length)
+    const base = domains.find((one) => host === one || host.endsWith(`.${one}`))
+    if (base === undefined || base === host) return undefined
+    // The name of an existing folder may have capitals.
+    return header.slice(0, host.length - base.length - 1)
+  }
+
+  /**
+   * Refuses a path-style request whose host is an existing bucket followed by a name of this machine: its sender most likely means that
+   * bucket. Call it only for authenticated requests.
+   */
+  async requireUnambiguous(request: S3Request, buckets: () => Promise<string[]>): Promise<void> {
+    const host = hostOf(request.sentHeaders.get('host') ?? '')
+    if (request.hostBucket !== undefined || host === this.#settings()['s3.domain']) return
+    const dots = Array.from(host.matchAll(/\./g), ({ index }) => index)
+    const suspects = dots.filter((at) => this.#isOwn(host.slice(at + 1))).map((at) => host.slice(0, at))
+    const existing = request.bucket === '' || suspects.length === 0 ? [] : await buckets()
+    const meant = existing.find((name) => name !== request.bucket && suspects.includes(name.toLowerCase()))
+    if (meant === undefined) return void this.#endpoints.set(host, true)
+    throw new S3Error(
+      'InvalidRequest',
+      `the host names the bucket '${meant}' and the path '${request.bucket}'; run 'potluck config s3.domain ${host.slice(meant.length + 1)}' for virtual-hosted URLs, or 'potluck config s3.domain ${host}' for path-style URLs`,
+    )
+  }
+
+  #isOwn(host: string): boolean {
+    const isAddress = /^\d+(\.\d+){3}$/.test(host)
+    return (
+      host === 'localhost' || isAddress || this.#ownLabels().includes(firstLabel(host)) || !!this.#endpoints.get(host)
+    )
+  }
+
+  #ownLabels(): string[] {
+    return [this.#systemName, this.#settings().name.toLowerCase()]
+  }
+}
+
+/** In lowercase, without the port and a final dot. */
+function hostOf(header: string): string {
+  return header.toLowerCase().replace(/\.?(:\d*)?$/, '')
+}
+
+function firstLabel(host: string): string {
+  return host.split('.', 1)[0]!
+}

@@ -1,0 +1,177 @@
+// What S3 knows about an object beyond its bytes, stored as the extension of its entry in the folder. Any member can write an
+// extension, so one that is invalid is treated like none: as a file that came from a disk.
+import { hash } from 'node:crypto'
+import {
+  bytes,
+  count,
+  encodedSize,
+  exactBytes,
+  flag,
+  flat,
+  maybe,
+  message,
+  row,
+  type TypeOf,
+  text,
+  word,
+} from '../../core/shapes.ts'
+import type { ObjectInfo } from '../../peer/buckets/objects.ts'
+import { algorithms, base64, type Checksum } from './checksums.ts'
+import { S3Error } from './errors.ts'
+import { s3Limits } from './limits.ts'
+import { isHeaderName, isHeaderValue } from './request.ts'
+
+const { extensionBytesMax: bytesMax, partsMax } = s3Limits
+const refuse = (what: string): Error => new S3Error('InternalError', `stored S3 attributes have ${what}`)
+
+export const headersShape = flat('headers', { name: text('name', bytesMax), value: text('value', bytesMax) }, bytesMax)
+export const checksumShape = row('checksum', { algorithm: word('algorithm', algorithms), digest: bytes('digest', 32) })
+
+const attributesShape = row('attributes', {
+  format: word('format', ['s3']),
+  /** Of the content, or of the parts' MD5s. */
+  md5: exactBytes('MD5', 16),
+  headers: headersShape,
+  checksum: maybe(checksumShape),
+  multipart: maybe(
+    row('multipart', {
+      /** Lets any member recognize a repeated CompleteMultipartUpload. */
+      uploadId: text('upload ID', 64),
+      count: count('number of parts', partsMax),
+      /** The checksum is that of the parts' checksums. */
+      isComposite: flag,
+      /** Runs of parts of equal size. This and the next are left out if they do not fit. */
+      runs: maybe(flat('part sizes', { sizeBytes: count('size'), count: count('run', partsMax) }, partsMax)),
+      digests: maybe(bytes('part checksums', bytesMax)),
+    }),
+  ),
+})
+const stored = message(attributesShape, { bytesMax, refuse })
+
+export type Attributes = Omit<TypeOf<typeof attributesShape>, 'format'>
+export type StoredHeaders = Attributes['headers']
+
+export function encodeAttributes(attributes: Attributes): Uint8Array {
+  const value = { format: 's3', ...attributes } as const
+  const { multipart } = attributes
+  if (!multipart?.runs || encodedSize(attributesShape, value) <= bytesMax) return stored.encode(value)
+  const runs = multipart.digests ? multipart.runs : undefined
+  return encodeAttributes({ ...attributes, multipart: { ...multipart, runs, digests: undefined } })
+}
+
+export function attributesOf({
+  extension,
+  cid,
+  mtimeMs,
+}: Pick<ObjectInfo, 'extension' | 'cid' | 'mtimeMs'>): Attributes {
+  try {
+    const attributes = extension && stored.decode(extension)
+    if (attributes?.headers.every(({ name, value }) => isStoredHeader(name) && isHeaderValue(value)))
+      return { ...attributes, headers: withTime(attributes.headers, mtimeMs) }
+  } catch {
+    // Treated like no extension.
+  }
+  // Clients do not compare an ETag of the multipart form with an MD5.
+  return {
+    md5: hash('sha256', cid.bytes, 'buffer').subarray(0, 16),
+    headers: [{ name: mtimeHeader, value: (mtimeMs / 1000).toFixed(3) }],
+    checksum: undefined,
+    multipart: { uploadId: '', count: 1, isComposite: false, runs: undefined, digests: undefined },
+  }
+}
+
+/** The file's time may have been changed since the upload. Release 0.2.0 did not apply times of other forms, so those stay. */
+function withTime(headers: StoredHeaders, mtimeMs: number): StoredHeaders {
+  const isOutdated = ({ name, value }: StoredHeaders[number]): boolean =>
+    name === mtimeHeader && /^\d{1,11}(\.\d+)?$/.test(value) && mtimeOf(headers) !== mtimeMs
+  return headers.map((header) => (isOutdated(header) ? { ...header, value: (mtimeMs / 1000).toFixed(3) } : header))
+}
+
+/** With its quotes. */
+export function etagOf({ md5, multipart }: Pick<Attributes, 'md5'> & Partial<Attributes>): string {
+  return `"${Buffer.from(md5).toString('hex')}${multipart ? `-${multipart.count}` : ''}"`
+}
+
+export function checksumText({ checksum, multipart }: Attributes): string | undefined {
+  return checksum && `${base64(checksum.digest)}${multipart?.isComposite ? `-${multipart.count}` : ''}`
+}
+
+export const checksumType = ({ multipart }: Attributes): string =>
+  multipart?.isComposite ? 'COMPOSITE' : 'FULL_OBJECT'
+
+/** The elements that describe an object's checksum in XML. */
+export function checksumFields(attributes: Attributes): Record<string, string | undefined> {
+  const algorithm = attributes.checksum?.algorithm
+  return algorithm ? { [`Checksum${algorithm}`]: checksumText(attributes), ChecksumType: checksumType(attributes) } : {}
+}
+
+export interface ObjectPart {
+  offset: number
+  length: number
+  checksum: Checksum | undefined
+}
+
+/** Undefined if the sizes were not stored, or do not add up. */
+export function partsOf({ multipart, checksum }: Attributes, sizeBytes: number): ObjectPart[] | undefined {
+  if (!multipart || multipart.count === 1)
+    return [{ offset: 0, length: sizeBytes, checksum: checksum && partChecksum(checksum, multipart, 0) }]
+  if (multipart.runs?.reduce((sum, run) => sum + run.count, 0) !== multipart.count) return undefined
+  const parts: ObjectPart[] = []
+  let offset = 0
+  for (const { sizeBytes: length, count } of multipart.runs)
+    for (let left = count; left > 0; left--, offset += length)
+      parts.push({ offset, length, checksum: checksum && partChecksum(checksum, multipart, parts.length) })
+  return offset === sizeBytes ? parts : undefined
+}
+
+function partChecksum(whole: Checksum, multipart: Attributes['multipart'], index: number): Checksum | undefined {
+  if (!multipart) return whole
+  const width = whole.digest.byteLength
+  return multipart.digests && { ...whole, digest: multipart.digests.subarray(index * width, (index + 1) * width) }
+}
+
+const mtimeHeader = 'x-amz-meta-mtime'
+const userPrefix = 'x-amz-meta-'
+export const standardHeaders = [
+  'cache-control',
+  'content-disposition',
+  'content-encoding',
+  'content-language',
+  'content-type',
+  'expires',
+]
+
+const isStoredHeader = (name: string): boolean =>
+  standardHeaders.includes(name) || (name.startsWith(userPrefix) && isHeaderName(name))
+
+/** The headers of a request that belong to its object. */
+export function headersToStore(headers: ReadonlyMap<string, string>): StoredHeaders {
+  const kept: { name: string; value: string }[] = []
+  let [userBytes, encodedBytes] = [0, 0]
+  for (const [name, sent] of headers) {
+    if (!isStoredHeader(name)) continue
+    const value = name === 'content-encoding' ? withoutChunking(sent) : sent
+    if (name === 'content-encoding' && value === '') continue
+    kept.push({ name, value })
+    if (name.startsWith(userPrefix)) userBytes += name.length - userPrefix.length + value.length
+    encodedBytes += name.length + Buffer.byteLength(value) + 6
+  }
+  if (userBytes > s3Limits.userMetadataBytesMax || encodedBytes > s3Limits.headerBytesMax)
+    throw new S3Error('MetadataTooLarge', 'an object has at most 2 KiB of metadata, and 3.5 KiB with its other headers')
+  return kept
+}
+
+function withoutChunking(encodings: string): string {
+  return encodings
+    .split(',')
+    .filter((one) => one.trim() !== 'aws-chunked')
+    .join(',')
+    .trim()
+}
+
+/** The modification time that rclone and s3fs send, in seconds since 1970. */
+export function mtimeOf(headers: StoredHeaders): number | undefined {
+  const value = headers.find(({ name }) => name === mtimeHeader)?.value ?? ''
+  const [, seconds, fraction = ''] = /^(-?\d{1,12})(?:\.(\d+))?$/.exec(value) ?? []
+  return seconds === undefined ? undefined : Number(seconds + fraction.padEnd(3, '0').slice(0, 3))
+}

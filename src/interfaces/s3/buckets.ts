@@ -1,0 +1,109 @@
+// Operations on buckets. A bucket is a folder of the cluster, so deleting one only moves that folder to the trash.
+
+import { codeOf } from '../../base/errors.ts'
+import { childrenOf, element } from '../http/xml.ts'
+import type { DocumentName } from '../../peer/buckets/objects.ts'
+import { acceptPrivateAcl, privateAcl } from './acl.ts'
+import type { Call, Reply } from './call.ts'
+import { dateOf, fields, owner, readDocument, resultDocument } from './documents.ts'
+import { notImplemented, S3Error } from './errors.ts'
+import { isSet, wholeNumber } from './request.ts'
+
+const defaultRegion = 'us-east-1'
+
+export async function listBuckets({ served, grant, signal, request: { query } }: Call): Promise<Reply> {
+  const [prefix, after = ''] = [query.get('prefix'), query.get('continuation-token')]
+  const all = (await served.names(grant, { signal })).filter((name) => name.startsWith(prefix ?? '') && name > after)
+  const names = all.slice(0, wholeNumber(query.get('max-buckets'), 'max-buckets'))
+  // Folders do not record when they were created, and clients require the element.
+  const created = dateOf(0).toISOString()
+  const buckets = names.map((name) => element('Bucket', fields({ Name: name, CreationDate: created })))
+  const next = names.length < all.length ? names.at(-1) : undefined
+  const result = fields({ Owner: owner, Buckets: buckets, ContinuationToken: next, Prefix: prefix })
+  return { xml: resultDocument('ListAllMyBucketsResult', result) }
+}
+
+export async function createBucket(call: Call): Promise<Reply> {
+  const { served, grant, signal, request } = call
+  const configuration = await readDocument(call.body(), 'CreateBucketConfiguration')
+  for (const { name } of childrenOf(configuration))
+    if (name !== 'LocationConstraint') throw notImplemented(`a bucket with ${name}`)
+  const hasLock = isSet(request.headers, 'x-amz-bucket-object-lock-enabled')
+  if (hasLock && grant.isAppendOnly) throw new S3Error('AccessDenied', 'an append-only key cannot enable Object Lock')
+  const created = { headers: { location: request.hostBucket ? `/${request.hostBucket}` : request.rawPath } }
+  try {
+    // rclone creates a bucket before it uploads. That must work for every existing folder, whatever its name.
+    await served.open(grant, request.bucket, 'write', { signal })
+  } catch (error) {
+    if (codeOf(error) !== 'FOLDER_UNKNOWN') throw error
+    requireBucketName(request.bucket)
+    await served.create(grant, request.bucket, { signal })
+    if (hasLock) await lockNewBucket(call)
+    return created
+  }
+  if (hasLock && !(await (await call.bucket('write')).settings()).hasLock)
+    throw new S3Error(
+      'BucketAlreadyOwnedByYou',
+      'the bucket exists without Object Lock; PutObjectLockConfiguration enables it',
+    )
+  // Amazon's oldest region answers like this, and the others with the error.
+  if ((call.region ?? defaultRegion) === defaultRegion) return created
+  throw new S3Error('BucketAlreadyOwnedByYou', 'the bucket exists already')
+}
+
+async function lockNewBucket(call: Call): Promise<void> {
+  try {
+    await (await call.bucket('write')).configure({ versioning: 'Enabled', hasLock: true })
+  } catch (error) {
+    // If it cannot be removed either, a repeated request learns that it has no lock.
+    await deleteBucket(call).catch(() => {})
+    throw error
+  }
+}
+
+function requireBucketName(name: string): void {
+  const isDnsName = name.split('.').every((label) => /^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/.test(label))
+  if (name.length < 3 || name.length > 63 || !isDnsName || /^\d+(\.\d+){3}$/.test(name))
+    throw new S3Error('InvalidBucketName', 'the name of a new bucket is a DNS name of 3 to 63 lowercase characters')
+}
+
+export async function deleteBucket(call: Call): Promise<Reply> {
+  const { served, grant, signal, request } = call
+  const bucket = await call.bucket('write')
+  const first = { prefix: '', delimiter: '', after: '', limit: 1 }
+  if ((await bucket.list(first)).items.length > 0) throw new S3Error('BucketNotEmpty', 'the bucket is not empty')
+  if ((await bucket.settings()).versioning && (await bucket.versions(first)).items.length > 0)
+    throw new S3Error('BucketNotEmpty', 'the bucket still has versions or delete markers')
+  await served.remove(grant, request.bucket, { signal })
+  // One that fails here has just ended, or expires later.
+  await Promise.allSettled(call.uploads.list(bucket.folder).map((upload) => call.uploads.abort(upload)))
+  return { status: 204 }
+}
+
+export async function headBucket(call: Call): Promise<Reply> {
+  await call.bucket('read')
+  return { headers: { 'x-amz-bucket-region': call.region ?? defaultRegion } }
+}
+
+/** A bucket is in whichever region the client signs for. */
+export async function getLocation(call: Call): Promise<Reply> {
+  await call.bucket('read')
+  return { xml: resultDocument('LocationConstraint', call.region !== defaultRegion && call.region) }
+}
+
+export function deleteDocument(name: DocumentName): (call: Call) => Promise<Reply> {
+  return async (call) => {
+    await (await call.bucket('write')).setDocument(name, undefined)
+    return { status: 204 }
+  }
+}
+
+export async function getBucketAcl(call: Call): Promise<Reply> {
+  await call.bucket('read')
+  return privateAcl
+}
+
+export async function putBucketAcl(call: Call): Promise<Reply> {
+  await call.bucket('write')
+  return await acceptPrivateAcl(call)
+}

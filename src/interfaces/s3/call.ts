@@ -1,0 +1,139 @@
+// One authenticated request as its operation sees it, and how the reply is sent. A client that waits for `100 Continue` gets it
+// only when the operation begins to read the body.
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Clock } from '../../base/clock.ts'
+import { taken } from '../http/replies.ts'
+import { element, type Markup, xmlDeclaration } from '../http/xml.ts'
+import type { Grant } from '../../peer/access-keys/record.ts'
+import type { ServedFolders, Use } from '../../peer/buckets/folders.ts'
+import type { Bucket } from '../../peer/buckets/objects.ts'
+import type { Uploads } from '../../peer/buckets/uploads.ts'
+import type { Caller } from './authenticate.ts'
+import { type BodyOptions, type DigestedContent, openBody } from './body.ts'
+import { fields } from './documents.ts'
+import { S3Error } from './errors.ts'
+import { s3Limits } from './limits.ts'
+import type { S3Request } from './request.ts'
+
+export interface Reply {
+  status?: number
+  headers?: Record<string, string | undefined>
+  xml?: Markup
+  /** A piece is valid only until the next is asked for. */
+  content?: AsyncIterable<Uint8Array>
+}
+
+export interface CallParts {
+  served: ServedFolders
+  uploads: Uploads
+  clock: Clock
+  /** The body as it was sent. */
+  wire: AsyncIterable<Buffer>
+  response: ServerResponse
+  request: S3Request
+  caller: Caller
+  signal: AbortSignal
+}
+
+export class Call {
+  readonly served: ServedFolders
+  readonly uploads: Uploads
+  readonly clock: Clock
+  readonly request: S3Request
+  readonly grant: Grant
+  readonly region: string | undefined
+  readonly signal: AbortSignal
+  readonly #parts: CallParts
+
+  constructor(parts: CallParts) {
+    this.#parts = parts
+    this.served = parts.served
+    this.uploads = parts.uploads
+    this.clock = parts.clock
+    this.request = parts.request
+    this.grant = parts.caller.grant
+    this.region = parts.caller.region
+    this.signal = parts.signal
+  }
+
+  bucket(use: Use, name = this.request.bucket): Promise<Bucket> {
+    // The source of a copy is read for a write.
+    const isRead = use === 'read' && ['GET', 'HEAD'].includes(this.request.method)
+    const mark = (consistency: string): void =>
+      void this.#parts.response.setHeader('x-potluck-consistency', consistency)
+    return this.served.buckets.open(this.grant, name, use, {
+      signal: this.signal,
+      onMinorityRead: isRead ? mark : undefined,
+    })
+  }
+
+  body(options?: BodyOptions): DigestedContent {
+    return openBody(this.request, this.#parts.caller.signatures, this.#parts.wire, options)
+  }
+
+  /**
+   * For work whose time grows with the size of an object. If it takes long, status 200 is sent early and followed by spaces, and a
+   * failure is then reported in the body. S3 clients expect that of copies and of completed uploads.
+   */
+  keepAlive(): Disposable {
+    const { response } = this.#parts
+    const tick = (): void => {
+      if (response.headersSent) response.write(' ')
+      else response.writeHead(200, { 'content-type': 'application/xml' }).write(xmlDeclaration)
+      cancel = this.clock.timer(s3Limits.keepAliveMs, tick)
+    }
+    let cancel = this.clock.timer(s3Limits.keepAliveMs, tick)
+    return { [Symbol.dispose]: () => cancel() }
+  }
+}
+
+export async function* wireOf(incoming: IncomingMessage, response: ServerResponse): AsyncGenerator<Buffer> {
+  if (incoming.headers.expect?.toLowerCase() === '100-continue') response.writeContinue()
+  try {
+    // The connection must survive a refused body, to carry the error.
+    yield* incoming.iterator({ destroyOnReturn: false })
+  } catch {
+    throw new S3Error('IncompleteBody', 'the body is cut off')
+  }
+}
+
+export async function sendReply(response: ServerResponse, reply: Reply, signal: AbortSignal): Promise<void> {
+  if (!reply.content) return sendDocument(response, reply)
+  // The size comes from another member's entry. If the content disagrees, the connection breaks instead of losing its framing.
+  response.strictContentLength = true
+  // The head waits for the first bytes, so that an unreachable object gets an error and not a broken connection.
+  for await (const piece of reply.content) {
+    if (!response.headersSent) writeHead(response, reply)
+    await taken(response, piece, signal)
+    signal.throwIfAborted()
+  }
+  if (!response.headersSent) writeHead(response, reply)
+  response.end()
+}
+
+export function sendError(
+  response: ServerResponse,
+  { status, headers, code, message }: S3Error,
+  requestId: string,
+): void {
+  // Only a reply that `keepAlive` has begun is chunked. Within an object's bytes, an error can only break the connection.
+  if (response.headersSent && !response.chunkedEncoding) return void response.destroy()
+  const xml = element('Error', fields({ Code: code, Message: message, RequestId: requestId }))
+  sendDocument(response, { status, headers: { ...headers, 'x-amz-request-id': requestId }, xml })
+}
+
+function sendDocument(response: ServerResponse, reply: Reply): void {
+  if (response.headersSent) return void response.end(reply.xml?.xml)
+  const body = reply.xml && Buffer.from(xmlDeclaration + reply.xml.xml)
+  const length = reply.status === 204 || reply.status === 304 ? undefined : String(body?.byteLength ?? 0)
+  const headers = { 'content-length': length, 'content-type': body && 'application/xml', ...reply.headers }
+  writeHead(response, { ...reply, headers })
+  response.end(body)
+}
+
+function writeHead(response: ServerResponse, { status = 200, headers = {} }: Reply): void {
+  // Node decodes Content-Disposition as UTF-8 if it follows Content-Length, which would corrupt its bytes.
+  const { 'content-length': length, ...others } = headers
+  const all = Object.entries({ ...others, 'content-length': length })
+  response.writeHead(status, Object.fromEntries(all.filter(([, value]) => value !== undefined)))
+}

@@ -1,0 +1,140 @@
+// What S3 stores with an unfinished upload and its parts, and how a list of parts becomes the attributes of an object.
+
+import { hash } from 'node:crypto'
+import { count, exactBytes, flag, maybe, message, row, type TypeOf, text, word } from '../../core/shapes.ts'
+import { childrenOf, type XmlElement } from '../http/xml.ts'
+import type { Upload, UploadPart } from '../../peer/buckets/uploads.ts'
+import { type Attributes, checksumShape, checksumText, etagOf, headersShape, headersToStore } from './attributes.ts'
+import {
+  algorithmNamed,
+  algorithms,
+  base64,
+  type Checksum,
+  combineCrcs,
+  declaredChecksum,
+  digestOfDigests,
+  isCrc,
+} from './checksums.ts'
+import { malformedXml, textsOf } from './documents.ts'
+import { S3Error } from './errors.ts'
+import { s3Limits } from './limits.ts'
+import { holdStates, lockModes, requestedLock } from './locks.ts'
+import { type S3Request, wholeNumber } from './request.ts'
+import { requestedTags, tagsShape } from './tags.ts'
+
+const refuse = (what: string): Error => new S3Error('InternalError', `a stored upload has ${what}`)
+const uploadNoteShape = row('upload', {
+  headers: headersShape,
+  algorithm: maybe(word('algorithm', algorithms)),
+  isComposite: flag,
+  tags: maybe(tagsShape),
+  retention: maybe(row('retention', { mode: word('mode', lockModes), untilMs: count('time') })),
+  hold: maybe(word('hold', holdStates)),
+  /** The ID of the access key that created it. */
+  creator: maybe(text('key', 64)),
+})
+export type UploadNote = TypeOf<typeof uploadNoteShape>
+export const uploadNotes = message(uploadNoteShape, { refuse })
+export const partNotes = message(row('part', { md5: exactBytes('MD5', 16), checksum: maybe(checksumShape) }), {
+  refuse,
+})
+
+export function uploadNoteOf({ headers }: S3Request, creator: string): UploadNote {
+  const algorithm = algorithmNamed(headers.get('x-amz-checksum-algorithm'))
+  const type = headers.get('x-amz-checksum-type') ?? (algorithm === 'CRC64NVME' ? 'FULL_OBJECT' : 'COMPOSITE')
+  const isComposite = type === 'COMPOSITE'
+  const isPossible = isComposite ? algorithm !== 'CRC64NVME' : type === 'FULL_OBJECT' && algorithm && isCrc(algorithm)
+  if (!isPossible) throw new S3Error('InvalidRequest', 'the checksum type does not suit the checksum algorithm')
+  return {
+    headers: headersToStore(headers),
+    algorithm,
+    isComposite,
+    tags: requestedTags(headers),
+    ...requestedLock(headers),
+    creator,
+  }
+}
+
+export interface ListedPart {
+  number: number
+  etag: string
+  texts: ReadonlyMap<string, string>
+}
+
+export function listedParts(document: XmlElement | undefined): ListedPart[] {
+  const listed = childrenOf(document, 'Part').map((part) => {
+    const texts = textsOf(part)
+    const [number = '', etag] = [texts.get('PartNumber')?.trim(), texts.get('ETag')?.trim()]
+    if (!/^\d{1,9}$/.test(number) || !etag) throw malformedXml('every Part needs a PartNumber and an ETag')
+    return { number: Number(number), etag: `"${etag.replaceAll('"', '')}"`, texts }
+  })
+  if (listed.length === 0) throw malformedXml('an upload needs at least one Part')
+  if (listed.some(({ number }, at) => at > 0 && number <= listed[at - 1]!.number))
+    throw new S3Error('InvalidPartOrder', 'the parts must be listed in ascending order')
+  return listed
+}
+
+/** The MD5 of the parts' MD5s, from their ETags. */
+export function md5OfParts(listed: readonly ListedPart[]): Buffer {
+  return hash('md5', Buffer.concat(listed.map(({ etag }) => Buffer.from(etag.slice(1, -1), 'hex'))), 'buffer')
+}
+
+type ChosenPart = UploadPart & { checksum: Checksum | undefined }
+
+export function chooseParts(listed: readonly ListedPart[], stored: readonly UploadPart[]): ChosenPart[] {
+  const byNumber = new Map(stored.map((part) => [part.number, part]))
+  const chosen = listed.map(({ number, etag, texts }) => {
+    const part = byNumber.get(number)
+    const note = part && partNotes.decode(part.note)
+    if (!part || !note || etag !== etagOf(note))
+      throw new S3Error('InvalidPart', `part ${number} was not uploaded, or has another ETag`)
+    const { checksum } = note
+    for (const algorithm of algorithms) {
+      const given = texts.get(`Checksum${algorithm}`)
+      if (given && (checksum?.algorithm !== algorithm || given !== base64(checksum.digest)))
+        throw new S3Error('InvalidPart', `part ${number} has another checksum`)
+    }
+    return { ...part, checksum }
+  })
+  if (chosen.slice(0, -1).some((part) => part.sizeBytes < s3Limits.partBytesMin))
+    throw new S3Error('EntityTooSmall', 'every part except the last must have at least 5 MiB')
+  return chosen
+}
+
+/** Throws if the request states another size or checksum than the parts have. */
+export async function completedAttributes(
+  { headers }: S3Request,
+  upload: Upload,
+  md5: Uint8Array,
+  parts: readonly ChosenPart[],
+): Promise<Attributes> {
+  const note = uploadNotes.decode(upload.note)
+  const sizeBytes = parts.reduce((sum, part) => sum + part.sizeBytes, 0)
+  if ((wholeNumber(headers.get('x-amz-mp-object-size'), 'x-amz-mp-object-size') ?? sizeBytes) !== sizeBytes)
+    throw new S3Error('InvalidRequest', 'x-amz-mp-object-size is not the size of the parts')
+  const runs: { sizeBytes: number; count: number }[] = []
+  for (const part of parts)
+    if (runs.at(-1)?.sizeBytes === part.sizeBytes) runs.at(-1)!.count++
+    else runs.push({ sizeBytes: part.sizeBytes, count: 1 })
+  const checksum = await checksumOfParts(note, parts)
+  const digests = checksum && Buffer.concat(parts.map((part) => part.checksum!.digest))
+  const multipart = { uploadId: upload.id, count: parts.length, isComposite: note.isComposite, runs, digests }
+  const attributes = { md5, headers: note.headers, checksum, multipart }
+  const declared = declaredChecksum(headers)
+  if (declared && declared.algorithm !== checksum?.algorithm)
+    throw new S3Error('InvalidRequest', `the upload was not created with the checksum algorithm ${declared.algorithm}`)
+  if (declared && ![checksumText(attributes), base64(checksum!.digest)].includes(declared.value))
+    throw new S3Error('BadDigest', `the parts do not match the ${declared.algorithm} checksum of the object`)
+  return attributes
+}
+
+async function checksumOfParts(
+  { algorithm, isComposite }: UploadNote,
+  parts: readonly ChosenPart[],
+): Promise<Checksum | undefined> {
+  if (!algorithm) return undefined
+  const digested = parts.map(({ checksum, sizeBytes }) => ({ digest: checksum!.digest, sizeBytes }))
+  if (!isComposite && isCrc(algorithm)) return { algorithm, digest: combineCrcs(algorithm, digested) }
+  const digests = digested.map((part) => part.digest)
+  return { algorithm, digest: await digestOfDigests(algorithm, digests) }
+}

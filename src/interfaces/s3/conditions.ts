@@ -1,0 +1,62 @@
+// Conditional requests and byte ranges. The conditions of a write become a check that the bucket runs at the moment of the commit.
+import { type Bytes, rangeOf } from '../http/ranges.ts'
+import type { ObjectInfo } from '../../peer/buckets/objects.ts'
+import { attributesOf, etagOf } from './attributes.ts'
+import { noSuchKey, S3Error } from './errors.ts'
+
+type Headers = ReadonlyMap<string, string>
+
+export const preconditionFailed = (): S3Error => new S3Error('PreconditionFailed', 'a precondition does not hold')
+
+/** S3 also accepts tags without quotes. */
+export function matchesEtag(list: string, etag: string): boolean {
+  return list.split(',').some((one) => ['*', etag, etag.slice(1, -1)].includes(one.trim()))
+}
+
+/** HTTP dates have whole seconds. */
+export const wholeSeconds = (atMs: number): number => Math.floor(atMs / 1000) * 1000
+
+/** False if the client's copy is current. Follows the order of RFC 9110, section 13.2.2, and ignores invalid dates as it says. */
+export function isModified(headers: Headers, prefix: string, etag: string, writtenMs: number): boolean {
+  const [match, noneMatch] = [headers.get(`${prefix}if-match`), headers.get(`${prefix}if-none-match`)]
+  const ageMs = (name: string): number => Date.parse(headers.get(prefix + name) ?? '') - wholeSeconds(writtenMs)
+  if (match === undefined ? ageMs('if-unmodified-since') < 0 : !matchesEtag(match, etag)) throw preconditionFailed()
+  if (noneMatch !== undefined) return !matchesEtag(noneMatch.replaceAll('W/', ''), etag)
+  return !(ageMs('if-modified-since') >= 0)
+}
+
+export type WriteCheck = (current: ObjectInfo | undefined) => void
+
+/** Undefined for an unconditional write. */
+export function writeCheck(headers: Headers): WriteCheck | undefined {
+  const [match, noneMatch] = [headers.get('if-match'), headers.get('if-none-match')]
+  if (match === undefined && noneMatch === undefined) return undefined
+  return (current) => {
+    if (!current && match !== undefined) throw noSuchKey()
+    if (!current) return
+    const etag = etagOf(attributesOf(current))
+    if (match !== undefined && !matchesEtag(match, etag)) throw preconditionFailed()
+    if (noneMatch !== undefined && matchesEtag(noneMatch, etag)) throw preconditionFailed()
+  }
+}
+
+/** Undefined for the whole object. */
+export function requestedRange(header: string | undefined, sizeBytes: number): Bytes | undefined {
+  const range = rangeOf(header, sizeBytes)
+  if (range === 'none') throw invalidRange(sizeBytes)
+  return range
+}
+
+/** The range of an UploadPartCopy, which must lie within the source. */
+export function copiedRange(header: string | undefined, sizeBytes: number): Bytes {
+  if (header === undefined) return { offset: 0, length: sizeBytes }
+  const [, first = Number.NaN, last = Number.NaN] = /^bytes=(\d+)-(\d+)$/.exec(header)?.map(Number) ?? []
+  if (!(first <= last)) throw new S3Error('InvalidArgument', 'x-amz-copy-source-range must be bytes=FIRST-LAST')
+  if (last >= sizeBytes) throw invalidRange(sizeBytes)
+  return { offset: first, length: last - first + 1 }
+}
+
+const invalidRange = (sizeBytes: number): S3Error =>
+  new S3Error('InvalidRange', `the range is outside the ${sizeBytes} bytes of the object`, {
+    'content-range': `bytes */${sizeBytes}`,
+  })

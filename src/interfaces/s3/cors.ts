@@ -1,0 +1,99 @@
+// CORS for browsers. A preflight is not signed, so it is answered from this machine's copy of the rules, and a missing bucket, a
+// private one and one without a matching rule all get the same refusal.
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Clock } from '../../base/clock.ts'
+import { decoded } from '../../folders/bucket/formats.ts'
+import { documentOf } from '../../folders/bucket/tree.ts'
+import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import { FailedLogins } from '../http/exposed.ts'
+import type { Grant } from '../../peer/access-keys/record.ts'
+import type { LocalPeer } from '../../peer/operations/local-peer.ts'
+import type { Call, Reply } from './call.ts'
+import { type CorsRule, corsDocument, corsHeaders, corsRules, corsRulesIn } from './cors-rules.ts'
+import { readSettings } from './documents.ts'
+import { S3Error } from './errors.ts'
+import { s3Limits } from './limits.ts'
+import type { S3Request } from './request.ts'
+
+export async function getCors(call: Call): Promise<Reply> {
+  const rules = decoded(corsRules, await (await call.bucket('read')).document('cors'))
+  if (!rules) throw new S3Error('NoSuchCORSConfiguration', 'the bucket has no CORS rules')
+  return { xml: corsDocument(rules) }
+}
+
+export async function putCors(call: Call): Promise<Reply> {
+  const bucket = await call.bucket('write')
+  const rules = corsRulesIn(await readSettings(call.body(), 'CORSConfiguration'))
+  await bucket.setDocument('cors', corsRules.encode(rules))
+  return {}
+}
+
+export class Cors {
+  readonly #peer: Pick<LocalPeer, 'keys' | 'served'>
+  /** Apart from the logins, which preflights must not lock out. */
+  readonly #lookups: FailedLogins
+
+  constructor(peer: Pick<LocalPeer, 'keys' | 'served'>, clock: Clock) {
+    this.#peer = peer
+    this.#lookups = new FailedLogins(clock)
+  }
+
+  async preflight(incoming: IncomingMessage, request: S3Request, signal: AbortSignal): Promise<Reply> {
+    const [origin, method] = [request.headers.get('origin'), request.headers.get('access-control-request-method')]
+    const headers =
+      request.headers
+        .get('access-control-request-headers')
+        ?.toLowerCase()
+        .match(/[^\s,]+/g) ?? []
+    if (!origin || !method)
+      throw new S3Error('InvalidRequest', 'a preflight needs Origin and Access-Control-Request-Method')
+    if (headers.length > s3Limits.corsValuesMax)
+      throw new S3Error('InvalidRequest', 'the preflight names too many headers')
+    const rules = await rulesOf(() => this.#folderOfPreflight(incoming, request, signal))
+    const allowed = corsHeaders(rules, { origin, method, headers })
+    if (!allowed) throw new S3Error('AccessForbidden', 'no CORS rule allows this request')
+    return { headers: { ...allowed, vary: 'Origin, Access-Control-Request-Method, Access-Control-Request-Headers' } }
+  }
+
+  /** Lets a page read the reply, even an error, if a rule allows that. `grant` is undefined until the request is authenticated. */
+  async allow(
+    response: ServerResponse,
+    request: S3Request,
+    grant: Grant | undefined,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const [{ served }, { bucket, method }, origin] = [this.#peer, request, request.headers.get('origin')]
+    if (!origin || bucket === '' || response.hasHeader('access-control-allow-origin')) return
+    const rules = await rulesOf(async () =>
+      grant ? await served.open(grant, bucket, 'read', { signal }) : served.ifOpen(undefined, bucket),
+    )
+    response.setHeaders(new Map(Object.entries(corsHeaders(rules, { origin, method, headers: [] }) ?? {})))
+  }
+
+  /** Only the key ID in a presigned URL reaches a private folder, or opens a folder here. IDs cannot be guessed. */
+  async #folderOfPreflight(
+    incoming: IncomingMessage,
+    { bucket, query }: S3Request,
+    signal: AbortSignal,
+  ): Promise<OpenFolder | undefined> {
+    const { keys, served } = this.#peer
+    const plain = served.ifOpen(undefined, bucket)
+    const id = query.get('X-Amz-Credential')?.split('/')[0] ?? query.get('AWSAccessKeyId')
+    if (plain || !id || this.#lookups.waitMs(incoming, id) > 0) return plain
+    const grant = await keys.byId(id)
+    const open = grant && served.ifOpen(grant, bucket)
+    if (!open && this.#lookups.waitMs(incoming, id) > 0) return undefined
+    this.#lookups.note(incoming, id, open !== undefined)
+    return open ?? (grant && (await served.open(grant, bucket, 'read', { signal })))
+  }
+}
+
+async function rulesOf(find: () => Promise<OpenFolder | undefined>): Promise<readonly CorsRule[]> {
+  try {
+    const folder = await find()
+    return decoded(corsRules, folder && (await documentOf(folder.state.nodes, folder.state.state, 'cors'))) ?? []
+  } catch {
+    // The reason would tell a stranger about the folder.
+    return []
+  }
+}

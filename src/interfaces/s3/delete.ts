@@ -1,0 +1,102 @@
+// DeleteObject and DeleteObjects. What they delete stays in the folder's history.
+
+import { codeOf } from '../../base/errors.ts'
+import { childrenOf, element, type Markup, textOf, type XmlElement } from '../http/xml.ts'
+import type { Bucket, DeleteMarker, ObjectInfo } from '../../peer/buckets/objects.ts'
+import type { Call, Reply } from './call.ts'
+import { preconditionFailed, type WriteCheck, wholeSeconds, writeCheck } from './conditions.ts'
+import { exactText, fields, malformedXml, readDocument, resultDocument, textsOf } from './documents.ts'
+import { notImplemented, s3ErrorOf } from './errors.ts'
+import { s3Limits } from './limits.ts'
+import { checkedKey, wholeNumber } from './request.ts'
+import { asksToBypass, versionHeaders, versionIdOf } from './versions.ts'
+
+interface Deletion {
+  key: string
+  version: string | undefined
+  checkEtag: WriteCheck | undefined
+  size: string | undefined
+  modified: string | undefined
+}
+
+export async function deleteObject(call: Call): Promise<Reply> {
+  const { key, query, headers } = call.request
+  const version = await remove(await call.bucket('write'), asksToBypass(call), {
+    key,
+    version: query.get('versionId'),
+    checkEtag: writeCheck(headers),
+    size: headers.get('x-amz-if-match-size'),
+    modified: headers.get('x-amz-if-match-last-modified-time'),
+  })
+  return { status: 204, ...(version && { headers: versionHeaders(version) }) }
+}
+
+export async function deleteObjects(call: Call): Promise<Reply> {
+  const bucket = await call.bucket('write')
+  const document = await readDocument(call.body(), 'Delete')
+  const deletions = childrenOf(document, 'Object').map(deletionOf)
+  if (deletions.length < 1 || deletions.length > s3Limits.deletesMax)
+    throw malformedXml(`a request deletes between 1 and ${s3Limits.deletesMax} objects`)
+  const isQuiet = childrenOf(document, 'Quiet').some((quiet) => textOf(quiet).trim() === 'true')
+  const bypasses = asksToBypass(call)
+  const resultOf = async (deletion: Deletion): Promise<Markup | undefined> => {
+    const named = fields({ Key: exactText(deletion.key), VersionId: deletion.version })
+    try {
+      const version = await remove(bucket, bypasses, deletion)
+      const marker =
+        version &&
+        'isDeleteMarker' in version &&
+        fields({ DeleteMarker: true, DeleteMarkerVersionId: version.versionId })
+      return isQuiet ? undefined : element('Deleted', [named, marker])
+    } catch (error) {
+      const { code, message, status } = s3ErrorOf(error)
+      // Clients retry a failed request, but not a failed key. Deleting again is harmless.
+      if (status === 500 || status === 503) throw error
+      return element('Error', [named, fields({ Code: code, Message: message })])
+    }
+  }
+  // Concurrent writes share a commit.
+  const settled = await Promise.allSettled(deletions.map(resultOf))
+  const results = settled.map((result) => {
+    if (result.status === 'rejected') throw result.reason
+    return result.value
+  })
+  return { xml: resultDocument('DeleteResult', results) }
+}
+
+function deletionOf(object: XmlElement): Deletion {
+  const texts = textsOf(object)
+  const [key, etag] = [texts.get('Key'), texts.get('ETag')]
+  if (!key) throw malformedXml('every Object needs a Key')
+  return {
+    key,
+    version: texts.get('VersionId') || undefined,
+    checkEtag: etag === undefined ? undefined : writeCheck(new Map([['if-match', etag]])),
+    size: texts.get('Size'),
+    modified: texts.get('LastModifiedTime'),
+  }
+}
+
+/** Returns the marker that it added, or the version that it deleted. */
+async function remove(
+  bucket: Bucket,
+  bypasses: boolean,
+  { key, version, checkEtag, size, modified }: Deletion,
+): Promise<ObjectInfo | DeleteMarker | undefined> {
+  const [versionId, sizeBytes] = [versionIdOf(version), wholeNumber(size, 'the size')]
+  const check: WriteCheck = (current) => {
+    checkEtag?.(current)
+    if (!current) return
+    if (sizeBytes !== undefined && sizeBytes !== current.sizeBytes) throw preconditionFailed()
+    if (modified !== undefined && wholeSeconds(Date.parse(modified)) !== wholeSeconds(current.writtenMs))
+      throw preconditionFailed()
+  }
+  const write = { key: checkedKey(key), check }
+  if (versionId === undefined) return await bucket.write({ ...write, object: undefined })
+  return await bucket.deleteVersion({ ...write, versionId, bypasses }).catch(async (error: unknown) => {
+    // An ID is never used again, so a conditional deletion of a version can be repeated.
+    if (codeOf(error) === 'NoSuchKey' && versionId !== 'null' && !(await bucket.head(key, versionId))) return undefined
+    if (codeOf(error) !== 'BUCKET_STATE') throw error
+    throw notImplemented('deleting an earlier version in a bucket without versioning')
+  })
+}

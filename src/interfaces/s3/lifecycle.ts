@@ -1,0 +1,138 @@
+// Lifecycle rules in XML, and the header that announces an expiry. A rule that would not be carried out is refused.
+import { hash } from 'node:crypto'
+import { decoded, lifecycleRules } from '../../folders/bucket/formats.ts'
+import { bucketLimits } from '../../folders/bucket/limits.ts'
+import { element, type Markup, type XmlElement } from '../http/xml.ts'
+import type { Bucket, LifecycleRule, ObjectInfo } from '../../peer/buckets/objects.ts'
+import type { Call, Reply } from './call.ts'
+import { Children, dateOf, fields, malformedXml, readSettings, resultDocument, timeOf } from './documents.ts'
+import { notImplemented, S3Error } from './errors.ts'
+import { s3Limits } from './limits.ts'
+import { checkedKey, encodeComponent } from './request.ts'
+import { tagElements, tagsIn } from './tags.ts'
+
+const dayMs = 86_400_000
+const conditionNames = 'Prefix Tag ObjectSizeGreaterThan ObjectSizeLessThan'
+const actionNames = ['Expiration', 'NoncurrentVersionExpiration', 'AbortIncompleteMultipartUpload']
+const transitionNames = ['Transition', 'NoncurrentVersionTransition']
+const ruleNames = ['ID Status Prefix Filter', ...actionNames, ...transitionNames].join(' ')
+const invalid = (why: string): S3Error => new S3Error('InvalidArgument', why)
+
+export async function getLifecycle(call: Call): Promise<Reply> {
+  const rules = decoded(lifecycleRules, await (await call.bucket('read')).document('lifecycle'))
+  if (!rules) throw new S3Error('NoSuchLifecycleConfiguration', 'the bucket has no lifecycle rules')
+  return { xml: lifecycleDocument(rules) }
+}
+
+export async function putLifecycle(call: Call): Promise<Reply> {
+  const bucket = await call.bucket('write')
+  const rules = lifecycleRulesIn(await readSettings(call.body(), 'LifecycleConfiguration'))
+  await bucket.setDocument('lifecycle', lifecycleRules.encode(rules))
+  return {}
+}
+
+/** `object` must be the current version. */
+export async function expiryHeader(bucket: Bucket, object: ObjectInfo): Promise<Reply['headers']> {
+  const expiry = await bucket.expiryOf(object)
+  if (!expiry) return undefined
+  const [date, id] = [dateOf(expiry.atMs).toUTCString(), encodeComponent(expiry.ruleId)]
+  return { 'x-amz-expiration': `expiry-date="${date}", rule-id="${id}"` }
+}
+
+export function lifecycleRulesIn(document: XmlElement): LifecycleRule[] {
+  const given = new Children(document, 'Rule').groups('Rule', ruleNames)
+  if (given.length < 1 || given.length > bucketLimits.rulesMax)
+    throw malformedXml(`a bucket has between 1 and ${bucketLimits.rulesMax} lifecycle rules`)
+  const rules = given.map(ruleOf)
+  if (new Set(rules.map(({ id }) => id)).size < rules.length) throw invalid('two rules have the same ID')
+  return rules
+}
+
+function ruleOf(given: Children, position: number): LifecycleRule {
+  const isEnabled = given.word('Status', ['Enabled', 'Disabled']) === 'Enabled'
+  if (transitionNames.some((name) => given.has(name))) throw notImplemented('a transition to another storage class')
+  if (!actionNames.some((name) => given.has(name))) throw new S3Error('InvalidRequest', 'a rule needs an action')
+  const noncurrent = given.group('NoncurrentVersionExpiration', 'NoncurrentDays NewerNoncurrentVersions')
+  const abort = given.group('AbortIncompleteMultipartUpload', 'DaysAfterInitiation')
+  const rule = {
+    isEnabled,
+    ...filterOf(given),
+    ...expirationOf(given.group('Expiration', 'Days Date ExpiredObjectDeleteMarker')),
+    noncurrentDays: noncurrent && positive(noncurrent, 'NoncurrentDays'),
+    noncurrentKept: noncurrent?.has('NewerNoncurrentVersions')
+      ? positive(noncurrent, 'NewerNoncurrentVersions')
+      : undefined,
+    abortUploadDays: abort && positive(abort, 'DaysAfterInitiation'),
+  }
+  const needsObject = rule.tags.length > 0 || (rule.sizeAbove ?? rule.sizeBelow) !== undefined
+  if (needsObject && (abort || rule.expiresLoneMarkers))
+    throw new S3Error('InvalidRequest', 'uploads and delete markers cannot be selected by tags or size')
+  const id = given.text('ID') || hash('sha256', JSON.stringify([position, rule])).slice(0, 20)
+  if (id.length > s3Limits.ruleIdCharactersMax)
+    throw invalid(`the ID of a rule has at most ${s3Limits.ruleIdCharactersMax} characters`)
+  return { id, ...rule }
+}
+
+function filterOf(rule: Children): Pick<LifecycleRule, 'isUnfiltered' | 'prefix' | 'tags' | 'sizeAbove' | 'sizeBelow'> {
+  const filter = rule.group('Filter', `And ${conditionNames}`)
+  if (rule.has('Prefix') === rule.has('Filter')) throw malformedXml('a rule needs either a Filter or a Prefix')
+  if (filter?.has('And') && filter.size > 1) throw malformedXml('a Filter with And has all its conditions inside it')
+  const conditions = filter?.group('And', conditionNames) ?? filter ?? rule
+  const [sizeAbove, sizeBelow] = [conditions.integer('ObjectSizeGreaterThan'), conditions.integer('ObjectSizeLessThan')]
+  if ((sizeAbove ?? 0) < 0 || (sizeBelow ?? Infinity) <= (sizeAbove ?? 0))
+    throw invalid('ObjectSizeGreaterThan must be at least 0, and below ObjectSizeLessThan')
+  const prefix = conditions.text('Prefix')
+  return { isUnfiltered: !filter, prefix: prefix && checkedKey(prefix), tags: tagsIn(conditions), sizeAbove, sizeBelow }
+}
+
+function expirationOf(
+  given: Children | undefined,
+): Pick<LifecycleRule, 'expireDays' | 'expireAtMs' | 'expiresLoneMarkers'> {
+  const none = { expireDays: undefined, expireAtMs: undefined, expiresLoneMarkers: false }
+  if (!given) return none
+  const marker = 'ExpiredObjectDeleteMarker'
+  const expiresLoneMarkers = given.has(marker) && given.word(marker, ['true', 'false']) === 'true'
+  if (given.size === 0 || [given.has('Days'), given.has('Date'), expiresLoneMarkers].filter(Boolean).length > 1)
+    throw malformedXml(`Expiration needs one of Days, Date and ${marker}`)
+  if (given.has('Days')) return { ...none, expireDays: positive(given, 'Days') }
+  if (!given.has('Date')) return { ...none, expiresLoneMarkers }
+  const expireAtMs = timeOf(given.text('Date')!)
+  if (expireAtMs === undefined || expireAtMs % dayMs !== 0) throw invalid('Date must be midnight UTC, in ISO 8601')
+  return { ...none, expireAtMs }
+}
+
+function positive(parent: Children, name: string): number {
+  const number = parent.integer(name)
+  if (number === undefined) throw malformedXml(`${name} is missing`)
+  if (number < 1 || number >= 2 ** 31) throw invalid(`${name} must be a positive 32-bit integer`)
+  return number
+}
+
+export function lifecycleDocument(rules: readonly LifecycleRule[]): Markup {
+  return resultDocument('LifecycleConfiguration', rules.map(describeRule))
+}
+
+function describeRule(rule: LifecycleRule): Markup {
+  const { expireDays, expireAtMs, noncurrentDays, noncurrentKept, abortUploadDays } = rule
+  const conditions = [
+    ...fields({ Prefix: rule.prefix, ObjectSizeGreaterThan: rule.sizeAbove, ObjectSizeLessThan: rule.sizeBelow }),
+    ...tagElements(rule.tags),
+  ]
+  const hasAction = (expireDays ?? expireAtMs ?? noncurrentDays ?? abortUploadDays) !== undefined
+  const expiration = fields({
+    Days: expireDays,
+    Date: expireAtMs === undefined ? undefined : dateOf(expireAtMs).toISOString(),
+    ExpiredObjectDeleteMarker: rule.expiresLoneMarkers || (hasAction ? undefined : false),
+  })
+  return element('Rule', [
+    element('ID', rule.id),
+    rule.isUnfiltered ? conditions : element('Filter', conditions.length > 1 ? element('And', conditions) : conditions),
+    fields({
+      Status: rule.isEnabled ? 'Enabled' : 'Disabled',
+      Expiration: expiration.length > 0 ? expiration : undefined,
+      NoncurrentVersionExpiration:
+        noncurrentDays && fields({ NoncurrentDays: noncurrentDays, NewerNoncurrentVersions: noncurrentKept }),
+      AbortIncompleteMultipartUpload: abortUploadDays && fields({ DaysAfterInitiation: abortUploadDays }),
+    }),
+  ])
+}

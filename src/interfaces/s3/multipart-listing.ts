@@ -1,0 +1,79 @@
+// ListMultipartUploads and ListParts. Uploads are not replicated, so these show only those that were created on this member.
+import { element } from '../http/xml.ts'
+import type { Page } from '../../peer/buckets/objects.ts'
+import type { Upload } from '../../peer/buckets/uploads.ts'
+import { etagOf } from './attributes.ts'
+import type { Call, Reply } from './call.ts'
+import { checksumFieldOf } from './checksums.ts'
+import { partNotes, uploadNotes } from './completion.ts'
+import { dateOf, fields, owner, resultDocument } from './documents.ts'
+import { emptyPage, Listing } from './listing.ts'
+import { requestedUpload } from './multipart.ts'
+import { wholeNumber } from './request.ts'
+
+const constant = fields({ Initiator: owner, Owner: owner, StorageClass: 'STANDARD' })
+
+export async function listUploads(call: Call): Promise<Reply> {
+  const { query, bucket } = call.request
+  const listing = new Listing(call.request, 'max-uploads')
+  const [after, afterId] = [query.get('key-marker') ?? '', query.get('upload-id-marker') ?? '']
+  const { folder } = await call.bucket('read')
+  const page = listing.limit === 0 ? emptyPage : pageOf(call.uploads.list(folder), listing, after, afterId)
+  const head = fields({
+    Bucket: bucket,
+    MaxUploads: listing.limit,
+    KeyMarker: listing.text(after),
+    UploadIdMarker: afterId,
+    NextKeyMarker: listing.text(page.next?.after),
+    NextUploadIdMarker: page.next?.afterVersion,
+  })
+  const uploads = page.items.map(({ key, id, createdMs }) => {
+    const own = fields({ Key: listing.text(key), UploadId: id, Initiated: dateOf(createdMs).toISOString() })
+    return element('Upload', [own, constant])
+  })
+  return { xml: resultDocument('ListMultipartUploadsResult', head, listing.describe(page), uploads) }
+}
+
+const compareKeys = (a: string, b: string): number => Buffer.compare(Buffer.from(a), Buffer.from(b))
+
+/** `all` is in the order of IDs. */
+function pageOf(all: Upload[], { prefix, delimiter, limit }: Listing, after: string, afterId: string): Page<Upload> {
+  const page: Page<Upload> = { items: [], prefixes: [], next: undefined }
+  let last: Page<Upload>['next']
+  for (const upload of all.filter(({ key }) => key.startsWith(prefix)).sort((a, b) => compareKeys(a.key, b.key))) {
+    const at = delimiter === '' ? -1 : upload.key.indexOf(delimiter, prefix.length)
+    const name = at < 0 ? upload.key : upload.key.slice(0, at + delimiter.length)
+    const isAfter = name === after ? at < 0 && afterId !== '' && upload.id > afterId : compareKeys(name, after) > 0
+    if (!isAfter || (at >= 0 && name === last?.after)) continue
+    if (page.items.length + page.prefixes.length === limit) return { ...page, next: last }
+    if (at < 0) page.items.push(upload)
+    else page.prefixes.push(name)
+    last = { after: name, afterVersion: at < 0 ? upload.id : '' }
+  }
+  return page
+}
+
+export async function listParts(call: Call): Promise<Reply> {
+  const { query, bucket, key } = call.request
+  const listing = new Listing(call.request, 'max-parts')
+  const after = wholeNumber(query.get('part-number-marker'), 'part-number-marker') ?? 0
+  const upload = requestedUpload(call, await call.bucket('read'))
+  const rest = call.uploads.parts(upload).filter(({ number }) => number > after)
+  const page = rest.slice(0, listing.limit)
+  const head = fields({
+    Bucket: bucket,
+    Key: listing.text(key),
+    UploadId: upload.id,
+    PartNumberMarker: after,
+    NextPartNumberMarker: page.at(-1)?.number ?? after,
+    MaxParts: listing.limit,
+    IsTruncated: page.length > 0 && page.length < rest.length,
+    ChecksumAlgorithm: uploadNotes.decode(upload.note).algorithm,
+  })
+  const parts = page.map(({ number, writtenMs, sizeBytes, note }) => {
+    const { md5, checksum } = partNotes.decode(note)
+    const own = { PartNumber: number, LastModified: dateOf(writtenMs).toISOString(), ETag: etagOf({ md5 }) }
+    return element('Part', fields({ ...own, Size: sizeBytes, ...checksumFieldOf(checksum) }))
+  })
+  return { xml: resultDocument('ListPartsResult', head, constant, parts) }
+}

@@ -1,0 +1,126 @@
+// Creating, filling, completing and aborting a multipart upload. It exists only on the member that created it.
+import { codeOf } from '../../base/errors.ts'
+import type { Bucket, ObjectInfo } from '../../peer/buckets/objects.ts'
+import { type Upload, type UploadPart, unknownUpload } from '../../peer/buckets/uploads.ts'
+import { joinParts } from '../../peer/buckets/uploads-join.ts'
+import { attributesOf, checksumFields, etagOf } from './attributes.ts'
+import { DigestedContent, declaredLength } from './body.ts'
+import type { Call, Reply } from './call.ts'
+import { base64, checksumFieldOf, checksumHeader } from './checksums.ts'
+import {
+  chooseParts,
+  completedAttributes,
+  type ListedPart,
+  listedParts,
+  md5OfParts,
+  partNotes,
+  uploadNoteOf,
+  uploadNotes,
+} from './completion.ts'
+import { copiedRange } from './conditions.ts'
+import { dateOf, exactText, fields, readDocument, resultDocument } from './documents.ts'
+import { notImplemented, S3Error } from './errors.ts'
+import { partNumberOf } from './request.ts'
+import { commitObject, copySource, requireLength, requireLockable, writtenHeaders } from './write.ts'
+
+export async function createUpload(call: Call): Promise<Reply> {
+  const { request, uploads } = call
+  if (request.headers.has('if-match') || request.headers.has('if-none-match'))
+    throw notImplemented('a condition on the creation of an upload, and not on its completion,')
+  const note = uploadNoteOf(request, call.grant.id)
+  const bucket = await call.bucket('write')
+  await requireLockable(bucket, note)
+  const { id } = await uploads.create(bucket.folder, request.key, uploadNotes.encode(note))
+  const type = note.algorithm && (note.isComposite ? 'COMPOSITE' : 'FULL_OBJECT')
+  const result = fields({ Bucket: request.bucket, Key: exactText(request.key), UploadId: id })
+  return {
+    headers: { 'x-amz-checksum-algorithm': note.algorithm, 'x-amz-checksum-type': type },
+    xml: resultDocument('InitiateMultipartUploadResult', result),
+  }
+}
+
+export function requestedUpload({ uploads, request, grant }: Call, { folder }: Bucket): Upload {
+  const upload = uploads.find(folder, request.key, request.query.get('uploadId') ?? '')
+  if (!upload) throw unknownUpload()
+  if (grant.isAppendOnly && request.method !== 'GET' && uploadNotes.decode(upload.note).creator !== grant.id)
+    throw new S3Error('AccessDenied', "this key is append-only, and cannot change another key's upload")
+  return upload
+}
+
+export async function uploadPart(call: Call): Promise<Reply> {
+  const { request, served, uploads, signal } = call
+  const number = partNumberOf(request.query.get('partNumber'))
+  const bucket = await call.bucket('write')
+  const upload = requestedUpload(call, bucket)
+  const { algorithm } = uploadNotes.decode(upload.note)
+  const store = async (pieces: DigestedContent, expectedBytes: number): Promise<UploadPart> => {
+    await uploads.requireRoom(expectedBytes)
+    await using content = await served.ingest(bucket.folder, pieces, { signal })
+    // The size may have been unknown, and other parts arrive at the same time.
+    await uploads.requireRoom(0)
+    const part = { number, cid: content.cid, sizeBytes: content.sizeBytes, note: partNotes.encode(pieces) }
+    return await uploads.putPart(bucket.folder, upload, part)
+  }
+  if (!request.headers.has('x-amz-copy-source')) {
+    requireLength(request)
+    const body = call.body({ algorithm })
+    await store(body, declaredLength(request) ?? 0)
+    const { md5, checksum } = body
+    const echoed = checksum && { [checksumHeader(checksum.algorithm)]: base64(checksum.digest) }
+    return { headers: { etag: etagOf({ md5 }), ...echoed } }
+  }
+  const { bucket: source, object } = await copySource(call)
+  const range = copiedRange(request.headers.get('x-amz-copy-source-range'), object.sizeBytes)
+  const copy = new DigestedContent(served.read(source.folder, object.cid, { signal, ...range }), algorithm)
+  using _ = call.keepAlive()
+  const { writtenMs } = await store(copy, range.length)
+  const result = {
+    LastModified: dateOf(writtenMs).toISOString(),
+    ETag: etagOf(copy),
+    ...checksumFieldOf(copy.checksum),
+  }
+  return {
+    headers: { 'x-amz-copy-source-version-id': object.versionId },
+    xml: resultDocument('CopyPartResult', fields(result)),
+  }
+}
+
+export async function completeUpload(call: Call): Promise<Reply> {
+  const { request } = call
+  const bucket = await call.bucket('write')
+  const listed = listedParts(await readDocument(call.body({ ignoresChecksum: true }), 'CompleteMultipartUpload'))
+  using _ = call.keepAlive()
+  const object = await complete(call, bucket, listed).catch(async (error: unknown) => {
+    // A client repeats the request if the reply was lost. Its condition may then fail on its own object.
+    const mayBeRepeated = codeOf(error) === 'UPLOAD_UNKNOWN' || codeOf(error) === 'PreconditionFailed'
+    const current = mayBeRepeated ? await bucket.head(request.key) : undefined
+    if (!current || 'isDeleteMarker' in current) throw error
+    const { md5, multipart } = attributesOf(current)
+    if (multipart?.uploadId !== request.query.get('uploadId') || !md5OfParts(listed).equals(md5)) throw error
+    return current
+  })
+  const attributes = attributesOf(object)
+  const result = { Location: request.rawPath, Bucket: request.bucket, Key: exactText(request.key) }
+  const described = fields({ ...result, ETag: etagOf(attributes), ...checksumFields(attributes) })
+  return {
+    headers: await writtenHeaders(bucket, object),
+    xml: resultDocument('CompleteMultipartUploadResult', described),
+  }
+}
+
+async function complete(call: Call, bucket: Bucket, listed: readonly ListedPart[]): Promise<ObjectInfo> {
+  const { request, served, uploads, signal } = call
+  const upload = requestedUpload(call, bucket)
+  return await uploads.complete(upload, async (stored) => {
+    const parts = chooseParts(listed, stored)
+    const attributes = await completedAttributes(request, upload, md5OfParts(listed), parts)
+    await using content = await joinParts(served, bucket.folder, parts, { signal })
+    const { tags, retention, hold } = uploadNotes.decode(upload.note)
+    return await commitObject(call, bucket, content, { attributes, annotations: { tags, retention, hold } })
+  })
+}
+
+export async function abortUpload(call: Call): Promise<Reply> {
+  await call.uploads.abort(requestedUpload(call, await call.bucket('write')))
+  return { status: 204 }
+}

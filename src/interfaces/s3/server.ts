@@ -1,0 +1,118 @@
+// The S3 server: authenticates each request, runs its operation, and turns every failure into S3's own error.
+
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { type Clock, systemClock } from '../../base/clock.ts'
+import { type Log, silentLog } from '../../base/log.ts'
+import { systemRandom } from '../../base/random.ts'
+import { describeError } from '../../peer/home/errors.ts'
+import { type Exposed, FailedLogins, openExposed } from '../http/exposed.ts'
+import { abortOnDisconnect, dropBody } from '../http/replies.ts'
+import type { LocalPeer } from '../../peer/operations/local-peer.ts'
+import { Addressing } from './addressing.ts'
+import { authenticate, claimOf } from './authenticate.ts'
+import { Call, sendError, sendReply, wireOf } from './call.ts'
+import { Cors } from './cors.ts'
+import { s3ErrorOf } from './errors.ts'
+import { Form, isForm } from './form.ts'
+import { s3Limits } from './limits.ts'
+import { parseRequest } from './request.ts'
+import { operationOf } from './routes.ts'
+
+export interface S3Options {
+  /** HOST:PORT */
+  address: string
+  log?: Log
+  clock?: Clock
+}
+
+interface ServerDeps extends Pick<LocalPeer, 'keys' | 'served' | 'uploads'> {
+  addressing: Addressing
+  cors: Cors
+  logins: FailedLogins
+  clock: Clock
+  log: Log
+}
+
+/** Throws CONFIG_INVALID and API_FAILED. */
+export function openS3(
+  peer: Pick<LocalPeer, 'keys' | 'served' | 'uploads' | 'settings'>,
+  { address, log = silentLog, clock = systemClock }: S3Options,
+): Promise<Exposed> {
+  const { keys, served, uploads, settings } = peer
+  const addressing = new Addressing(() => peer.settings)
+  const deps = {
+    keys,
+    served,
+    uploads,
+    addressing,
+    cors: new Cors(peer, clock),
+    log,
+    clock,
+    logins: new FailedLogins(clock),
+  }
+  return openExposed((incoming, response) => void respond(deps, incoming, response).catch(() => response.destroy()), {
+    address,
+    what: 'S3',
+    flag: '--s3',
+    settings,
+    clock,
+    log,
+  })
+}
+
+async function respond(deps: ServerDeps, incoming: IncomingMessage, response: ServerResponse): Promise<void> {
+  const wire = wireOf(incoming, response)
+  const gone = abortOnDisconnect(response, 'the client closed the connection')
+  try {
+    await answer(deps, { incoming, response, wire }, gone)
+  } catch (error) {
+    if (gone.signal.aborted) return
+    const failure = s3ErrorOf(error)
+    const id = Buffer.from(systemRandom.bytes(8)).toString('hex')
+    // URLs and headers are never logged: they contain signatures.
+    if (failure === error ? failure.code === 'InternalError' : describeError(error).http === 500)
+      deps.log.warn(`an S3 ${incoming.method} request failed: ${failure.message} (request ${id})`)
+    sendError(response, failure, id)
+  }
+  // A form can be refused between two of its parts.
+  await wire.return(undefined)
+  if (!incoming.readableEnded) discardBody(incoming)
+}
+
+async function answer(
+  deps: ServerDeps,
+  { incoming, response, wire }: { incoming: IncomingMessage; response: ServerResponse; wire: AsyncIterable<Buffer> },
+  gone: AbortController,
+): Promise<void> {
+  const { served, uploads, addressing, cors, clock } = deps
+  const sent = parseRequest(incoming.method ?? '', incoming.url ?? '', incoming.rawHeaders, (host) =>
+    addressing.bucketOf(host),
+  )
+  if (sent.method === 'OPTIONS')
+    return await served.run(gone, async (signal) =>
+      sendReply(response, await cors.preflight(incoming, sent, signal), signal),
+    )
+  if (sent.headers.has('origin')) await served.run(gone, (signal) => cors.allow(response, sent, undefined, signal))
+  const form = isForm(sent) ? new Form(sent, wire) : undefined
+  const { claim, request, content } = form ? await form.read() : { claim: claimOf(sent), request: sent, content: wire }
+  const caller = await authenticate(deps, incoming, claim)
+  using _revocation = deps.keys.onRevoked(caller.grant.id, () => response.destroy())
+  await served.run(gone, async (signal) => {
+    await addressing.requireUnambiguous(sent, () => served.names(caller.grant, { signal }))
+    await cors.allow(response, sent, caller.grant, signal)
+    const call = new Call({ served, uploads, clock, wire: content, response, request, caller, signal })
+    const reply = await (form ? form.store(call, originOf(incoming)) : operationOf(request)(call))
+    await sendReply(response, reply, signal)
+  })
+}
+
+const originOf = ({ socket, headers }: IncomingMessage): string =>
+  `${'encrypted' in socket ? 'https' : 'http'}://${headers.host}`
+
+function discardBody(incoming: IncomingMessage): void {
+  let leftBytes = s3Limits.discardedBytesMax
+  dropBody(incoming).on('data', (piece: Buffer) => {
+    leftBytes -= piece.byteLength
+    if (leftBytes < 0) incoming.destroy()
+  })
+}

@@ -1,0 +1,62 @@
+// A bucket's versioning state, and finding or annotating the version that a request names.
+import type { Annotations, Bucket, DeleteMarker, ObjectInfo, Use } from '../../peer/buckets/objects.ts'
+import type { Call, Reply } from './call.ts'
+import { Children, fields, readSettings, resultDocument } from './documents.ts'
+import { noSuchKey, notImplemented, S3Error } from './errors.ts'
+import { isSet } from './request.ts'
+
+export async function getVersioning(call: Call): Promise<Reply> {
+  const { versioning } = await (await call.bucket('read')).settings()
+  return { xml: resultDocument('VersioningConfiguration', fields({ Status: versioning })) }
+}
+
+export async function putVersioning(call: Call): Promise<Reply> {
+  const bucket = await call.bucket('write')
+  const given = new Children(await readSettings(call.body(), 'VersioningConfiguration'), 'Status MfaDelete')
+  if ((given.text('MfaDelete') ?? 'Disabled') !== 'Disabled') throw notImplemented('MFA delete')
+  await bucket.configure({ versioning: given.word('Status', ['Enabled', 'Suspended']) })
+  return {}
+}
+
+export function versionIdOf(text: string | undefined): string | undefined {
+  if (text !== undefined && !/^[\w-]{1,256}$/.test(text)) throw new S3Error('InvalidArgument', 'invalid version ID')
+  return text
+}
+
+export async function findObject(bucket: Bucket, key: string, version: string | undefined): Promise<ObjectInfo> {
+  return await requireObject(bucket, await bucket.head(key, versionIdOf(version)), version)
+}
+
+export async function requestedObject(call: Call, use: Use = 'read'): Promise<[ObjectInfo, Bucket]> {
+  const bucket = await call.bucket(use)
+  return [await findObject(bucket, call.request.key, call.request.query.get('versionId')), bucket]
+}
+
+export async function annotate(call: Call, bucket: Bucket, annotations: Annotations): Promise<Reply> {
+  const { key, query } = call.request
+  const versionId = versionIdOf(query.get('versionId'))
+  const found = await bucket.annotate({ key, versionId, bypasses: asksToBypass(call), ...annotations })
+  return { headers: versionHeaders(await requireObject(bucket, found, versionId)) }
+}
+
+export const asksToBypass = ({ request }: Call): boolean => isSet(request.headers, 'x-amz-bypass-governance-retention')
+
+export function versionHeaders(version: ObjectInfo | DeleteMarker): Record<string, string> {
+  return {
+    'x-amz-version-id': version.versionId,
+    ...('isDeleteMarker' in version && { 'x-amz-delete-marker': 'true' }),
+  }
+}
+
+async function requireObject(
+  bucket: Bucket,
+  found: ObjectInfo | DeleteMarker | undefined,
+  versionId: string | undefined,
+): Promise<ObjectInfo> {
+  if (found && !('isDeleteMarker' in found)) return found
+  // Without versioning, `null` names the current object.
+  if (versionId === undefined || (versionId === 'null' && !(await bucket.settings()).versioning))
+    throw noSuchKey(found && versionHeaders(found))
+  if (!found) throw new S3Error('NoSuchVersion', 'the version does not exist, or has expired')
+  throw new S3Error('MethodNotAllowed', 'the version is a delete marker', versionHeaders(found))
+}

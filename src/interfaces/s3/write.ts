@@ -1,0 +1,129 @@
+// PutObject and CopyObject. Content is stored and verified first, and becomes the object in one commit afterwards.
+
+import type { Ingested } from '../../peer/buckets/folders.ts'
+import type { Annotations, Bucket, ObjectInfo } from '../../peer/buckets/objects.ts'
+import {
+  type Attributes,
+  attributesOf,
+  checksumFields,
+  encodeAttributes,
+  etagOf,
+  headersToStore,
+  mtimeOf,
+  type StoredHeaders,
+} from './attributes.ts'
+import { DigestedContent } from './body.ts'
+import type { Call, Reply } from './call.ts'
+import { algorithmNamed } from './checksums.ts'
+import { isModified, preconditionFailed, writeCheck } from './conditions.ts'
+import { dateOf, fields, resultDocument } from './documents.ts'
+import { S3Error } from './errors.ts'
+import { expiryHeader } from './lifecycle.ts'
+import { requestedLock } from './locks.ts'
+import { checksumHeaders } from './read.ts'
+import { parseObjectPath, parseQuery, type S3Request, splitOnce } from './request.ts'
+import { requestedTags } from './tags.ts'
+import { findObject } from './versions.ts'
+
+export async function putObject(call: Call): Promise<Reply> {
+  const { request } = call
+  if (request.headers.has('x-amz-copy-source')) return await copyObject(call)
+  requireLength(request)
+  const [headers, body] = [headersToStore(request.headers), call.body()]
+  const annotations = { tags: requestedTags(request.headers), ...requestedLock(request.headers) }
+  const bucket = await call.bucket('write')
+  const [object, attributes] = await storeObject(call, bucket, body, { headers, annotations })
+  return {
+    headers: { etag: etagOf(attributes), ...(await writtenHeaders(bucket, object)), ...checksumHeaders(attributes) },
+  }
+}
+
+/** While versioning is suspended, the reply to a write names no version. */
+export async function writtenHeaders(bucket: Bucket, object: ObjectInfo): Promise<Record<string, string | undefined>> {
+  const versionId = object.versionId === 'null' ? undefined : object.versionId
+  return { 'x-amz-version-id': versionId, ...(await expiryHeader(bucket, object)) }
+}
+
+/** Refuses an impossible lock before the content is transferred. */
+export async function requireLockable(bucket: Bucket, annotations: Annotations): Promise<void> {
+  if (annotations.retention || annotations.hold) await bucket.requireLockable(annotations)
+}
+
+/** Without either header, HTTP reads an empty body, which would replace the object. */
+export function requireLength({ headers }: S3Request): void {
+  if (!headers.has('content-length') && !headers.has('transfer-encoding'))
+    throw new S3Error('MissingContentLength', 'an upload needs Content-Length or Transfer-Encoding')
+}
+
+async function copyObject(call: Call): Promise<Reply> {
+  const { request, served, signal } = call
+  const [copiesMetadata, copiesTags] = [copies(request, 'metadata'), copies(request, 'tagging')]
+  if (request.headers.has('x-amz-copy-source-range'))
+    throw new S3Error('InvalidArgument', 'only the copy of a part can have a range')
+  const algorithm = algorithmNamed(request.headers.get('x-amz-checksum-algorithm'))
+  const bucket = await call.bucket('write')
+  const source = await copySource(call)
+  if (source.isTarget && copiesMetadata && !algorithm && !request.headers.get('x-amz-storage-class'))
+    throw new S3Error('InvalidRequest', 'an object can be copied onto itself only to replace its metadata')
+  const before = attributesOf(source.object)
+  const headers = copiesMetadata ? before.headers : headersToStore(request.headers)
+  const tags = copiesTags ? source.object.tags : requestedTags(request.headers)
+  const annotations = { tags, ...requestedLock(request.headers) }
+  const pieces = served.read(source.bucket.folder, source.object.cid, { signal })
+  using _ = call.keepAlive()
+  const content = new DigestedContent(pieces, algorithm ?? before.checksum?.algorithm)
+  const [object, attributes] = await storeObject(call, bucket, content, { headers, annotations })
+  const result = { LastModified: dateOf(object.writtenMs).toISOString(), ETag: etagOf(attributes) }
+  return {
+    headers: { ...(await writtenHeaders(bucket, object)), 'x-amz-copy-source-version-id': source.object.versionId },
+    xml: resultDocument('CopyObjectResult', fields({ ...result, ...checksumFields(attributes) })),
+  }
+}
+
+function copies({ headers }: S3Request, what: 'metadata' | 'tagging'): boolean {
+  const directive = headers.get(`x-amz-${what}-directive`) ?? 'COPY'
+  if (directive !== 'COPY' && directive !== 'REPLACE')
+    throw new S3Error('InvalidArgument', `x-amz-${what}-directive must be COPY or REPLACE`)
+  return directive === 'COPY'
+}
+
+/** The object that `x-amz-copy-source` names, if the key may read it and the conditions on it hold. */
+export async function copySource(call: Call): Promise<{ bucket: Bucket; object: ObjectInfo; isTarget: boolean }> {
+  const { request } = call
+  const text = Buffer.from(request.headers.get('x-amz-copy-source') ?? '', 'latin1').toString()
+  const [path, query] = splitOnce(text, '?')
+  const { bucket: name, key } = parseObjectPath(path.replace(/^(\/|%2F)/i, ''))
+  const versionId = parseQuery(query).get('versionId')
+  if (key === '' || (query !== '' && versionId === undefined))
+    throw new S3Error('InvalidArgument', 'x-amz-copy-source must be BUCKET/KEY, percent-encoded')
+  const bucket = await call.bucket('read', name)
+  const object = await findObject(bucket, key, versionId)
+  if (!isModified(request.headers, 'x-amz-copy-source-', etagOf(attributesOf(object)), object.writtenMs))
+    throw preconditionFailed()
+  return { bucket, object, isTarget: name === request.bucket && key === request.key && versionId === undefined }
+}
+
+async function storeObject(
+  call: Call,
+  bucket: Bucket,
+  pieces: DigestedContent,
+  { headers, annotations }: { headers: StoredHeaders; annotations: Annotations },
+): Promise<[ObjectInfo, Attributes]> {
+  await requireLockable(bucket, annotations)
+  await using content = await call.served.ingestObject(bucket.folder, pieces, { signal: call.signal })
+  const attributes = { md5: pieces.md5, checksum: pieces.checksum, headers, multipart: undefined }
+  return [await commitObject(call, bucket, content, { attributes, annotations }), attributes]
+}
+
+/** Writes stored content to the request's key, under the request's conditions. */
+export async function commitObject(
+  { request, clock }: Call,
+  bucket: Bucket,
+  content: Ingested,
+  { attributes, annotations }: { attributes: Attributes; annotations: Annotations },
+): Promise<ObjectInfo> {
+  const check = writeCheck(request.headers)
+  const mtimeMs = mtimeOf(attributes.headers) ?? clock.nowMs()
+  const object = { content, mtimeMs, extension: encodeAttributes(attributes), annotations }
+  return (await bucket.write({ key: request.key, object, ...(check && { check }) })) as ObjectInfo
+}

@@ -1,0 +1,44 @@
+// Opens the listeners of other protocols that the settings ask for. Each adapter is loaded only then.
+import { sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import type { Scope } from '../../base/scope.ts'
+import type { Config } from '../../peer/home/config.ts'
+import type { LocalPeer } from '../../peer/operations/local-peer.ts'
+
+const adapters = {
+  s3: { what: 'S3', load: async () => (await import('../s3/server.ts')).openS3 },
+  webdav: { what: 'WebDAV', load: async () => (await import('../webdav/server.ts')).openWebdav },
+}
+
+export type Protocol = keyof typeof adapters
+
+export async function openProtocol(
+  protocol: Protocol,
+  peer: LocalPeer,
+  options: { address: string; log: Log },
+): Promise<{ address: string } & AsyncDisposable> {
+  return await (await adapters[protocol].load())(peer, options)
+}
+
+/** Throws only for a listener that a flag asks for. A peer goes on without a saved one: others count on what it keeps. */
+export async function openProtocols(
+  { peer, log, scope }: { peer: LocalPeer; log: Log; scope: Scope },
+  wanted: Partial<Config>,
+  flags: Partial<Config>,
+): Promise<{ addresses: Record<Protocol, string | null>; lines: string[] }> {
+  const addresses: Record<Protocol, string | null> = { s3: null, webdav: null }
+  const lines: string[] = []
+  for (const protocol of Object.keys(adapters) as Protocol[]) {
+    const [{ what }, address] = [adapters[protocol], wanted[protocol]]
+    if (!address) continue
+    try {
+      addresses[protocol] = scope.use(await openProtocol(protocol, peer, { address, log })).address
+      lines.push(`${what} at ${addresses[protocol]}; 'potluck key create NAME' makes the credentials`)
+    } catch (error) {
+      if (flags[protocol]) throw error
+      log.warn(`${what} is not served: ${sentenceOf(error)}`)
+    }
+  }
+  peer.page.protocols = { s3: addresses.s3 ?? undefined, webdav: addresses.webdav ?? undefined }
+  return { addresses, lines }
+}

@@ -1,0 +1,103 @@
+// Opens the HTTP listeners of a peer: the API with its page, a hub's routing API, the gateway and links. `potluck start` opens all
+// of them, and the library those that it is asked for. Each is loaded only then.
+import { hkdfSync } from 'node:crypto'
+import { systemClock } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import { systemRandom } from '../../base/random.ts'
+import type { Scope } from '../../base/scope.ts'
+import type { Gateway } from '../gateway/server.ts'
+import type { Config } from '../../peer/home/config.ts'
+import type { Home } from '../../peer/home/home.ts'
+import { version } from '../../peer/home/version.ts'
+import { serveDevices } from '../http/devices/serve.ts'
+import type { ApiServer } from '../http/server.ts'
+import type { LocalPeer } from '../../peer/operations/local-peer.ts'
+
+export interface ServersDeps {
+  peer: LocalPeer
+  home: Home
+  log: Log
+  /** Closes the listeners. */
+  scope: Scope
+}
+
+type Wanted = Partial<Pick<Config, 'api' | 'api.published' | 'gateway' | 'links.home'>>
+
+/** Throws API_FAILED, but not for the gateway or links: others count on what the peer keeps. */
+export async function openServers(
+  deps: ServersDeps,
+  wanted: Wanted,
+): Promise<{ api: ApiServer | undefined; gateway: Gateway | undefined }> {
+  const { peer, home, log, scope } = deps
+  const token = Buffer.from(systemRandom.bytes(32)).toString('base64url')
+  const api = wanted.api ? await openApi(deps, wanted.api, token, wanted['api.published'] === true) : undefined
+  const gateway = wanted.gateway ? await openGateway(deps, wanted.gateway, token) : undefined
+  if (gateway) {
+    api?.serveLinks(gateway.answerLink)
+    const atHome = scope.use(peer.opening.home)
+    await atHome.start(gateway.listenAtHome, wanted['links.home'] ?? '').catch((error) => log.warn(sentenceOf(error)))
+  }
+  await serveDevices(peer)
+  if (api) {
+    await home.writeApi({ address: api.address, token, pid: process.pid })
+    scope.defer(() => home.removeApi({ token }))
+  }
+  return { api, gateway }
+}
+
+/** Serves the index of a hub, tells connected peers where, and returns its URL. Throws API_FAILED. */
+export async function openHubIndex({ peer, scope }: ServersDeps): Promise<string> {
+  const { openRoutingServer } = await import('../http/routing-server.ts')
+  const index = peer.routing
+  const server = scope.use(await openRoutingServer({ index, clock: systemClock }, hostPort(peer.settings.routing)))
+  index.servedAt(server.port)
+  return server.address
+}
+
+async function openApi(
+  { peer, home, scope }: ServersDeps,
+  address: string,
+  token: string,
+  published: boolean,
+): Promise<ApiServer> {
+  const { openApiServer } = await import('../http/server.ts')
+  const { Sessions } = await import('../http/sessions.ts')
+  // Browsers stay logged in across restarts, because their sessions follow from the peer's identity.
+  const identity = (await home.readSecret('identity.key')) ?? systemRandom.bytes(32)
+  const sessions = new Sessions(new Uint8Array(hkdfSync('sha256', identity, '', 'potluck page', 32)), systemClock)
+  const served = {
+    index: peer.routing,
+    page: { links: peer.page, sessions },
+    rpc: peer.rpc,
+    hosts: () => peer.settings,
+  }
+  const server = scope.use(await openApiServer(peer, { ...hostPort(address), published, token, version, ...served }))
+  peer.page.address = server.address
+  return server
+}
+
+async function openGateway(
+  { peer, log, scope }: ServersDeps,
+  address: string,
+  token: string,
+): Promise<Gateway | undefined> {
+  const { openGateway } = await import('../gateway/server.ts')
+  const { reading, routing, links, thumbnails, settings } = peer
+  try {
+    const served = { ...hostPort(address), network: settings.network, token }
+    const gateway = scope.use(await openGateway({ reading, routing, links, thumbnails, clock: systemClock }, served))
+    peer.opening.servedAt(gateway.address)
+    // A listener on all addresses answers on loopback too.
+    peer.page.gateway = gateway.address.replace('//0.0.0.0:', '//127.0.0.1:')
+    return gateway
+  } catch (error) {
+    log.warn(`there is no gateway for browsers: ${sentenceOf(error)}`)
+    return undefined
+  }
+}
+
+function hostPort(text: string): { host: string; port: number } {
+  const [host = '', port = ''] = text.split(/:(?=\d+$)/)
+  return { host, port: Number(port) }
+}

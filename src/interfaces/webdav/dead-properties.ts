@@ -1,0 +1,102 @@
+// The properties that clients set, in a table of this member. A key has one fixed-size hash for each level of the resource's place,
+// so a directory's subtree is one range. A value is a JSON list of `DeadProperty`. Callers serialize the changes of one folder.
+import { createHash } from 'node:crypto'
+import type { Table, TableOperation } from '../../core/ports.ts'
+import type { XmlName } from '../http/xml.ts'
+import { davLimits } from './limits.ts'
+import type { Path } from './paths.ts'
+import { Refusal } from './refusal.ts'
+
+export interface DeadProperty extends XmlName {
+  /** The whole element. */
+  readonly xml: string
+}
+
+/** New values by key; undefined deletes. */
+type Rows = Map<string, Uint8Array | undefined>
+
+const levelCharacters = 12
+const keyCharactersMax = levelCharacters * davLimits.propertyLevelsMax
+
+export class DeadProperties {
+  readonly #table: Table
+  /** By the key of a folder, the size of its rows. Counted at its first change. */
+  readonly #usedBytes = new Map<string, number>()
+
+  constructor(table: Table) {
+    this.#table = table
+  }
+
+  get(place: Path): DeadProperty[] {
+    const value = place.length > davLimits.propertyLevelsMax ? undefined : this.#table.get(keyOf(place))
+    return value ? JSON.parse(Buffer.from(value).toString()) : []
+  }
+
+  /** True if the resource or anything below it has properties. */
+  hasAny(place: Path): boolean {
+    return [...this.#range(keyOf(place), 1)].length > 0
+  }
+
+  /** Throws 507 at a limit. */
+  async set(place: Path, properties: readonly DeadProperty[]): Promise<void> {
+    if (properties.length === 0 && this.get(place).length === 0) return
+    const value = properties.length > 0 ? Buffer.from(JSON.stringify(properties)) : undefined
+    if (value && value.length > davLimits.propertyBytesMax)
+      throw new Refusal(507, `the properties of a resource are limited to ${davLimits.propertyBytesMax} bytes`)
+    await this.#prepare(new Map([[keyOf(place), value]]))()
+  }
+
+  /** Deletes the properties of a resource and of all below it. */
+  async remove(place: Path): Promise<void> {
+    await this.#prepare(this.#deleting(place))()
+  }
+
+  /** Checks the limits of a copy or move at once, and returns the function that writes it. Throws 507. */
+  prepareTransfer(from: Path, to: Path, how: { isDeep: boolean; removesSource: boolean }): () => Promise<void> {
+    const [source, target] = [keyOf(from), keyOf(to)]
+    const rows: Rows = new Map([...this.#deleting(to), ...(how.removesSource ? this.#deleting(from) : [])])
+    for (const [key, value] of this.#range(source))
+      if (how.isDeep || key === source) rows.set(target + key.slice(source.length), value)
+    return this.#prepare(rows)
+  }
+
+  #deleting(place: Path): Rows {
+    return new Map(Array.from(this.#range(keyOf(place)), ([key]) => [key, undefined]))
+  }
+
+  #range(prefix: string, limit?: number): Iterable<[string, Uint8Array]> {
+    return prefix.length > keyCharactersMax
+      ? []
+      : this.#table.range({ from: prefix, to: `${prefix}~`, ...(limit && { limit }) })
+  }
+
+  /** All rows belong to one folder. */
+  #prepare(rows: Rows): () => Promise<void> {
+    const folder = rows.keys().next().value?.slice(0, levelCharacters)
+    if (folder === undefined) return async () => {}
+    let usedBytes = this.#usedBytes.get(folder) ?? 0
+    if (!this.#usedBytes.has(folder)) for (const [key, value] of this.#range(folder)) usedBytes += sizeOf(key, value)
+    this.#usedBytes.set(folder, usedBytes)
+    let addedBytes = 0
+    const operations: TableOperation[] = []
+    for (const [key, value] of rows) {
+      if (key.length > keyCharactersMax) throw new Refusal(507, 'the path has too many levels to have properties')
+      addedBytes += sizeOf(key, value) - sizeOf(key, this.#table.get(key))
+      operations.push(value ? { put: key, value } : { delete: key })
+    }
+    if (addedBytes > 0 && usedBytes + addedBytes > davLimits.folderPropertyBytesMax)
+      throw new Refusal(507, `the properties of a folder are limited to ${davLimits.folderPropertyBytesMax} bytes`)
+    return async () => {
+      await this.#table.write(operations)
+      this.#usedBytes.set(folder, usedBytes + addedBytes)
+    }
+  }
+}
+
+function keyOf(place: Path): string {
+  return place.map((name) => createHash('sha256').update(name).digest('base64url').slice(0, levelCharacters)).join('')
+}
+
+function sizeOf(key: string, value: Uint8Array | undefined): number {
+  return value ? key.length + value.length : 0
+}

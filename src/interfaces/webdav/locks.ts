@@ -1,0 +1,129 @@
+// Write locks. They are held in memory, so they bind only the WebDAV clients of this member, and end when it stops.
+import type { Clock } from '../../base/clock.ts'
+import type { Random } from '../../base/random.ts'
+import { element, type Markup } from '../http/xml.ts'
+import { davLimits } from './limits.ts'
+import { isWithin, type Path } from './paths.ts'
+import { Refusal } from './refusal.ts'
+
+export interface LockRequest {
+  readonly place: Path
+  readonly href: string
+  /** The access key that may use the lock's token. */
+  readonly keyId: string
+  readonly isExclusive: boolean
+  readonly isDeep: boolean
+  readonly owner: Markup | undefined
+}
+
+export interface Lock extends LockRequest {
+  readonly token: string
+  /** Monotonic. */
+  untilMs: number
+}
+
+/** `content` changes a resource itself. `name` creates or removes it, which also changes its parent and all below it. */
+export type Change = 'content' | 'name'
+
+export class Locks {
+  readonly #clock: Clock
+  readonly #random: Random
+  readonly #byPlace = new Map<string, Lock[]>()
+
+  constructor({ clock, random }: { clock: Clock; random: Random }) {
+    this.#clock = clock
+    this.#random = random
+  }
+
+  /** The locks on a resource, and the deep ones on its ancestors. */
+  covering(place: Path): Lock[] {
+    if (this.#byPlace.size === 0) return []
+    const nowMs = this.#clock.monotonicMs()
+    return place
+      .flatMap((_, level) => this.#byPlace.get(place.slice(0, level + 1).join('/')) ?? [])
+      .filter((lock) => lock.untilMs > nowMs && (lock.isDeep || lock.place.length === place.length))
+  }
+
+  /** Throws 423 unless `isHeld` accepts a lock of each locked resource that the change affects. */
+  requireHeld(place: Path, change: Change, isHeld: (lock: Lock) => boolean): void {
+    const others = change === 'name' ? [place.slice(0, -1), ...this.#within(place).map((lock) => lock.place)] : []
+    for (const affected of [place, ...others]) {
+      const locks = this.covering(affected)
+      if (locks[0] && !locks.some(isHeld)) throw locked('lock-token-submitted', locks[0])
+    }
+  }
+
+  /** Throws 423 for a conflict, and 507 at a limit. */
+  acquire(request: LockRequest, seconds: number): Lock {
+    const { place, keyId, isDeep, isExclusive } = request
+    const overlapping = [...this.covering(place), ...(isDeep ? this.#within(place) : [])]
+    const conflicting = overlapping.find((lock) => isExclusive || lock.isExclusive)
+    if (conflicting) throw locked('no-conflicting-lock', conflicting)
+    const all = this.#within([])
+    const beside = this.#byPlace.get(place.join('/')) ?? []
+    if (
+      all.length >= davLimits.locksMax ||
+      beside.length >= davLimits.locksOfPathMax ||
+      all.filter((lock) => lock.keyId === keyId).length >= davLimits.locksOfKeyMax
+    )
+      throw new Refusal(507, 'there are too many locks; release some, or wait until they expire')
+    const lock = { ...request, token: `urn:uuid:${this.#uuid()}`, untilMs: 0 }
+    this.refresh(lock, seconds)
+    this.#byPlace.set(place.join('/'), [...beside, lock])
+    return lock
+  }
+
+  refresh(lock: Lock, seconds: number): void {
+    lock.untilMs = this.#clock.monotonicMs() + Math.min(seconds, davLimits.lockSecondsMax) * 1000
+  }
+
+  release(lock: Lock): void {
+    const key = lock.place.join('/')
+    const left = this.#byPlace.get(key)?.filter((other) => other !== lock) ?? []
+    if (left.length > 0) this.#byPlace.set(key, left)
+    else this.#byPlace.delete(key)
+  }
+
+  /** Releases the locks on all that is below a resource, and with `andOwn` its own. */
+  releaseBelow(place: Path, { andOwn }: { andOwn: boolean }): void {
+    for (const lock of this.#within(place)) if (andOwn || lock.place.length > place.length) this.release(lock)
+  }
+
+  /** The `activelock` element. */
+  describe({ isExclusive, isDeep, owner, untilMs, token, href }: Lock): Markup {
+    return element('D:activelock', [
+      lockKind(isExclusive),
+      element('D:depth', isDeep ? 'infinity' : '0'),
+      owner,
+      element('D:timeout', `Second-${Math.max(1, Math.round((untilMs - this.#clock.monotonicMs()) / 1000))}`),
+      element('D:locktoken', element('D:href', token)),
+      element('D:lockroot', element('D:href', href)),
+    ])
+  }
+
+  /** Also drops all expired locks. */
+  #within(place: Path): Lock[] {
+    const nowMs = this.#clock.monotonicMs()
+    const found: Lock[] = []
+    for (const locks of this.#byPlace.values())
+      for (const lock of locks) {
+        if (lock.untilMs <= nowMs) this.release(lock)
+        else if (isWithin(lock.place, place)) found.push(lock)
+      }
+    return found
+  }
+
+  #uuid(): string {
+    const hex = Buffer.from(this.#random.bytes(15)).toString('hex')
+    return hex.replace(/^(.{8})(.{4})(.{3})(.{3})/, '$1-$2-4$3-8$4-')
+  }
+}
+
+export function lockKind(isExclusive: boolean): Markup[] {
+  const scope = element(isExclusive ? 'D:exclusive' : 'D:shared')
+  return [element('D:lockscope', scope), element('D:locktype', element('D:write'))]
+}
+
+function locked(condition: string, { href }: Lock): Refusal {
+  return new Refusal(423, `${href} is locked`, { condition: element(`D:${condition}`, element('D:href', href)) })
+}

@@ -1,0 +1,36 @@
+// Errors as WebDAV clients get them: an HTTP status with a sentence or a precondition element.
+import { describeError } from '../../peer/home/errors.ts'
+import { type Markup, XmlError } from '../http/xml.ts'
+
+export class Refusal extends Error {
+  readonly status: number
+  /** The precondition element of RFC 4918, section 16. */
+  readonly condition: Markup | undefined
+  readonly headers: Readonly<Record<string, string | number>>
+
+  constructor(
+    status: number,
+    why: string,
+    { condition, headers = {} }: Partial<Pick<Refusal, 'condition' | 'headers'>> = {},
+  ) {
+    super(why)
+    this.status = status
+    this.condition = condition
+    this.headers = headers
+  }
+}
+
+const statuses: Record<string, number> = {
+  FOLDER_UNKNOWN: 404,
+  FOLDER_PATH_UNKNOWN: 404,
+  NAME_INVALID: 400,
+  NO_ROOM: 507,
+}
+
+export function refusalOf(error: unknown): Refusal {
+  if (error instanceof Refusal) return error
+  if (error instanceof XmlError) return new Refusal(error.code === 'XML_TOO_LARGE' ? 413 : 400, error.message)
+  const { code, message, http } = describeError(error)
+  // Content that cannot be fetched still exists. After a 404, a sync client would delete its own copy.
+  return new Refusal(statuses[code] ?? (http === 404 ? 503 : http), message)
+}

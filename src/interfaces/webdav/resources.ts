@@ -1,0 +1,111 @@
+// The entries of a folder as WebDAV resources. Symbolic links are left out.
+
+import { platform } from '../../base/platform.ts'
+import { requireEntryName } from '../../content/files/write/names.ts'
+import { fileTimeOf } from '../../folders/map/dates.ts'
+import type { Put } from '../../folders/map/put.ts'
+import { isEntangled } from '../../folders/map/related.ts'
+import { type Shown, shownIn } from '../../folders/map/shown.ts'
+import type { Directory, NamedRow } from '../../folders/map/types.ts'
+import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import type { Path } from './paths.ts'
+import { Refusal } from './refusal.ts'
+
+export type Entry = Pick<Shown, 'item' | 'below' | 'entries' | 'row'>
+
+/** A place in a folder, at which there may be nothing. */
+export interface Resource {
+  readonly folder: OpenFolder
+  /** Below the top of the folder, in the spelling that is stored. */
+  readonly names: Path
+  readonly entry: Entry | undefined
+  readonly parent: Entry | undefined
+}
+
+export const directoryItem = { type: 'folder', mode: 0o755 } as const
+/** The last moment that HTTP's dates can express. */
+const lastMs = Date.UTC(9999, 11, 31, 23, 59, 59)
+
+/** Finder sends names decomposed. A name finds the entry in either Unicode form, and a new name is composed. */
+export async function resourceIn(folder: OpenFolder, path: Path): Promise<Resource> {
+  const { nodes, state } = folder.state
+  const names: string[] = []
+  let entry: Entry | undefined = { item: directoryItem, below: state.top, entries: [], row: '' }
+  let parent: Entry | undefined
+  for (const name of path) {
+    parent = entry
+    const spellings = [...new Set([name, name.normalize('NFC'), name.normalize('NFD')])]
+    const found: Map<string, Shown> = await nodes.shownAtAll(parent?.below, spellings)
+    const stored = spellings.find((one) => found.has(one)) ?? name.normalize('NFC')
+    names.push(stored)
+    entry = found.get(stored)
+  }
+  return { folder, names, entry: entry?.item.type === 'link' ? undefined : entry, parent }
+}
+
+/** Identifies a resource for locks and dead properties. A private folder has two names, so its ID is used. */
+export function placeOf({ folder, names }: Pick<Resource, 'folder' | 'names'>): Path {
+  return [folder.options.id, ...names]
+}
+
+/** The entries of a directory in no particular order. Only those in a conflict are held in memory. */
+export async function* entriesIn(folder: OpenFolder, directory: Directory | undefined): AsyncGenerator<Shown> {
+  const entangled: NamedRow[] = []
+  for await (const rows of folder.state.nodes.groups(directory?.names)) {
+    entangled.push(...rows.filter((row) => isEntangled(...row)))
+    yield* shownIn(rows.filter((row) => !isEntangled(...row)))
+  }
+  yield* shownIn(entangled.sort(([a], [b]) => (a < b ? -1 : 1)))
+}
+
+/** A CID, so it is the same on every member. That of a directory changes with anything below it. */
+export function etagOf({ item, below }: Entry): string {
+  return `"${item.type === 'folder' ? (below?.names ?? 'empty') : item.cid}"`
+}
+
+export function modifiedOf({ item, below, entries }: Entry): Date {
+  const atMs = item.type === 'file' ? item.mtimeMs : Math.max(below?.latestMs ?? 0, ...entries.map((one) => one.atMs))
+  return httpDate(atMs)
+}
+
+/** In whole seconds. */
+export function httpDate(atMs: number): Date {
+  return new Date(Math.min(Math.floor(atMs / 1000) * 1000, lastMs))
+}
+
+/** Milliseconds of a time given in seconds since 1970 or as an HTTP date. */
+export function parseTime(text: string): number | undefined {
+  const atMs = /^-?\d+(\.\d+)?$/.test(text) ? Math.round(Number(text) * 1000) : Date.parse(text)
+  return atMs <= lastMs ? fileTimeOf(atMs) : undefined
+}
+
+export function requireEntry({ entry }: Resource): Entry {
+  if (!entry) throw new Refusal(404, 'there is no such file or directory')
+  return entry
+}
+
+/** Throws unless a new entry can be made there. */
+export function requireCreatable({ names, parent }: Resource): void {
+  if (parent?.item.type !== 'folder') throw new Refusal(409, 'the parent directory does not exist')
+  requireEntryName(names.at(-1)!, platform.name)
+}
+
+export function requireBelowTop({ names }: Resource): void {
+  if (names.length === 0)
+    throw new Refusal(403, "a folder cannot be moved, replaced or removed here; see 'potluck folder'")
+}
+
+/** A directory that was made only by putting files into it would vanish with its last entry. */
+export function keepingParent({ names, parent }: Resource): Put[] {
+  const isImplicit = names.length > 1 && parent?.item.type === 'folder' && parent.entries.length === 0
+  return isImplicit ? [{ names: names.slice(0, -1), item: directoryItem, before: null }] : []
+}
+
+/** Deletes a file or a directory as `folder delete` does: all of it stays as versions. */
+export async function remove(resource: Resource, signal: AbortSignal): Promise<void> {
+  const { folder, names, entry } = resource
+  const isDirectory = entry?.item.type === 'folder'
+  const puts = [...keepingParent(resource), ...(isDirectory ? [] : [{ names, item: undefined }])]
+  if (puts.length > 0) await folder.state.put(puts, { signal })
+  if (isDirectory) await folder.state.restore(names, undefined, { signal })
+}

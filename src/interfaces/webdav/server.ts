@@ -1,0 +1,155 @@
+// The WebDAV server (RFC 4918, classes 1 and 2): authentication, and the dispatch of methods. Each folder is at /NAME/.
+
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { type Clock, systemClock } from '../../base/clock.ts'
+import { type Log, silentLog } from '../../base/log.ts'
+import { systemRandom } from '../../base/random.ts'
+import { type Exposed, FailedLogins, openExposed } from '../http/exposed.ts'
+import { dropBody } from '../http/replies.ts'
+import { type Grant, idOf } from '../../peer/access-keys/record.ts'
+import type { LocalPeer } from '../../peer/operations/local-peer.ts'
+import { Call, type Services, sendXml } from './call.ts'
+import { DeadProperties } from './dead-properties.ts'
+import { get } from './get.ts'
+import { lock, unlock } from './locking.ts'
+import { Locks } from './locks.ts'
+import { propfind, propfindEmptyFile } from './propfind.ts'
+import { proppatch } from './proppatch.ts'
+import { Refusal, refusalOf } from './refusal.ts'
+import { Space } from './space.ts'
+import { transfer } from './transfer.ts'
+import { erase, mkcol, put } from './write.ts'
+
+export interface WebdavOptions {
+  /** HOST:PORT */
+  address: string
+  /** Gets internal errors. */
+  log?: Log
+  clock?: Clock
+}
+
+const methods = new Map<string, (call: Call) => Promise<void>>([
+  ['GET', get],
+  ['HEAD', get],
+  ['PUT', put],
+  ['DELETE', erase],
+  ['MKCOL', mkcol],
+  ['COPY', transfer],
+  ['MOVE', transfer],
+  ['PROPFIND', propfind],
+  ['PROPPATCH', proppatch],
+  ['LOCK', lock],
+  ['UNLOCK', unlock],
+])
+const allow = ['OPTIONS', ...methods.keys()].join(', ')
+
+/** A browser remembers the credentials, so users' files must not run as this origin, and other sites must not embed them. */
+const everyAnswer = new Map([
+  ['content-security-policy', 'sandbox'],
+  ['x-content-type-options', 'nosniff'],
+  ['cross-origin-resource-policy', 'same-origin'],
+  ['cache-control', 'private, no-cache'],
+])
+
+/** At the top of a volume, these keep macOS from downloading every file for its search index and previews. */
+const finderMarkers = new Set(['.metadata_never_index', '.ql_disablethumbnails'])
+
+/** Throws CONFIG_INVALID and API_FAILED. */
+export function openWebdav(
+  peer: LocalPeer,
+  { address, log = silentLog, clock = systemClock }: WebdavOptions,
+): Promise<Exposed> {
+  const { served } = peer
+  const services: Services = {
+    served,
+    clock,
+    locks: new Locks({ clock, random: systemRandom }),
+    properties: new DeadProperties(served.table('webdav')),
+    space: new Space(peer, clock),
+  }
+  const logins = new FailedLogins(clock)
+  const handle = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+    const gone = new AbortController()
+    response.once('close', () => gone.abort())
+    response.setHeaders(everyAnswer)
+    try {
+      await served.run({ signal: gone.signal }, async (signal) => {
+        // Otherwise a client that stalls would keep the peer from stopping.
+        signal.addEventListener('abort', () => response.writableEnded || request.socket.destroy())
+        const grant = await authenticate(peer, logins, request)
+        using _revocation = peer.keys.onRevoked(grant.id, () => response.destroy())
+        if (request.method === 'OPTIONS')
+          response.writeHead(200, { allow, dav: '1, 2', 'ms-author-via': 'DAV', 'content-length': 0 }).end()
+        else await dispatch(new Call({ services, request, response, grant, signal }))
+      })
+    } catch (error) {
+      if (gone.signal.aborted || request.socket.destroyed) return
+      const refusal = refusalOf(error)
+      if (refusal.status === 500) log.warn(`WebDAV ${request.method} failed: ${refusal.message}`)
+      refuse(response, refusal)
+    } finally {
+      // Many clients read the answer only after they have sent all of the body.
+      dropBody(request)
+    }
+  }
+  const options = { address, what: 'WebDAV', flag: '--webdav', settings: peer.settings, clock, log }
+  return openExposed((request, response) => void handle(request, response).catch(() => response.destroy()), options)
+}
+
+async function authenticate(peer: LocalPeer, logins: FailedLogins, request: IncomingMessage): Promise<Grant> {
+  const encoded = /^basic +(\S+)$/i.exec(request.headers.authorization ?? '')?.[1]
+  // Clients ask without credentials first, which is not a failed login.
+  if (encoded === undefined) throw unauthorized()
+  const credentials = Buffer.from(encoded, 'base64').toString()
+  // The name of a key may contain a colon, and its secret cannot.
+  const colon = credentials.lastIndexOf(':')
+  const [user, secret] = [credentials.slice(0, Math.max(0, colon)), credentials.slice(colon + 1)]
+  const id = idOf(secret)
+  const waitMs = logins.waitMs(request, id)
+  if (waitMs > 0)
+    throw new Refusal(429, 'too many failed logins; try again later', {
+      headers: { 'retry-after': Math.ceil(waitMs / 1000) },
+    })
+  const grant = await peer.keys.bySecret(secret)
+  const isAccepted = grant !== undefined && (user === grant.id || user === grant.name)
+  logins.note(request, id, isAccepted)
+  if (!isAccepted) throw unauthorized()
+  return grant
+}
+
+function unauthorized(): Refusal {
+  const headers = { 'www-authenticate': 'Basic realm="potluck", charset="UTF-8"' }
+  return new Refusal(401, "log in with the name or ID of an access key and its secret; see 'potluck key create'", {
+    headers,
+  })
+}
+
+async function dispatch(call: Call): Promise<void> {
+  const { path, request } = call
+  const method = methods.get(request.method ?? '')
+  if (!method) throw new Refusal(405, 'this method is not supported', { headers: { allow } })
+  const isMarker =
+    path.length <= 2 && finderMarkers.has(path.at(-1) ?? '') && call.header('user-agent')?.includes('WebDAVFS')
+  if (isMarker && method === get) return call.end(200)
+  if (isMarker && method === propfind) return await propfindEmptyFile(call)
+  await method(call).catch((error: unknown) => {
+    const isNewFolder = (method === mkcol || method === put) && refusalOf(error).status === 404
+    if (!isNewFolder) throw error
+    throw new Refusal(
+      path.length === 1 ? 403 : 409,
+      `there is no folder '${path[0]}'; 'potluck folder create' makes one`,
+    )
+  })
+}
+
+function refuse(response: ServerResponse, { status, message, condition, headers }: Refusal): void {
+  // The client must not take a part of the answer for all of it.
+  if (response.headersSent) return void response.destroy()
+  for (const [name, value] of Object.entries(headers)) response.setHeader(name, value)
+  if (status === 304) return void response.writeHead(status).end()
+  if (condition) return void sendXml(response, status, 'D:error', condition)
+  const text = `${message}\n`
+  response
+    .writeHead(status, { 'content-type': 'text/plain; charset=utf-8', 'content-length': Buffer.byteLength(text) })
+    .end(text)
+}

@@ -1,0 +1,117 @@
+// PUT, MKCOL and DELETE. An upload enters the folder only after all of it has been stored and checked.
+import { createHash } from 'node:crypto'
+import type { Item } from '../../folders/types.ts'
+import type { Ingested } from '../../peer/buckets/folders.ts'
+import type { Call } from './call.ts'
+import { requireConditions, requireUnlocked } from './conditions.ts'
+import { Refusal } from './refusal.ts'
+import {
+  directoryItem,
+  parseTime,
+  placeOf,
+  type Resource,
+  remove,
+  requireBelowTop,
+  requireCreatable,
+  requireEntry,
+} from './resources.ts'
+import { requireRoom } from './space.ts'
+
+const allow = 'OPTIONS, GET, HEAD, PROPFIND, PROPPATCH, COPY, MOVE, DELETE, LOCK, UNLOCK'
+
+export async function put(call: Call): Promise<void> {
+  const { served, space } = call.services
+  if (call.header('content-range') || call.header('oc-chunked'))
+    throw new Refusal(400, 'a PUT must send the whole file')
+  if ((call.header('content-encoding') ?? 'identity') !== 'identity')
+    throw new Refusal(415, 'a PUT with a Content-Encoding is not supported')
+  const givenTime = call.header('x-oc-mtime')
+  const mtimeMs = givenTime === undefined ? undefined : parseTime(givenTime)
+  if (givenTime !== undefined && mtimeMs === undefined) throw new Refusal(400, 'X-OC-Mtime must be seconds since 1970')
+  const before = await call.locate('write')
+  await requireWritable(call, before)
+  const availableBytes = await space.availableBytes(before.folder)
+  requireRoom(Number(call.header('content-length') ?? call.header('x-expected-entity-length') ?? 0), availableBytes)
+  await using content = await served.ingest(before.folder, checkedBody(call, availableBytes), { signal: call.signal })
+  const isNew = await call.change(async (resource) => {
+    // The upload may have taken long.
+    await requireWritable(call, resource)
+    if (resource.folder.options.id !== before.folder.options.id) throw new Refusal(409, 'the folder was replaced')
+    await store(call, resource, fileItem(call, resource, content, mtimeMs))
+    return !resource.entry
+  })
+  call.end(isNew ? 201 : 204, { etag: `"${content.cid}"`, ...(givenTime && { 'x-oc-mtime': 'accepted' }) })
+}
+
+/** A file that is replaced keeps its permissions. */
+export function fileItem(call: Call, { entry }: Resource, content: Ingested, mtimeMs?: number): Item {
+  const { cid, sizeBytes, dagBytes } = content
+  const mode = entry?.item.type === 'file' ? entry.item.mode : 0o644
+  return { type: 'file', cid, sizeBytes, dagBytes, mode, mtimeMs: mtimeMs ?? Math.round(call.services.clock.nowMs()) }
+}
+
+export async function store(call: Call, resource: Resource, item: Item): Promise<void> {
+  // A file that was deleted on a disk has left its properties behind.
+  if (!resource.entry) await call.services.properties.remove(placeOf(resource))
+  await resource.folder.state.put([{ names: resource.names, item }], { signal: call.signal })
+}
+
+async function requireWritable(call: Call, resource: Resource): Promise<void> {
+  if (resource.entry?.item.type === 'folder') throw new Refusal(405, 'this is a directory', { headers: { allow } })
+  requireCreatable(resource)
+  await requireConditions(call, resource)
+  requireUnlocked(call, resource, resource.entry ? 'content' : 'name')
+}
+
+/** Throws at the end unless the body has the size and checksum that its headers announce. */
+async function* checkedBody(call: Call, availableBytes: number): AsyncGenerator<Uint8Array> {
+  const checksum = checksumOf(call)
+  const hash = checksum && createHash(checksum.algorithm)
+  let sizeBytes = 0
+  for await (const bytes of call.body()) {
+    sizeBytes += bytes.length
+    requireRoom(sizeBytes, availableBytes)
+    hash?.update(bytes)
+    yield bytes
+  }
+  // Finder sends its body in chunks, and the size in this header.
+  if (Number(call.header('x-expected-entity-length') ?? sizeBytes) !== sizeBytes)
+    throw new Refusal(400, 'the body does not have the size in X-Expected-Entity-Length')
+  if (checksum && !hash?.digest().equals(checksum.digest))
+    throw new Refusal(400, 'the body does not match its checksum')
+}
+
+function checksumOf(call: Call): { algorithm: string; digest: Buffer } | undefined {
+  const md5 = call.header('content-md5')
+  if (md5) return { algorithm: 'md5', digest: Buffer.from(md5, 'base64') }
+  const [, algorithm, hex = ''] = /^(md5|sha1|sha256):(\S*)/i.exec(call.header('oc-checksum') ?? '') ?? []
+  return algorithm ? { algorithm, digest: Buffer.from(hex, 'hex') } : undefined
+}
+
+export async function mkcol(call: Call): Promise<void> {
+  for await (const _ of call.body()) throw new Refusal(415, 'MKCOL takes no body')
+  const exists = new Refusal(405, 'it exists already', { headers: { allow } })
+  if (call.path.length === 0) throw exists
+  await call.change(async (resource) => {
+    if (resource.entry) throw exists
+    requireCreatable(resource)
+    await requireConditions(call, resource)
+    requireUnlocked(call, resource, 'name')
+    await store(call, resource, directoryItem)
+  })
+  call.end(201)
+}
+
+export async function erase(call: Call): Promise<void> {
+  const { locks, properties } = call.services
+  await call.change(async (resource) => {
+    requireBelowTop(resource)
+    if (requireEntry(resource).item.type === 'folder') call.depth('infinity')
+    await requireConditions(call, resource)
+    requireUnlocked(call, resource, 'name')
+    await remove(resource, call.signal)
+    locks.releaseBelow(placeOf(resource), { andOwn: true })
+    await properties.remove(placeOf(resource))
+  })
+  call.end(204)
+}

@@ -1,0 +1,171 @@
+// potluck beside other programs that do such work, as far as they are installed: each fetches the same files from another
+// process of its own kind on this machine, in turn in the same run. Of these only potluck and Kubo verify a hash of every
+// block, and only potluck and Syncthing have the file on the disk when they say so.
+
+import { mkdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { systemClock } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { FetchCommand, RoleAnswer } from './fetch-role.ts'
+import { closedLoop, openLoop, p99 } from './load.ts'
+import { startEtcd } from './others/etcd.ts'
+import { startKubo } from './others/kubo.ts'
+import { findProgram, type OtherFetcher } from './others/program.ts'
+import { startRsync } from './others/rsync.ts'
+import { startSyncthing, syncthingName } from './others/syncthing.ts'
+import { startCluster } from './records.ts'
+import type { Work as RecordsWork } from './records-role.ts'
+import type { BenchOptions, BenchResult, Figure } from './report.ts'
+import { Role } from './role.ts'
+import { largeFile, smallFiles } from './workload.ts'
+
+const capacity = 100e9
+const inFlight = 64
+/** What it takes the others to get to know each other does not count either. */
+const settleMs = 1_000
+const durationMs = 2_000
+
+type Start = (command: string, directory: string, source: string) => Promise<OtherFetcher>
+
+export async function benchCompare(options: BenchOptions): Promise<BenchResult> {
+  const { directory, sizeBytes, files } = options
+  const [largeAt, smallAt] = [join(directory, 'of-large'), join(directory, 'of-small')]
+  for (const path of [largeAt, smallAt]) await mkdir(path)
+  await largeFile(largeAt, sizeBytes)
+  await smallFiles(smallAt, files)
+  const large = { what: 'get a folder with one file', unit: 'MB/s', units: sizeBytes / 1e6, source: largeAt } as const
+  const small = { what: 'get a folder of 4 KiB files', unit: 'files/s', units: files, source: smallAt } as const
+  return {
+    bench: 'compare',
+    figures: [
+      ...(await compareFetch(options, large, { rsync: startRsync, syncthing: startSyncthing, ipfs: startKubo })),
+      // Kubo takes minutes for them.
+      ...(await compareFetch(options, small, { rsync: startRsync, syncthing: startSyncthing })),
+      ...(await compareRecords(options)),
+    ],
+  }
+}
+
+interface Work {
+  what: string
+  unit: Figure['unit']
+  /** In what is fetched. */
+  units: number
+  source: string
+}
+
+async function compareFetch(
+  { directory, runs, signal, say }: BenchOptions,
+  { what, unit, units, source }: Work,
+  programs: Record<string, Start>,
+): Promise<Figure[]> {
+  await using scope = new AsyncDisposableStack()
+  const own: Figure = { what, unit, values: [], others: [] }
+  const cpu: Figure = { what: `${what}: CPU time of both sides`, unit: 's', values: [], others: [] }
+  const peak = (who: string): Figure => ({ what: `${what}: peak memory of who ${who}`, unit: 'MB', values: [] })
+  const [memory, served] = [peak('fetches'), peak('serves')]
+  const contenders: ({ fetch: OtherFetcher['fetch']; values: number[] } | undefined)[] = []
+  const server = scope.use(new Role<FetchCommand, RoleAnswer>('fetch-role', signal))
+  const fetcher = scope.use(new Role<FetchCommand, RoleAnswer>('fetch-role', signal))
+  const serving = await server.ask({ role: 'serve', home: `${source}-server`, paths: [source] })
+  const common = { role: 'fetch', line: serving.line ?? '', rawAddress: '', cid: serving.cids?.[0] ?? '' } as const
+  const fetch = async (to: string) => {
+    const {
+      seconds,
+      peakRssBytes,
+      cpuSeconds = 0,
+    } = await fetcher.ask({ ...common, home: `${to}-home`, output: to, settleMs, serverPid: server.pid })
+    cpu.values.push(cpuSeconds)
+    // Each of them opens a store of its own, and the process has not yet given back what the ones before took.
+    if (memory.values.length === 0) memory.values.push(peakRssBytes / 1e6)
+    return seconds
+  }
+  contenders.push({ fetch, values: own.values })
+  for (const [name, start] of Object.entries(programs)) {
+    const command = await findProgram(name)
+    if (command === undefined) continue
+    const values: number[] = []
+    const program = name === 'syncthing' ? await syncthingName(command) : name
+    own.others?.push({ what: program, values })
+    const other = scope.use(await start(command, `${source}-${name}`, source))
+    if (other.cpuSeconds) cpu.others?.push({ what: program, values: other.cpuSeconds })
+    contenders.push({ fetch: (to) => other.fetch(to), values })
+  }
+  for (let run = 0; run < runs; run++) {
+    say(`${what}: run ${run + 1} of ${runs}`)
+    for (const [at, contender] of contenders.entries()) {
+      signal.throwIfAborted()
+      if (!contender) continue
+      const { fetch, values } = contender
+      const to = join(directory, `${unit === 'MB/s' ? 'large' : 'small'}-${run}-${at}`)
+      await mkdir(to)
+      // Another program that fails, as one does that is too slow for a busy machine, must not take all other figures along.
+      const seconds = await fetch(to).catch((error: unknown) => {
+        if (values === own.values || signal.aborted) throw error
+        say(`left out from now on: ${sentenceOf(error)}`)
+      })
+      if (seconds !== undefined) values.push(units / seconds)
+      else {
+        contenders[at] = undefined
+        own.others = own.others?.filter((other) => other.values !== values) ?? []
+      }
+    }
+  }
+  const { peakRssBytes } = await server.ask({ role: 'fetch', home: '', line: '', rawAddress: '' })
+  served.values.push(peakRssBytes / 1e6)
+  cpu.others = cpu.others?.filter(({ values }) => values.length === runs) ?? []
+  return [own, memory, served, ...(cpu.values.includes(0) ? [] : [cpu])]
+}
+
+export async function benchEtcd(options: BenchOptions): Promise<BenchResult> {
+  return { bench: 'etcd', figures: await compareRecords(options) }
+}
+
+async function compareRecords({ directory, runs, signal, say }: BenchOptions): Promise<Figure[]> {
+  const command = await findProgram('etcd')
+  const figure = (what: string, unit: Figure['unit']) => {
+    const beside = { what: 'etcd', values: [] as number[] }
+    return { what, unit, values: [] as number[], others: command === undefined ? [] : [beside], beside }
+  }
+  const many = figure(`quorum writes, ${inFlight} in flight`, 'writes/s')
+  const alone = figure('quorum writes, one at a time', 'writes/s')
+  const swaps = figure('compare-and-set on one name, one at a time', 'writes/s')
+  const creations = figure('compare-and-set on new names, one at a time', 'writes/s')
+  const slowest = figure('quorum writes at half that load, p99', 'ms')
+  for (let run = 0; run < runs; run++) {
+    say(`records: run ${run + 1} of ${runs}`)
+    {
+      using cluster = startCluster(join(directory, `records-${run}`), signal)
+      for (const name of ['a', 'b', 'c']) await cluster.join(name, capacity)
+      const { role } = cluster.members[0]!
+      const closed = async (lanes: number, work: RecordsWork = 'write') =>
+        (await role.ask({ do: 'closed', work, inFlight: lanes, durationMs })).perSecond!
+      await closed(inFlight)
+      const perSecond = await closed(inFlight)
+      many.values.push(perSecond)
+      alone.values.push(await closed(1))
+      const half = { do: 'open-loop', work: 'write', perSecond: perSecond / 2, durationMs } as const
+      slowest.values.push(p99((await role.ask(half)).tookMs!))
+      swaps.values.push(await closed(1, 'swap'))
+      creations.values.push(await closed(1, 'create'))
+    }
+    if (command === undefined) continue
+    await using etcd = await startEtcd(command, join(directory, `etcd-${run}`))
+    let written = 0
+    const write = () => etcd.write(`key-${written++}`, new Uint8Array(100))
+    await closedLoop(systemClock, { inFlight, durationMs }, write)
+    const perSecond = await closedLoop(systemClock, { inFlight, durationMs }, write)
+    many.beside.values.push(perSecond)
+    alone.beside.values.push(await closedLoop(systemClock, { inFlight: 1, durationMs }, write))
+    slowest.beside.values.push(p99(await openLoop(systemClock, { perSecond: perSecond / 2, durationMs }, write)))
+    let version = 0
+    const one = { inFlight: 1, durationMs }
+    swaps.beside.values.push(
+      await closedLoop(systemClock, one, () => etcd.swap('lock', version++, new Uint8Array(100))),
+    )
+    creations.beside.values.push(
+      await closedLoop(systemClock, one, () => etcd.swap(`key-${written++}`, 0, new Uint8Array(100))),
+    )
+  }
+  return [many, alone, slowest, swaps, creations]
+}

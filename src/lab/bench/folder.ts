@@ -1,0 +1,168 @@
+// How fast a folder is the same on two machines: two processes on this one, with Syncthing beside them in the same run where it is
+// installed. Measured from disk to disk: from when something is there on one side to when all of it is on the other.
+import { randomBytes } from 'node:crypto'
+import { mkdir, open, readdir, readFile, rename, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { sleep, systemClock } from '../../base/clock.ts'
+import { formatSize } from '../../core/units.ts'
+import type { FolderAnswer, FolderCommand } from './folder-role.ts'
+import { findProgram } from './others/program.ts'
+import { startPair, syncthingName } from './others/syncthing.ts'
+import { type BenchOptions, type BenchResult, type Figure, figure, figureBeside, median } from './report.ts'
+import { Role } from './role.ts'
+
+/** Two machines that keep folders the same. */
+interface Pair {
+  /** Opens a folder of the first machine (0) or the second one (1), the first one first. potluck opens `lean` in lean mode. */
+  open(at: 0 | 1, name: string, path: string): Promise<void>
+  /** True if the machine has looked at all that is there. */
+  isReady(at: 0 | 1, name: string): Promise<boolean>
+}
+
+const lookEveryMs = 5
+const smallBytes = 4 << 10
+const filesInFolder = 100
+/** Of each run; Syncthing gets fewer, since it waits for ten seconds each time. */
+const changes = 10
+
+export async function benchFolder(options: BenchOptions): Promise<BenchResult> {
+  const { directory, runs, sizeBytes, files, signal, say } = options
+  const command = await findProgram('syncthing')
+  const isBeside = command !== undefined
+  if (!isBeside) say('Syncthing is not installed: there is nothing beside it')
+  const other = isBeside ? await syncthingName(command) : ''
+  const beside = (what: string, unit: Figure['unit']): Figure =>
+    isBeside ? figureBeside(what, unit, other) : figure(what, unit)
+  const figures = {
+    many: beside(`first copy of ${files} files of 4 KiB`, 's'),
+    large: beside(`first copy of ${formatSize(sizeBytes)}`, 's'),
+    lean: beside(`first copy of ${formatSize(sizeBytes)}, lean on both machines`, 's'),
+    change: beside('a small change is on the other machine after, median of some', 'ms'),
+    moved: figure(`moved for one byte overwritten in ${formatSize(sizeBytes)}`, 'MB'),
+  }
+  for (let run = 0; run < runs; run++) {
+    say(`run ${run + 1} of ${runs}`)
+    using potluck = new Potluck(signal)
+    await potluck.start(join(directory, `potluck-${run}`))
+    await measure(potluck, join(directory, `own-${run}`), options, (name, value) => figures[name].values.push(value))
+    const path = join(directory, `own-${run}`, 'large', '0', 'file')
+    figures.moved.values.push(await potluck.movedBy(() => overwrite(path, sizeBytes), path.replace('/0/', '/1/')))
+    if (!isBeside) continue
+    say(`the same with ${other}`)
+    await using scope = new AsyncDisposableStack()
+    const pair = await syncthing(command, join(directory, `syncthing-${run}`), scope)
+    await measure(pair, join(directory, `its-${run}`), { ...options, isSlow: true }, (name, value) =>
+      figures[name].ceiling!.values.push(value),
+    )
+  }
+  return { bench: 'folder', figures: Object.values(figures) }
+}
+
+async function syncthing(command: string, directory: string, scope: AsyncDisposableStack): Promise<Pair> {
+  const nodes = await startPair(command, directory, scope)
+  const devices = nodes.map(({ id }) => ({ deviceID: id }))
+  return {
+    open: async (at, id, path) => void (await nodes[at].ask('PUT', `config/folders/${id}`, { id, path, devices })),
+    async isReady(at, id) {
+      const { state, localFiles } = await nodes[at].ask('GET', `db/status?folder=${id}`)
+      return state === 'idle' && Number(localFiles) > 0
+    },
+  }
+}
+
+async function measure(
+  pair: Pair,
+  directory: string,
+  { files, sizeBytes, signal, isSlow = false }: BenchOptions & { isSlow?: boolean },
+  tell: (name: 'many' | 'large' | 'lean' | 'change', value: number) => void,
+): Promise<void> {
+  const many = Array.from({ length: files }, (_, at) => `${Math.floor(at / filesInFolder)}/${at % filesInFolder}`)
+  for (const [name, paths, bytes] of [
+    ['many', many, smallBytes],
+    ['large', ['file'], sizeBytes],
+    ['lean', ['file'], sizeBytes],
+  ] as const) {
+    const [here, there] = [join(directory, name, '0'), join(directory, name, '1')]
+    for (const folder of new Set(paths.map((path) => join(here, path, '..')))) await mkdir(folder, { recursive: true })
+    await mkdir(there, { recursive: true })
+    for (const path of paths) await writeFile(join(here, path), randomBytes(bytes))
+    await pair.open(0, name, here)
+    await until(() => pair.isReady(0, name), signal, 200)
+    const startedMs = systemClock.monotonicMs()
+    await pair.open(1, name, there)
+    // Counting thousands of files takes a good part of the processors that are measured here.
+    await until(async () => (await countOf(there)) >= paths.length, signal, name === 'many' ? 250 : 25)
+    tell(name, (systemClock.monotonicMs() - startedMs) / 1_000)
+  }
+  const [here, there] = [join(directory, 'many', '0'), join(directory, 'many', '1')]
+  await until(() => pair.isReady(1, 'many'), signal, 200)
+  const delays: number[] = []
+  for (let change = 0; change < (isSlow ? 2 : changes); change++) {
+    await sleep(systemClock, 1_000 + 100 * change, signal)
+    const text = `change ${change}`
+    await writeFile(join(directory, 'new'), text)
+    const startedMs = systemClock.monotonicMs()
+    await rename(join(directory, 'new'), join(here, '0', '0'))
+    await until(
+      async () => (await readFile(join(there, '0', '0'), 'utf8').catch(() => '')) === text,
+      signal,
+      lookEveryMs,
+    )
+    delays.push(systemClock.monotonicMs() - startedMs)
+  }
+  tell('change', median(delays))
+}
+
+/** Files that have their final names. Syncthing 2 keeps one of its own in its marker directory. */
+export async function countOf(folder: string): Promise<number> {
+  const entries = await readdir(folder, { recursive: true, withFileTypes: true }).catch(() => [])
+  return entries.filter(
+    (entry) => entry.isFile() && !/^[.~]/.test(entry.name) && !entry.parentPath.endsWith('.stfolder'),
+  ).length
+}
+
+async function overwrite(path: string, sizeBytes: number): Promise<void> {
+  await using file = await open(path, 'r+')
+  await file.write(Uint8Array.of(7), 0, 1, Math.floor(sizeBytes / 2))
+}
+
+async function until(holds: () => Promise<boolean>, signal: AbortSignal, everyMs: number): Promise<void> {
+  while (!(await holds())) await sleep(systemClock, everyMs, signal)
+}
+
+class Potluck implements Pair {
+  readonly #signal: AbortSignal
+  readonly #roles: [Role<FolderCommand, FolderAnswer>, Role<FolderCommand, FolderAnswer>]
+
+  constructor(signal: AbortSignal) {
+    this.#signal = signal
+    this.#roles = [new Role('folder-role', signal), new Role('folder-role', signal)]
+  }
+
+  async start(directory: string): Promise<void> {
+    const { line } = await this.#roles[0].ask({ do: 'start', home: join(directory, 'a') })
+    await this.#roles[1].ask({ do: 'start', home: join(directory, 'b'), ...(line !== undefined && { line }) })
+  }
+
+  async open(at: 0 | 1, name: string, path: string): Promise<void> {
+    await this.#roles[at].ask({ do: at === 0 ? 'share' : 'open', name, path, lean: name === 'lean' })
+  }
+
+  async isReady(at: 0 | 1, name: string): Promise<boolean> {
+    return (await this.#roles[at].ask({ do: 'look', name })).isInStep === true
+  }
+
+  /** Megabytes that the second machine receives until it has what the first one does. */
+  async movedBy(work: () => Promise<void>, path: string): Promise<number> {
+    const received = async () => (await this.#roles[1].ask({ do: 'look', name: 'large' })).receivedBytes ?? 0
+    const before = await received()
+    const old = await readFile(path)
+    await work()
+    await until(async () => !(await readFile(path)).equals(old), this.#signal, 200)
+    return ((await received()) - before) / 1e6
+  }
+
+  [Symbol.dispose](): void {
+    for (const role of this.#roles) role[Symbol.dispose]()
+  }
+}

@@ -1,0 +1,76 @@
+// `potluck add` of many separate paths beside the same number of files as one folder, with the program as users run it. Each path
+// becomes a pin, so the result differs between one peer and a cluster that replicates every pin.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { join } from 'node:path'
+import { heapFlags } from '../../../peer/node/heap.ts'
+import { cpuMsOf, launcher, quiet } from '../launcher.ts'
+import { run, secondsOf } from '../others/program.ts'
+import { type Measurement, pathOf, type RowOptions, writeTree } from './rows.ts'
+
+/** One path for this many files of the other rows: 10,000 at the default size. */
+const filesPerPath = 10
+
+export async function measureAdd(options: RowOptions): Promise<Measurement[]> {
+  return [...(await measureOn(1, options)), ...(await measureOn(3, options))]
+}
+
+async function measureOn(peers: number, options: RowOptions): Promise<Measurement[]> {
+  const { signal, say } = options
+  const files = Math.max(2, Math.round(options.files / filesPerPath))
+  const directory = join(options.directory, `${peers}`)
+  const name = peers === 1 ? 'add on one peer' : `add on ${peers} peers`
+  say(`${name}: ${files} files`)
+  for (const tree of ['warm-up', 'folder', 'paths'])
+    await writeTree(join(directory, tree), { files: tree === 'warm-up' ? 10 : files, fileBytes: 4_096, signal })
+  const argsOf = (peer: number, args: string[]) => [
+    ...heapFlags,
+    launcher,
+    '--home',
+    join(directory, `home-${peer}`),
+    '--json',
+    ...args,
+  ]
+  const potluck = (peer: number, args: string[]) =>
+    run(process.execPath, argsOf(peer, args), { cwd: directory, signal, maxBuffer: Number.POSITIVE_INFINITY })
+  await using stack = new AsyncDisposableStack()
+  const pids: number[] = []
+  for (let peer = 0; peer < peers; peer++) {
+    if (peer > 0) await potluck(peer, ['join', JSON.parse((await potluck(0, ['invite'])).stdout).line])
+    pids.push(await startPeer(argsOf(peer, ['start', ...quiet]), stack, signal))
+  }
+  await potluck(0, ['add', 'warm-up'])
+  const rateOf = async (paths: string[]) => files / (await secondsOf(() => potluck(0, ['add', ...paths])))
+  const folder = await rateOf(['folder'])
+  await potluck(0, ['wait'])
+  const beforeMs = await totalCpuMs(pids)
+  const separate = await rateOf(Array.from({ length: files }, (_, index) => `paths/${pathOf(index)}`))
+  await potluck(0, ['wait'])
+  const cpuMs = ((await totalCpuMs(pids)) - beforeMs) / peers / files
+  return [
+    { what: `${name}: files`, unit: '', value: files },
+    { what: `${name}: as one folder`, unit: 'files/s', value: folder },
+    { what: `${name}: as separate paths`, unit: 'files/s', value: separate },
+    { what: `${name}: separate paths / one folder`, unit: '', value: separate / folder },
+    { what: `${name}: CPU time per path and peer`, unit: 'ms', value: cpuMs },
+  ]
+}
+
+async function totalCpuMs(pids: number[]): Promise<number> {
+  let cpuMs = 0
+  for (const pid of pids) cpuMs += await cpuMsOf(pid)
+  return cpuMs
+}
+
+/** Returns its process ID. */
+async function startPeer(args: string[], stack: AsyncDisposableStack, signal: AbortSignal): Promise<number> {
+  const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'ignore'] })
+  const ended = once(child, 'exit')
+  stack.defer(async () => {
+    child.kill('SIGKILL')
+    await ended
+  })
+  const isReady = await Promise.race([once(child.stdout, 'data', { signal }).then(() => true), ended.then(() => false)])
+  if (!isReady) throw new Error('a peer of the benchmark did not start')
+  return child.pid!
+}

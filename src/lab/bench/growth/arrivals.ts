@@ -1,0 +1,72 @@
+// The cost of something new in an open folder: the bytes that are sent for a large file, and the CPU time for a deep path.
+// Their sizes follow the scale alone.
+import { randomBytes } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { rename, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { sleep, systemClock } from '../../../base/clock.ts'
+import { median } from '../report.ts'
+import { type Cluster, share, waitUntilSafe } from './edit.ts'
+import { Machine, usageDuring, waitFor } from './machine.ts'
+import { type Measurement, type RowOptions, setUpMs, writeTree } from './rows.ts'
+
+/** At scale 100. */
+const [largeBytes, levelsMax] = [40 * 1024 * 1024, 400]
+/** For what follows the arrival, such as scans and the holders' copies. */
+const afterMs = 3_000
+
+async function clusterOf(size: number, stack: DisposableStack, options: RowOptions): Promise<Cluster> {
+  const machines = Array.from({ length: size }, () => stack.use(new Machine(options.signal)))
+  const cluster = { machines, roots: machines.map((_, at) => join(options.directory, `folder-${at}`)) }
+  await writeTree(cluster.roots[0]!, { ...options, files: 1, fileBytes: 100 })
+  await share(cluster, options)
+  await waitUntilSafe(cluster, 1, options.signal)
+  return cluster
+}
+
+export async function measureNewFile(options: RowOptions): Promise<Measurement[]> {
+  return [await sentTo(1, options), await sentTo(2, options)]
+}
+
+async function sentTo(receivers: number, options: RowOptions): Promise<Measurement> {
+  const { scale, edits, signal } = options
+  using stack = new DisposableStack()
+  const directory = join(options.directory, `${receivers}`)
+  const cluster = await clusterOf(receivers + 1, stack, { ...options, directory })
+  const sizeBytes = Math.round((largeBytes * scale) / 100)
+  const ratios: number[] = []
+  for (let files = 2; ratios.length < edits; files++) {
+    await writeFile(join(directory, 'new'), randomBytes(sizeBytes))
+    const usages = await usageDuring(cluster.machines, async () => {
+      await rename(join(directory, 'new'), join(cluster.roots[0]!, `large-${files}`))
+      await waitUntilSafe(cluster, files, signal)
+      await sleep(systemClock, afterMs, signal)
+    })
+    ratios.push(usages.reduce((sum, { sentBytes }) => sum + sentBytes, 0) / sizeBytes / receivers)
+  }
+  const what = `new file, ${receivers + 1} peers: most sent per receiver, in percent of its size`
+  return { what, unit: '', value: 100 * Math.max(...ratios) }
+}
+
+export async function measureDeepPath(options: RowOptions): Promise<Measurement[]> {
+  const { scale, edits, signal } = options
+  using stack = new DisposableStack()
+  const { machines, roots } = await clusterOf(1, stack, options)
+  const levels = (levelsMax * scale) / 100
+  const costs: number[] = []
+  while (costs.length < edits) {
+    const file = `${costs.length}/${'d/'.repeat(levels - 1)}file`
+    const missing = async (): Promise<string | undefined> =>
+      existsSync(join(roots[0]!, file)) ? undefined : 'it is not on the disk'
+    const [usage] = await usageDuring(machines, async () => {
+      await machines[0]!.ask({ do: 'put', file })
+      await waitFor('the deep path', missing, { everyMs: 100, forMs: setUpMs, signal })
+      await sleep(systemClock, afterMs, signal)
+    })
+    costs.push(usage!.cpuMs)
+  }
+  return [
+    { what: 'deep path: levels', unit: '', value: levels },
+    { what: 'deep path: CPU time', unit: 'ms', value: median(costs) },
+  ]
+}

@@ -1,0 +1,167 @@
+// The cost of a 4 KiB edit in a folder that three peers have open, from the write until three copies are proven. It includes
+// the status requests that detect the end, so the cost of those is also shown alone.
+import { randomBytes } from 'node:crypto'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { sleep, systemClock } from '../../../base/clock.ts'
+import { secondsOf } from '../others/program.ts'
+import { median } from '../report.ts'
+import { Machine, type Usage, usageDuring, waitFor } from './machine.ts'
+import { editBytes, editFile, type Measurement, pathOf, type RowOptions, setUpMs, writeTree } from './rows.ts'
+
+const copies = 3
+const editMs = 300_000
+/** Between edits, so that each is measured on idle peers. */
+const restMs = 3_000
+/** Peers that read less in that time count as idle. */
+const idleBytes = 2e6
+
+export interface Cluster {
+  machines: Machine[]
+  /** The folder's directory on each of them. */
+  roots: string[]
+}
+
+interface Edit {
+  usages: Usage[]
+  seconds: number
+  storedBytes: number[]
+}
+
+export async function measureEdit(options: RowOptions): Promise<Measurement[]> {
+  const { directory, files, conflicts, signal, say } = options
+  using stack = new DisposableStack()
+  const machines = Array.from({ length: copies }, () => stack.use(new Machine(signal)))
+  const cluster = { machines, roots: machines.map((_, at) => join(directory, `folder-${at}`)) }
+  await writeTree(cluster.roots[0]!, options)
+  say('copying the folder to three peers')
+  await share(cluster, options)
+  await waitUntilSafe(cluster, files, signal)
+  const firstCopy = memory('first copy', machines)
+  say('editing')
+  const plain = await measureEdits('edit', cluster, options)
+  if (conflicts === 0) return [firstCopy, ...plain]
+  say(`making ${conflicts} conflicts`)
+  await makeConflicts(cluster, options)
+  await waitUntilSafe(cluster, files + 2 * conflicts, signal)
+  say('editing beside the conflicts')
+  return [firstCopy, ...plain, ...(await measureEdits('edit beside conflicts', cluster, options))]
+}
+
+export async function share({ machines, roots }: Cluster, { directory, isPrivate, signal }: RowOptions): Promise<void> {
+  let line: string | undefined
+  for (const [at, machine] of machines.entries()) {
+    await machine.ask({ do: 'start', home: join(directory, `home-${at}`), line, copies: machines.length })
+    line ??= (await machine.ask({ do: 'invite' })).line
+  }
+  await machines[0]!.ask({ do: 'share', path: roots[0]!, isPrivate })
+  for (let at = 1; at < machines.length; at++) {
+    await mkdir(roots[at]!)
+    const open = () => machines[at]!.ask({ do: 'open', path: roots[at]! }).then(() => undefined, String)
+    await waitFor('the folder to be known', open, { everyMs: 500, forMs: editMs, signal })
+  }
+}
+
+export function waitUntilSafe({ machines }: Cluster, files: number, signal: AbortSignal): Promise<void> {
+  const obstacle = async () => {
+    const folders = await Promise.all(machines.map((machine) => machine.folder()))
+    const isDone = folders.every((one) => one.files >= files && !one.isSyncing && one.cid === folders[0]!.cid)
+    if (isDone && folders[0]!.safeCopies >= machines.length) return undefined
+    return folders.map((one) => `${one.files} of ${files} files, ${one.why}`).join('; ')
+  }
+  return waitFor('a proven copy on each peer', obstacle, { everyMs: 2_000, forMs: setUpMs, signal })
+}
+
+/** Two machines create the same files while one is paused. One conflict is in the directory of the edited file. */
+async function makeConflicts({ machines, roots }: Cluster, { conflicts, signal }: RowOptions): Promise<void> {
+  await machines[1]!.ask({ do: 'pause' })
+  for (const root of roots.slice(0, 2)) {
+    await writeFile(join(root, `${pathOf(0)}-conflict`), randomBytes(100))
+    await writeTree(join(root, 'conflicts'), { files: conflicts - 1, fileBytes: 100, signal })
+  }
+  await machines[1]!.ask({ do: 'resume' })
+}
+
+async function measureEdits(name: string, cluster: Cluster, options: RowOptions): Promise<Measurement[]> {
+  const { machines } = cluster
+  const edits: Edit[] = []
+  // The set-up has written enough to earn a collection, which would be blamed on the edits.
+  for (const machine of machines) await machine.ask({ do: 'gc' })
+  for (const machine of machines) machine.takePeakBytes()
+  let statusRequests = 0
+  const allUsages = await usageDuring(machines, async () => {
+    for (let index = 0; index < options.edits; index++) {
+      await untilIdle(machines, options)
+      edits.push(await edit(cluster, options, () => statusRequests++))
+    }
+    await sleep(systemClock, restMs, options.signal)
+  })
+  const status = await usageDuring(machines, () => machines[0]!.folder())
+  const of = (what: string, unit: Measurement['unit'], values: (edit: Edit) => number[]): Measurement => ({
+    what: `${name}: ${what}`,
+    unit,
+    value: median(edits.map((one) => sum(values(one)))),
+    machines: machines.map((_, at) => median(edits.map((one) => values(one)[at]!))),
+  })
+  const kilobytes = (key: keyof Usage) => (one: Edit) => one.usages.map((usage) => usage[key] / 1e3)
+  // Every machine stores the edited block, which is content and not metadata.
+  const contentBytes = Math.min(Math.max(options.fileBytes, editBytes), 1 << 20)
+  return [
+    of('read from files', 'kB', kilobytes('readBytes')),
+    of('sent', 'kB', kilobytes('sentBytes')),
+    of('written to files', 'kB', kilobytes('writtenBytes')),
+    of('new metadata', 'kB', ({ storedBytes }) => storedBytes.map((bytes) => Math.max(0, bytes - contentBytes) / 1e3)),
+    of('CPU time', 'ms', ({ usages }) => usages.map(({ cpuMs }) => cpuMs)),
+    { what: `${name}: time until proven`, unit: 's', value: median(edits.map(({ seconds }) => seconds)) },
+    { what: `${name}: status requests per edit`, unit: '', value: statusRequests / edits.length },
+    { what: `${name}: CPU time of one status request`, unit: 'ms', value: sum(status.map(({ cpuMs }) => cpuMs)) },
+    { what: `${name}: garbage collections`, unit: '', value: sum(allUsages.map(({ collections }) => collections)) },
+    memory(name, machines),
+  ]
+}
+
+/** The periodic rehash of the files and the compaction of groups read much, whether or not anything is edited. */
+export function untilIdle(machines: Machine[], { signal, say }: RowOptions): Promise<void> {
+  const reading = async () => {
+    const usages = await usageDuring(machines, () => sleep(systemClock, restMs, signal))
+    const readBytes = sum(usages.map((usage) => usage.readBytes))
+    if (readBytes < idleBytes) return undefined
+    say(`waiting for background work, which read ${Math.round(readBytes / 1e6)} MB without an edit`)
+    return 'the peers are busy'
+  }
+  return waitFor('idle peers', reading, { everyMs: 0, forMs: editMs, signal })
+}
+
+async function edit({ machines, roots }: Cluster, { signal }: RowOptions, onStatus: () => void): Promise<Edit> {
+  const paths = roots.map((root) => join(root, pathOf(0)))
+  const stored = () => Promise.all(machines.map(async (machine) => (await machine.ask({ do: 'storedBytes' })).bytes!))
+  const { cid } = await machines[0]!.folder()
+  const before = await stored()
+  const undelivered = async () => {
+    const [own, ...others] = await Promise.all(paths.map((path) => readFile(path).catch(() => Buffer.alloc(0))))
+    return others.every((bytes) => bytes.equals(own!)) ? undefined : 'the files differ'
+  }
+  const unproven = async () => {
+    onStatus()
+    const folder = await machines[0]!.folder()
+    return folder.cid !== cid && folder.safeCopies >= copies ? undefined : folder.why
+  }
+  let seconds = 0
+  const usages = await usageDuring(machines, async () => {
+    seconds = await secondsOf(async () => {
+      await editFile(paths[0]!)
+      await waitFor('the edit to arrive', undelivered, { everyMs: 20, forMs: editMs, signal })
+      await waitFor('three proven copies of the edit', unproven, { everyMs: 500, forMs: editMs, signal })
+    })
+  })
+  return { usages, seconds, storedBytes: (await stored()).map((bytes, at) => bytes - before[at]!) }
+}
+
+function memory(name: string, machines: Machine[]): Measurement {
+  const peaks = machines.map((machine) => machine.takePeakBytes() / 1e6)
+  return { what: `${name}: private memory, largest peer`, unit: 'MB', value: Math.max(...peaks), machines: peaks }
+}
+
+function sum(values: number[]): number {
+  return values.reduce((all, value) => all + value, 0)
+}

@@ -1,0 +1,114 @@
+// `bench growth`: how costs change with the amount of stored data. Each row runs in new processes at 1, 10 and 100 times a base
+// size, and the report shows the figures side by side with the ratio of the largest size to the smallest.
+import { mkdir, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { platform } from '../../../base/platform.ts'
+import { formatSize } from '../../../core/units.ts'
+import { NodeError } from '../../../peer/home/errors.ts'
+import { machine } from '../report.ts'
+import { measureAdd } from './add-paths.ts'
+import { measureDeepPath, measureNewFile } from './arrivals.ts'
+import { measureEdit } from './edit.ts'
+import { measureLocked } from './locked.ts'
+import { measureCollection, measureStart } from './one-peer.ts'
+import type { Measurement, RowOptions } from './rows.ts'
+
+const rows = {
+  edit: measureEdit,
+  start: measureStart,
+  gc: measureCollection,
+  add: measureAdd,
+  file: measureNewFile,
+  deep: measureDeepPath,
+  locked: measureLocked,
+}
+type Row = keyof typeof rows
+const allScales = [1, 10, 100]
+
+export interface GrowthOptions
+  extends Pick<RowOptions, 'directory' | 'edits' | 'conflicts' | 'isPrivate' | 'signal' | 'say'> {
+  /** At scale 100. */
+  files: number
+  sizeBytes: number
+  /** Default: all. */
+  rows?: string[] | undefined
+  scales?: number[] | undefined
+}
+
+export interface GrowthResult {
+  bench: 'growth'
+  machine: string
+  sizes: { scale: number; files: number; bytes: number }[]
+  conflicts: number
+  figures: {
+    what: string
+    unit: Measurement['unit']
+    /** One per size. */
+    values: number[]
+    /** Largest size to smallest; null with a single size, or if the smallest gave 0. */
+    ratio: number | null
+    /** Per size, the value at each machine, the writer first. */
+    machines?: number[][]
+  }[]
+}
+
+/** Throws REQUEST_INVALID. */
+export async function benchGrowth(options: GrowthOptions): Promise<GrowthResult> {
+  const { chosen, sizes, fileBytes } = plan(options)
+  const measured = new Map<string, Measurement[]>()
+  for (const row of chosen)
+    for (const { scale, files } of sizes) {
+      const directory = join(options.directory, `${row}-${scale}`)
+      const say = (sentence: string) => options.say(`${row} at ${scale}x: ${sentence}`)
+      await mkdir(directory)
+      for (const one of await rows[row]({ ...options, directory, scale, files, fileBytes, say })) {
+        measured.set(one.what, [...(measured.get(one.what) ?? []), one])
+        say(`${one.what}: ${show(one.value)} ${one.unit}`.trimEnd())
+      }
+      // The processes have just been killed and may still be writing.
+      await rm(directory, { recursive: true, force: true, maxRetries: 5 })
+    }
+  const figures = [...measured].map(([what, bySize]) => {
+    const values = bySize.map(({ value }) => value)
+    const ratio = values.length > 1 && values[0]! > 0 ? values.at(-1)! / values[0]! : null
+    const machines = bySize[0]!.machines && { machines: bySize.map((one) => one.machines!) }
+    return { what, unit: bySize[0]!.unit, values, ratio, ...machines }
+  })
+  return { bench: 'growth', machine: machine(), sizes, conflicts: options.conflicts, figures }
+}
+
+function plan({ files, sizeBytes, rows: named = Object.keys(rows), scales = allScales }: GrowthOptions) {
+  const refuse = (why: string) => new NodeError('REQUEST_INVALID', why)
+  if (!platform.hasLinuxCalls) throw refuse('bench growth needs Linux, which counts the bytes that a process reads')
+  const unknown = named.find((row) => !Object.hasOwn(rows, row))
+  if (unknown !== undefined) throw refuse(`there is no row '${unknown}'; there are ${Object.keys(rows).join(', ')}`)
+  if (!scales.every((scale) => allScales.includes(scale))) throw refuse(`the scales are ${allScales.join(', ')}`)
+  const fileBytes = Math.floor(sizeBytes / files)
+  if (fileBytes < 16 || fileBytes > 1 << 30) throw refuse('--size divided by --files must be from 16 bytes to 1GiB')
+  const sizes = allScales
+    .filter((scale) => scales.includes(scale))
+    .map((scale) => ({ scale, files: Math.ceil((files * scale) / 100) }))
+    .map((size) => ({ ...size, bytes: size.files * fileBytes }))
+  return { chosen: [...new Set(named)] as Row[], sizes, fileBytes }
+}
+
+/** A table with one column per size. Figures of several machines are followed by a line with those of each. */
+export function growthLines({ machine, sizes, figures }: GrowthResult): string[] {
+  const table = [
+    ['', ...sizes.map(({ scale }) => `${scale}x`), 'ratio'],
+    ['files', ...sizes.map(({ files }) => `${files}`), ''],
+    ['size', ...sizes.map(({ bytes }) => formatSize(bytes)), ''],
+    ...figures.flatMap(({ what, unit, values, ratio, machines }) => [
+      [unit ? `${what} (${unit})` : what, ...values.map(show), ratio?.toFixed(2) ?? '-'],
+      ...(machines ? [['  by machine', ...machines.map((each) => each.map(show).join('/')), '']] : []),
+    ]),
+  ]
+  const widths = table[0]!.map((_, column) => Math.max(...table.map((cells) => cells[column]!.length)))
+  const pad = (cell: string, column: number) =>
+    column === 0 ? cell.padEnd(widths[0]!) : cell.padStart(widths[column]!)
+  return [`bench growth: ${machine}`, ...table.map((cells) => cells.map(pad).join('  ').trimEnd())]
+}
+
+function show(value: number): string {
+  return value >= 100 ? `${Math.round(value)}` : `${Number(value.toPrecision(value >= 10 ? 3 : 2))}`
+}

@@ -1,0 +1,70 @@
+// The peer's side of the row `locked`: it fills a bucket with locked versions, and writes single objects as the S3 server does.
+// Keys are like restic's, and an extension has the size of an MD5 and a few headers.
+import { randomBytes } from 'node:crypto'
+import { systemClock } from '../../../base/clock.ts'
+import { Block, codecs } from '../../../core/block.ts'
+import { KeyVersions } from '../../../folders/bucket/key-versions.ts'
+import { dayMs } from '../../../folders/bucket/limits.ts'
+import { noContent, settingsPuts } from '../../../folders/bucket/tree.ts'
+import type { DraftPut } from '../../../folders/state/draft.ts'
+import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
+import type { Bucket } from '../../../peer/buckets/objects.ts'
+import { setUpMs } from './rows.ts'
+
+const [name, sizeBytes, batchSize] = ['locked', 4_096, 10_000]
+const grant = { id: '', name, secret: '', isReadOnly: false, folders: undefined }
+const defaultRetention = { mode: 'COMPLIANCE', unit: 'Days', count: 30 } as const
+
+function inBucket({ served }: LocalPeer, work: (bucket: Bucket) => Promise<unknown>): Promise<unknown> {
+  return served.run({}, async (signal) => await work(await served.buckets.open(grant, name, 'write', { signal })))
+}
+
+function newObject(): { key: string; extension: Buffer } {
+  const id = randomBytes(32).toString('hex')
+  return { key: `data/${id.slice(0, 2)}/${id}`, extension: Buffer.from(id) }
+}
+
+/** It makes the state that commits would make, in a few large changes. */
+export async function fillLocked(peer: LocalPeer, count: number): Promise<void> {
+  await peer.folders.create(name)
+  await inBucket(peer, async ({ folder: { state, store } }) => {
+    const change = async (puts: DraftPut[]): Promise<void> =>
+      await state.adopt(await state.draft(async () => puts, {}), { isUrgent: true })
+    using lease = store.lease('a benchmark')
+    await using writer = store.writer(lease)
+    await state.requireForm3('versioning')
+    await change(settingsPuts({ versioning: 'Enabled', hasLock: true, defaultRetention }))
+    const empty = state.state
+    for (let left = count; left > 0; left -= batchSize) {
+      const blocks = Array.from({ length: Math.min(left, batchSize) }, () =>
+        Block.of(codecs.raw, randomBytes(sizeBytes)),
+      )
+      const [puts, sinceMs]: [DraftPut[], number] = [[], systemClock.nowMs()]
+      const retention = { mode: defaultRetention.mode, sinceMs, untilMs: sinceMs + defaultRetention.count * dayMs }
+      for (const block of blocks) {
+        const { key, extension } = newObject()
+        const file = { ...noContent, cid: block.cid, sizeBytes, dagBytes: sizeBytes, mode: 0o644, extension }
+        const versions = await KeyVersions.of(state.nodes, empty, key)
+        puts.push(...(await versions.add(file, { tags: [], retention, hold: undefined }, sinceMs)))
+        await writer.put(block)
+      }
+      await writer.flush()
+      await change(puts)
+      await state.keepContent(
+        blocks.map(({ cid }) => cid),
+        {},
+      )
+    }
+  })
+  await peer.wait({ timeoutMs: setUpMs })
+  // A listing waits for the index of the keys.
+  await inBucket(peer, (bucket) => bucket.list({ prefix: '', delimiter: '', after: '', limit: 1 }))
+}
+
+export async function putLocked(peer: LocalPeer): Promise<void> {
+  await inBucket(peer, async (bucket) => {
+    const { key, extension } = newObject()
+    await using content = await peer.served.ingest(bucket.folder, new Blob([randomBytes(sizeBytes)]).stream(), {})
+    await bucket.write({ key, object: { content, mtimeMs: 1, extension } })
+  })
+}

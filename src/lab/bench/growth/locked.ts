@@ -1,0 +1,52 @@
+// The cost of a write to a bucket on three peers, beside as many locked versions as the row has files. It is measured until the copies
+// are proven, for one write alone and for each of a series.
+import { join } from 'node:path'
+import { sleep, systemClock } from '../../../base/clock.ts'
+import { median } from '../report.ts'
+import { untilIdle } from './edit.ts'
+import { Machine, type Usage, usageDuring } from './machine.ts'
+import type { Measurement, RowOptions } from './rows.ts'
+
+const [seriesLength, afterMs] = [100, 3_000]
+const costs = [
+  ['sent', 'kB', ({ sentBytes }: Usage): number => sentBytes / 1e3],
+  ['written to files', 'kB', ({ writtenBytes }: Usage): number => writtenBytes / 1e3],
+  ['CPU time', 'ms', ({ cpuMs }: Usage): number => cpuMs],
+] as const
+
+export async function measureLocked(options: RowOptions): Promise<Measurement[]> {
+  const { directory, files, edits, signal, say } = options
+  using stack = new DisposableStack()
+  const machines = Array.from({ length: 3 }, () => stack.use(new Machine(signal)))
+  const writer = machines[0]!
+  let line: string | undefined
+  for (const [at, machine] of machines.entries()) {
+    await machine.ask({ do: 'start', home: join(directory, `home-${at}`), line })
+    line ??= (await machine.ask({ do: 'invite' })).line
+  }
+  say(`storing ${files} locked versions`)
+  await writer.ask({ do: 'fillLocked', count: files })
+  say('writing beside them')
+  for (const machine of machines) await machine.ask({ do: 'gc' })
+  const write = async (count: number): Promise<void> => {
+    for (let at = 0; at < count; at++) await writer.ask({ do: 'putLocked' })
+    await writer.ask({ do: 'wait' })
+    await sleep(systemClock, afterMs, signal)
+  }
+  const measurements: Measurement[] = []
+  for (const [name, count] of [
+    ['locked write', 1],
+    ['locked write in a series', seriesLength],
+  ] as const) {
+    const runs: Usage[][] = []
+    while (runs.length < edits) {
+      await untilIdle(machines, options)
+      runs.push(await usageDuring(machines, () => write(count)))
+    }
+    for (const [what, unit, of] of costs) {
+      const value = median(runs.map((usages) => usages.reduce((sum, usage) => sum + of(usage), 0))) / count
+      measurements.push({ what: `${name}: ${what}`, unit, value })
+    }
+  }
+  return measurements
+}

@@ -1,0 +1,103 @@
+// A peer of `bench growth` as its parent sees it: commands, and what the process has used. File traffic is what Linux counts for
+// the read and write calls of the process, less its sockets. Reads of the memory-mapped catalog show only in CPU time.
+import { readFileSync } from 'node:fs'
+import { sleep, systemClock } from '../../../base/clock.ts'
+import { formatTime } from '../../../core/units.ts'
+import type { FolderSummary, GrowthAnswer, GrowthCommand } from '../growth-role.ts'
+import { Role } from '../role.ts'
+
+export interface Usage {
+  readBytes: number
+  writtenBytes: number
+  sentBytes: number
+  cpuMs: number
+  collections: number
+  commits: number
+}
+
+const sampleEveryMs = 50
+
+export class Machine implements Disposable {
+  readonly #role: Role<GrowthCommand, GrowthAnswer>
+  #peakBytes = 0
+  #cancelSample = () => {}
+
+  constructor(signal: AbortSignal) {
+    this.#role = new Role('growth-role', signal)
+    this.#sample()
+  }
+
+  ask(command: GrowthCommand): Promise<GrowthAnswer> {
+    return this.#role.ask(command)
+  }
+
+  async folder(): Promise<FolderSummary> {
+    return (await this.ask({ do: 'status' })).folder!
+  }
+
+  /** The most private memory that the process has had since the last call. */
+  takePeakBytes(): number {
+    const bytes = Math.max(this.#peakBytes, this.#privateBytes())
+    this.#peakBytes = 0
+    return bytes
+  }
+
+  /** Since the start of the process. */
+  async usage(): Promise<Usage> {
+    const { receivedBytes, ...counters } = (await this.ask({ do: 'counters' })).counters!
+    const readBytes = this.#procField('io', 'rchar') - receivedBytes
+    return { ...counters, readBytes, writtenBytes: this.#procField('io', 'wchar') - counters.sentBytes }
+  }
+
+  [Symbol.dispose](): void {
+    this.#cancelSample()
+    this.#role[Symbol.dispose]()
+  }
+
+  #privateBytes(): number {
+    return this.#procField('status', 'RssAnon') * 1024
+  }
+
+  #procField(file: string, field: string): number {
+    const text = readFileSync(`/proc/${this.#role.pid}/${file}`, 'utf8')
+    return Number(new RegExp(`^${field}:\\s+(\\d+)`, 'm').exec(text)?.[1] ?? 0)
+  }
+
+  #sample(): void {
+    this.#cancelSample = systemClock.timer(sampleEveryMs, () => {
+      try {
+        this.#peakBytes = Math.max(this.#peakBytes, this.#privateBytes())
+        this.#sample()
+      } catch {
+        // The process has ended, which the next command reports.
+      }
+    })
+  }
+}
+
+/** What each machine used during some work. */
+export async function usageDuring(machines: Machine[], work: () => Promise<unknown>): Promise<Usage[]> {
+  const before = await Promise.all(machines.map((machine) => machine.usage()))
+  await work()
+  const after = await Promise.all(machines.map((machine) => machine.usage()))
+  return after.map((usage, at) => {
+    const keys = Object.keys(usage) as (keyof Usage)[]
+    return Object.fromEntries(keys.map((key) => [key, Math.max(0, usage[key] - before[at]![key])])) as unknown as Usage
+  })
+}
+
+export interface Waiting {
+  everyMs: number
+  forMs: number
+  signal: AbortSignal
+}
+
+/** Polls until `obstacle` returns undefined. Throws with its last answer when the time is over. */
+export async function waitFor(what: string, obstacle: () => Promise<string | undefined>, options: Waiting) {
+  const { everyMs, forMs, signal } = options
+  const untilMs = systemClock.monotonicMs() + forMs
+  for (let why = await obstacle(); why !== undefined; why = await obstacle()) {
+    if (systemClock.monotonicMs() > untilMs) throw new Error(`waited ${formatTime(forMs)} for ${what}: ${why}`)
+    await sleep(systemClock, everyMs, signal)
+  }
+}

@@ -1,0 +1,120 @@
+// How fast the gateway of a peer gives files to whoever reads over HTTP, beside nginx with the same files from the same disk, and how
+// much later a reader gets the first byte of a file that another machine has than the fetch itself.
+import { randomFillSync } from 'node:crypto'
+import { once } from 'node:events'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { Agent, type IncomingMessage, request } from 'node:http'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { systemClock } from '../../base/clock.ts'
+import { launch, potluck, quiet } from './launcher.ts'
+import { closedLoop } from './load.ts'
+import { findNginx, startNginx } from './others/nginx.ts'
+import { secondsOf } from './others/program.ts'
+import type { BenchOptions, BenchResult, Figure } from './report.ts'
+import { largeFile } from './workload.ts'
+
+const connections = 32
+const smallBytes = 4_096
+/** As many as a web page has, and not so many that a folder of them is one more thing to measure. */
+const smallFiles = 500
+const remoteBytes = 4 << 20
+const durationMs = 4_000
+
+export async function benchHttp({ directory, runs, sizeBytes, signal, say }: BenchOptions): Promise<BenchResult> {
+  await using scope = new AsyncDisposableStack()
+  const served = join(directory, 'served')
+  await mkdir(served)
+  await largeFile(served, sizeBytes)
+  for (let at = 0; at < smallFiles; at++)
+    await writeFile(join(served, `${at}`), randomFillSync(new Uint8Array(smallBytes)))
+  const [server, reader] = ['server', 'reader'].map((name) => join(directory, name)) as [string, string]
+  const { gateway } = scope.use(await startPeer(server, signal))
+  const cid = await add(server, served)
+  const nginx = await findNginx()
+  const beside = nginx === undefined ? undefined : scope.use(await startNginx(nginx, directory, served))
+  const figure = (what: string, unit: Figure['unit'], other: string) => {
+    const others = [{ what: other, values: [] as number[] }]
+    return { what, unit, values: [] as number[], others }
+  }
+  const large = figure('one large file', 'MB/s', 'nginx')
+  const small = figure(`4 KiB files, ${connections} connections`, 'files/s', 'nginx')
+  const first = figure('first byte of a file that another machine has', 'ms', 'cat')
+  const places = [{ address: `${gateway}/ipfs/${cid}`, at: 0 }, ...(beside ? [{ address: beside.address, at: 1 }] : [])]
+  await joinCluster(server, reader)
+  const other = scope.use(await startPeer(reader, signal))
+  for (let at = 0; at < runs; at++) {
+    say(`run ${at + 1} of ${runs}`)
+    for (const { address, at: place } of places) {
+      signal.throwIfAborted()
+      const [ofLarge, ofSmall] = [large, small].map(({ values, others }) => (place === 0 ? values : others[0]!.values))
+      ofLarge!.push(sizeBytes / 1e6 / (await secondsOf(() => read(`${address}/large`))))
+      ofSmall!.push(await filesPerSecond(address))
+    }
+    const viaCat = await remoteFile(server, directory)
+    const viaGateway = await remoteFile(server, directory)
+    first.others[0]!.values.push(
+      (await secondsOf(() => firstByte(`${other.api}/api/v1/cat`, { ref: viaCat }, other.token))) * 1_000,
+    )
+    first.values.push((await secondsOf(() => firstByte(`${other.gateway}/ipfs/${viaGateway}`))) * 1_000)
+  }
+  const shown = ({ others, ...rest }: ReturnType<typeof figure>): Figure => (beside ? { ...rest, others } : rest)
+  return { bench: 'http', figures: [shown(large), shown(small), first] }
+}
+
+interface RunningPeer extends AsyncDisposable {
+  api: string
+  gateway: string
+  token: string
+}
+
+async function startPeer(home: string, signal: AbortSignal): Promise<RunningPeer> {
+  const child = launch('--home', home, '--json', 'start', ...quiet, '--gateway', '127.0.0.1:0')
+  const [line] = await once(createInterface(child.stdout), 'line', { signal })
+  const { api, gateway } = JSON.parse(String(line)) as { api: string; gateway: string }
+  const { token } = JSON.parse(await readFile(join(home, 'api.json'), 'utf8')) as { token: string }
+  return { ...child, api, gateway, token }
+}
+
+async function add(home: string, path: string): Promise<string> {
+  return (JSON.parse(await potluck(home, 'add', '--no-pin', path)) as { cid: string }).cid
+}
+
+async function joinCluster(server: string, reader: string): Promise<void> {
+  const { line } = JSON.parse(await potluck(server, 'invite')) as { line: string }
+  await potluck(reader, 'join', line)
+}
+
+async function remoteFile(home: string, directory: string): Promise<string> {
+  const path = join(directory, 'remote')
+  await writeFile(path, randomFillSync(new Uint8Array(remoteBytes)))
+  return await add(home, path)
+}
+
+const agent = new Agent({ keepAlive: true, maxSockets: connections })
+
+function ask(url: string, body?: object, token = ''): Promise<IncomingMessage> {
+  return new Promise((resolve, reject) => {
+    const headers = body && { authorization: `Bearer ${token}`, 'content-type': 'application/json' }
+    const asking = request(url, { agent, method: body ? 'POST' : 'GET', headers }, (answer) => {
+      if (answer.statusCode === 200) resolve(answer)
+      else reject(new Error(`${url} answered ${answer.statusCode}`))
+    })
+    asking.on('error', reject).end(body && JSON.stringify(body))
+  })
+}
+
+async function read(url: string): Promise<void> {
+  await once((await ask(url)).resume(), 'end')
+}
+
+async function firstByte(url: string, body?: object, token?: string): Promise<void> {
+  const answer = await ask(url, body, token)
+  await once(answer, 'readable')
+  answer.destroy()
+}
+
+function filesPerSecond(address: string): Promise<number> {
+  let next = 0
+  return closedLoop(systemClock, { inFlight: connections, durationMs }, () => read(`${address}/${next++ % smallFiles}`))
+}

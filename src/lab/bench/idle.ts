@@ -1,0 +1,90 @@
+// `bench idle`: what three machines with open folders cost while nothing changes.
+// Each figure is the mean of the three, over consecutive periods after a rest. The clocks then skip to each of a day's batches of checks.
+import { mkdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { sleep, systemClock } from '../../base/clock.ts'
+import { platform } from '../../base/platform.ts'
+import { times } from '../../core/times.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { Machine, type Usage, usageDuring, waitFor } from './growth/machine.ts'
+import { setUpMs, writeTree } from './growth/rows.ts'
+import type { BenchOptions, BenchResult, Figure } from './report.ts'
+
+const hourMs = 3_600_000
+const dayMs = 24 * hourMs
+const batchesPerDay = dayMs / times.batchEveryMs
+
+export interface IdleOptions extends BenchOptions {
+  folders: number
+  /** Of the rest, of each run, and of each batch. */
+  periodMs: number
+}
+
+/** Throws REQUEST_INVALID. */
+export async function benchIdle(options: IdleOptions): Promise<BenchResult> {
+  const { runs, periodMs, signal, say } = options
+  if (!platform.hasLinuxCalls)
+    throw new NodeError('REQUEST_INVALID', 'bench idle needs Linux, which counts the bytes that a process writes')
+  if (!(periodMs > 0)) throw new NodeError('REQUEST_INVALID', 'the period must be longer than zero')
+  using stack = new DisposableStack()
+  const machines = Array.from({ length: 3 }, () => stack.use(new Machine(signal)))
+  await setUp(machines, options)
+  const rest = (): Promise<void> => sleep(systemClock, periodMs, signal)
+  say('resting')
+  await rest()
+  const periods: Usage[][] = []
+  while (periods.length < runs) {
+    say(`idle: run ${periods.length + 1} of ${runs}`)
+    periods.push(await usageDuring(machines, rest))
+  }
+  const batches = await usageDuring(machines, async () => {
+    for (let batch = 1; batch <= batchesPerDay; batch++) {
+      say(`idle: batch of checks ${batch} of ${batchesPerDay}`)
+      await Promise.all(machines.map((machine) => machine.ask({ do: 'skipToBatch' })))
+      await rest()
+    }
+  })
+  const betweenMs = Math.max(0, dayMs - batchesPerDay * periodMs)
+  const pair = (what: string, unit: Figure['unit'], key: keyof Usage, factor: number): Figure[] => {
+    const mean = (all: Usage[]): number => (factor * all.reduce((sum, usage) => sum + usage[key], 0)) / all.length
+    const values = periods.map((all) => mean(all) / periodMs)
+    return [
+      { what: `${what}, per machine`, unit, values },
+      {
+        what: `${what}, over a day with its batches`,
+        unit,
+        values: values.map((rate) => (rate * betweenMs + mean(batches)) / dayMs),
+      },
+    ]
+  }
+  const pairs = [
+    pair('processor time', '%', 'cpuMs', 100),
+    pair('sent, without TCP headers', 'kB/h', 'sentBytes', hourMs / 1e3),
+    pair('written to files', 'kB/h', 'writtenBytes', hourMs / 1e3),
+  ]
+  return { bench: 'idle', figures: [0, 1].flatMap((at) => pairs.map((both) => both[at]!)) }
+}
+
+async function setUp(machines: Machine[], { directory, folders, files, signal, say }: IdleOptions): Promise<void> {
+  let line: string | undefined
+  const zeroMs = systemClock.nowMs()
+  for (const [at, machine] of machines.entries()) {
+    await machine.ask({ do: 'useSkippingClock', zeroMs })
+    await machine.ask({ do: 'start', home: join(directory, `home-${at}`), line })
+    line ??= (await machine.ask({ do: 'invite' })).line
+  }
+  const waiting = { everyMs: 500, forMs: setUpMs, signal }
+  for (let index = 0; index < folders; index++) {
+    const name = `folder-${index}`
+    say(`sharing folder ${index + 1} of ${folders}`)
+    for (const [at, machine] of machines.entries()) {
+      const path = join(directory, `${at}`, name)
+      await mkdir(path, { recursive: true })
+      if (at === 0) await writeTree(path, { files: Math.ceil(files / folders), fileBytes: 4_096, signal })
+      const open = (): Promise<string | undefined> =>
+        machine.ask({ do: at === 0 ? 'share' : 'open', name, path }).then(() => undefined, String)
+      await waitFor('the folder to open', open, waiting)
+    }
+  }
+  for (const machine of machines) await machine.ask({ do: 'wait' })
+}

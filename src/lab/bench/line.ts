@@ -1,0 +1,115 @@
+// What the line between machines does to a fetch: a delay, a folder that is deep, and several machines that have the same. The line
+// is slower than this machine, so that nothing here but waiting makes a difference.
+
+import { randomFillSync } from 'node:crypto'
+import { mkdir, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { FetchCommand, RoleAnswer } from './fetch-role.ts'
+import { freePort } from './others/program.ts'
+import { type BenchOptions, type BenchResult, figureBeside } from './report.ts'
+import { Role } from './role.ts'
+import { type LineOptions, SlowLine } from './slow-link.ts'
+import { largeFile } from './workload.ts'
+
+const bytesPerSecond = 12.5e6
+const delayMs = 50
+const levels = 10
+const filesInDeep = 1_000
+const fileBytes = 4_096
+/** Ten seconds of the line would be too much for a short run. */
+const sizeMost = 64 << 20
+
+type Fetching = Role<FetchCommand, RoleAnswer>
+
+export async function benchLine(options: BenchOptions): Promise<BenchResult> {
+  const { directory, runs, signal, say } = options
+  const sizeBytes = Math.min(options.sizeBytes, sizeMost)
+  const files = Math.min(options.files, filesInDeep)
+  const large = await largeFile(directory, sizeBytes)
+  const [flat, deep] = [await folder(directory, 'flat', files, 1), await folder(directory, 'deep', files, levels)]
+  const delayed = figureBeside(
+    `get one file over a line of 100 Mbit/s, ${delayMs} ms there and back`,
+    'MB/s',
+    'no delay',
+  )
+  const deeper = figureBeside(`get ${files} files ${levels} levels deep over that line`, 'files/s', 'all in one folder')
+  const three = figureBeside('get one file from three machines with such a line each', 'MB/s', 'from one')
+  for (let run = 0; run < runs; run++) {
+    say(`a line with a delay: run ${run + 1} of ${runs}`)
+    const length = { roundTripMs: 0, bytesPerSecond }
+    using machines = new Machines(join(directory, `run-${run}`), length, signal)
+    await machines.serve([large, flat, deep])
+    delayed.ceiling.values.push(sizeBytes / 1e6 / (await machines.fetchSeconds(0)))
+    length.roundTripMs = delayMs
+    const one = sizeBytes / 1e6 / (await machines.fetchSeconds(0))
+    delayed.values.push(one)
+    deeper.ceiling.values.push(files / (await machines.fetchSeconds(1)))
+    deeper.values.push(files / (await machines.fetchSeconds(2)))
+    for (let more = 0; more < 2; more++) await machines.hold(0)
+    three.ceiling.values.push(one)
+    three.values.push(sizeBytes / 1e6 / (await machines.fetchSeconds(0)))
+  }
+  return { bench: 'line', figures: [delayed, deeper, three] }
+}
+
+/** Machines that have something, each behind a line of its own, and one that fetches it. */
+class Machines implements Disposable {
+  readonly #scope = new DisposableStack()
+  readonly #place: string
+  readonly #length: LineOptions
+  readonly #signal: AbortSignal
+  readonly #fetcher: Fetching
+  #line = ''
+  #cids: string[] = []
+  #fetches = 0
+
+  constructor(place: string, length: LineOptions, signal: AbortSignal) {
+    this.#place = place
+    this.#length = length
+    this.#signal = signal
+    this.#fetcher = this.#scope.use(new Role('fetch-role', signal))
+  }
+
+  async serve(paths: string[]): Promise<void> {
+    await mkdir(this.#place, { recursive: true })
+    const { line = '', cids = [] } = await this.#start((given) => ({ role: 'serve', paths, ...given }))
+    this.#line = line
+    this.#cids = cids
+  }
+
+  /** One more machine has what is served at this index. */
+  async hold(index: number): Promise<void> {
+    const [line, cids] = [this.#line, [this.#cids[index]!]]
+    await this.#start((given) => ({ role: 'hold', line, cids, ...given }))
+  }
+
+  async fetchSeconds(index: number): Promise<number> {
+    const [home, output] = ['home', 'got'].map((name) => join(this.#place, `${name}-${this.#fetches}`))
+    this.#fetches++
+    const what = { line: this.#line, rawAddress: '', cid: this.#cids[index]!, output: output! }
+    return (await this.#fetcher.ask({ role: 'fetch', home: home!, ...what })).seconds
+  }
+
+  async #start(command: (given: { home: string; listen: string; announce: string }) => FetchCommand) {
+    const role: Fetching = this.#scope.use(new Role('fetch-role', this.#signal))
+    const port = await freePort()
+    const line = this.#scope.use(await SlowLine.open(port, this.#length))
+    const at = (where: number) => `/ip4/127.0.0.1/tcp/${where}`
+    const home = join(this.#place, `server-${port}`)
+    return await role.ask(command({ home, listen: at(port), announce: at(line.port) }))
+  }
+
+  [Symbol.dispose](): void {
+    this.#scope.dispose()
+  }
+}
+
+async function folder(directory: string, name: string, files: number, deep: number): Promise<string> {
+  const top = join(directory, name)
+  const buffer = new Uint8Array(fileBytes)
+  for (let level = 0, at = top; level < deep; level++, at = join(at, 'deeper')) {
+    await mkdir(at, { recursive: true })
+    for (let index = level; index < files; index += deep) await writeFile(join(at, `${index}`), randomFillSync(buffer))
+  }
+  return top
+}

@@ -1,0 +1,171 @@
+// The rows of `bench mount`. Each checks what it has read or written.
+import { randomBytes } from 'node:crypto'
+import { mkdir, open, readFile, stat, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { FolderEntry } from '../../api/folder-files.ts'
+import { sleep, systemClock } from '../../base/clock.ts'
+import { formatSize } from '../../core/units.ts'
+import { potluck } from './launcher.ts'
+import { call, megabytesOf, type Pair, sharedMegabytesOf } from './mount-peers.ts'
+import { run, secondsOf, until } from './others/program.ts'
+import type { BenchOptions, Figure } from './report.ts'
+import { benchBucket as name } from './s3-clusters.ts'
+
+const seekBytes = 1 << 20
+const smallBytes = 4_096
+const quietMs = 1_000
+const pollMs = 50
+const patienceMs = 600_000
+const changesTimed = 5
+
+export type Measured = Pick<Figure, 'what' | 'unit'> & { value: number }
+
+/** `large` is the path of the original of the folder's large file. */
+export type Trial = BenchOptions & { pair: Pair; large: string }
+
+export interface Row {
+  /** What the folder has at first: the large file, or small files. */
+  content: 'large' | { count: number; pathOf: (index: number) => string }
+  measure: (trial: Trial, mount: string) => Promise<Measured[]>
+}
+
+export function mountRows(files: number): Record<string, Row> {
+  const flat = (count: number): Row['content'] => ({ count, pathOf: (index) => `files/file-${index}` })
+  const pathOf = (index: number): string => `${Math.floor(index / 1_000)}/file-${index}`
+  return {
+    seek: { content: 'large', measure: seek },
+    read: { content: 'large', measure: read },
+    list: { content: flat(files), measure: list },
+    write: { content: flat(1), measure: (trial, mount) => write(trial, mount, Math.ceil(files / 10)) },
+    memory: { content: { count: files * 10, pathOf }, measure: (trial, mount) => walk(trial, mount, files * 10) },
+    change: { content: flat(1), measure: change },
+  }
+}
+
+export async function entryOf(home: string, file: string): Promise<FolderEntry | undefined> {
+  const { entries } = await call<{ entries: FolderEntry[] }>(home, 'folder/browse', { name })
+  return entries.find((entry) => entry.name === file)
+}
+
+/** The file stays open until nothing more arrives, so that all read-ahead is counted. */
+async function seek({ pair, large, sizeBytes, signal }: Trial, mount: string): Promise<Measured[]> {
+  const received = async (): Promise<number> =>
+    (await call<{ bytesReceived: number }>(pair.laptop, 'status')).bytesReceived
+  const before = await received()
+  await using original = await open(large)
+  await using file = await open(join(mount, 'large'))
+  const range = { position: Math.floor(sizeBytes / 2) }
+  const { buffer } = await file.read(Buffer.alloc(seekBytes), range)
+  if (!buffer.equals((await original.read(Buffer.alloc(seekBytes), range)).buffer))
+    throw new Error('the mount gave wrong bytes')
+  let after: number
+  do {
+    after = await received()
+    await sleep(systemClock, quietMs, signal)
+  } while (after !== (await received()))
+  const what = `fetched for 1 MiB from the middle of ${formatSize(sizeBytes)}`
+  return [{ what, unit: 'MB', value: (after - before) / 1e6 }]
+}
+
+/** Here the check is part of the time: a second read would not check the bytes of the first. */
+async function read({ large, sizeBytes, signal }: Trial, mount: string): Promise<Measured[]> {
+  return readRate(sizeBytes, await secondsOf(() => requireSame(large, join(mount, 'large'), signal)))
+}
+
+/** Through the API, so that the start of a command does not lower the ceiling. */
+export async function get({ pair, large, sizeBytes, signal }: Trial): Promise<Measured[]> {
+  const [ref, path] = [(await entryOf(pair.laptop, 'large'))!.cid, join(pair.directory, 'fetched')]
+  const seconds = await secondsOf(() => call(pair.laptop, 'get', { ref, output: path }))
+  await requireSame(large, path, signal)
+  return readRate(sizeBytes, seconds)
+}
+
+function readRate(sizeBytes: number, seconds: number): Measured[] {
+  const what = `sequential read of ${formatSize(sizeBytes)} from another peer`
+  return [{ what, unit: 'MB/s', value: sizeBytes / 1e6 / seconds }]
+}
+
+async function requireSame(original: string, copy: string, signal: AbortSignal): Promise<void> {
+  await using expected = await open(original)
+  await using actual = await open(copy)
+  const [left, right] = [Buffer.alloc(seekBytes), Buffer.alloc(seekBytes)]
+  for (;;) {
+    signal.throwIfAborted()
+    const [one, other] = await Promise.all([expected.read(left), actual.read(right)])
+    if (one.bytesRead !== other.bytesRead || !left.equals(right)) throw new Error(`${copy} has wrong bytes`)
+    if (one.bytesRead === 0) return
+  }
+}
+
+/** Runs a command that must print so many lines that begin with the mode of a file. */
+async function requireFiles(count: number, command: string, args: string[], signal: AbortSignal): Promise<void> {
+  const env = { ...process.env, LC_ALL: 'C' }
+  const { stdout } = await run(command, args, { env, signal, maxBuffer: Number.POSITIVE_INFINITY })
+  const found = stdout.match(/^-r/gm)?.length ?? 0
+  if (found !== count) throw new Error(`${command} found ${found} of ${count} files`)
+}
+
+async function list({ files, signal }: Trial, mount: string): Promise<Measured[]> {
+  const value = await secondsOf(() => requireFiles(files, 'ls', ['-l', join(mount, 'files')], signal))
+  return [{ what: `first ls -l of ${files} entries`, unit: 's', value }]
+}
+
+async function write({ pair, signal }: Trial, mount: string, count: number): Promise<Measured[]> {
+  const contents = Array.from({ length: count }, () => randomBytes(smallBytes))
+  await mkdir(join(mount, 'new'))
+  const closed = await secondsOf(async () => {
+    for (const [index, bytes] of contents.entries()) await writeFile(join(mount, `new/${index}`), bytes, { signal })
+  })
+  const isShared = async (): Promise<boolean> => {
+    if (signal.aborted || (await entryOf(pair.laptop, 'new'))?.size === count * smallBytes) return true
+    return await sleep(systemClock, pollMs).then(() => false)
+  }
+  const shared = closed + (await secondsOf(() => until('all files are in the folder', isShared, patienceMs)))
+  signal.throwIfAborted()
+  const copy = join(pair.directory, 'fetched')
+  await potluck(pair.laptop, 'get', (await entryOf(pair.laptop, 'new'))!.cid!, '-o', copy)
+  for (const [index, bytes] of contents.entries())
+    if (!bytes.equals(await readFile(join(copy, String(index))))) throw new Error(`new/${index} has wrong bytes`)
+  return [
+    { what: `writing ${count} files of 4 KiB, until the last close`, unit: 's', value: closed },
+    { what: `writing ${count} files of 4 KiB, until all are in the folder`, unit: 's', value: shared },
+  ]
+}
+
+async function walk({ pair, signal }: Trial, mount: string, count: number): Promise<Measured[]> {
+  const value = await secondsOf(() => requireFiles(count, 'ls', ['-lR', mount], signal))
+  return [
+    { what: `ls -lR of ${count} files`, unit: 's', value },
+    {
+      what: 'resident memory of peer and mount, sum of the peaks',
+      unit: 'MB',
+      value: await megabytesOf(pair, 'VmHWM'),
+    },
+    {
+      what: 'the same with their shared runtime counted once',
+      unit: 'MB',
+      value: (await megabytesOf(pair, 'VmHWM')) - (await sharedMegabytesOf(pair)),
+    },
+    { what: 'resident memory of peer and mount afterwards', unit: 'MB', value: await megabytesOf(pair, 'VmRSS') },
+  ]
+}
+
+/** Replaces a file whose attributes the kernel has just cached, which is the worst case. */
+async function change({ pair, signal }: Trial, mount: string): Promise<Measured[]> {
+  const [file, times] = ['files/file-0', [] as number[]]
+  const path = join(mount, file)
+  await stat(path)
+  for (let index = 0; index < changesTimed; index++) {
+    const bytes = randomBytes(smallBytes + index)
+    await call(pair.server, `folder/put?${new URLSearchParams({ name, file })}`, bytes)
+    times.push(await secondsOf(() => until('the change appears', async () => (await stat(path)).size === bytes.length)))
+    if (!bytes.equals(await readFile(path, { signal }))) throw new Error(`${file} has wrong bytes`)
+  }
+  return [
+    {
+      what: `until another machine's change appears, slowest of ${changesTimed}`,
+      unit: 's',
+      value: Math.max(...times),
+    },
+  ]
+}

@@ -1,0 +1,76 @@
+// `bench mount`: `potluck mount` beside `rclone mount` of the same peer's WebDAV. Every measurement has new peers, so no cache of
+// the laptop is warm.
+import { mkdtemp, readdir, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { platform } from '../../base/platform.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { potluck } from './launcher.ts'
+import { type Mounter, mountPotluck, mountRclone, startPair } from './mount-peers.ts'
+import { entryOf, get, type Measured, mountRows, type Row, type Trial } from './mount-rows.ts'
+import { findProgram, until } from './others/program.ts'
+import type { BenchOptions, BenchResult, Figure } from './report.ts'
+import { fill } from './s3.ts'
+import { benchBucket } from './s3-clusters.ts'
+import { largeFile } from './workload.ts'
+
+type Setting = Omit<Trial, 'pair'>
+type Measure = (trial: Trial) => Promise<Measured[]>
+
+export async function benchMount(options: BenchOptions & { rows?: string[] | undefined }): Promise<BenchResult> {
+  const all = mountRows(options.files)
+  const { rows = Object.keys(all), directory, sizeBytes, say } = options
+  const unknown = rows.find((row) => !Object.hasOwn(all, row))
+  if (unknown !== undefined)
+    throw new NodeError('REQUEST_INVALID', `there is no row '${unknown}'; there are ${Object.keys(all).join(', ')}`)
+  if (!platform.hasLinuxCalls) throw new NodeError('REQUEST_INVALID', "'bench mount' needs Linux")
+  const rclone = await findProgram(process.env.RCLONE, 'rclone')
+  if (!rclone) say('rclone is not installed; to compare with it, put rclone on the PATH, or set RCLONE')
+  const large = await largeFile(directory, rows.some((row) => all[row]!.content === 'large') ? sizeBytes : 0)
+  const figures: Figure[] = []
+  for (const name of rows) {
+    const row = all[name]!
+    const contenders: Record<string, Measure> = { 'potluck mount': through(mountPotluck, row) }
+    if (name === 'read') contenders['potluck get'] = get
+    // rclone notices a change when its cache of the directory expires, after five minutes.
+    if (rclone && name !== 'change') contenders['rclone mount'] = through((pair) => mountRclone(rclone, pair), row)
+    figures.push(...(await compare({ ...options, large, say: (text) => say(`${name}: ${text}`) }, row, contenders)))
+  }
+  return { bench: 'mount', figures }
+}
+
+function through(mounter: Mounter, { measure }: Row): Measure {
+  return async (trial) => {
+    const mount = await mounter(trial.pair)
+    await until('the mount shows the folder', async () => (await readdir(mount)).length > 0)
+    return await measure(trial, mount)
+  }
+}
+
+/** The first contender is the one that the figures are about. */
+async function compare(setting: Setting, row: Row, contenders: Record<string, Measure>): Promise<Figure[]> {
+  const columns = Object.entries(contenders).map(([what, measure]) => ({ what, measure, runs: [] as Measured[][] }))
+  for (let run = 1; run <= setting.runs; run++)
+    for (const { what, measure, runs } of columns) {
+      setting.say(`${what}, run ${run} of ${setting.runs}`)
+      runs.push(await onNewPeers(setting, row, measure))
+    }
+  return columns[0]!.runs[0]!.map(({ what, unit }, at) => {
+    const [own, ...others] = columns.map(({ what, runs }) => ({ what, values: runs.map((run) => run[at]!.value) }))
+    return { what, unit, values: own!.values, others }
+  })
+}
+
+async function onNewPeers(setting: Setting, { content }: Row, measure: Measure): Promise<Measured[]> {
+  await using scope = new AsyncDisposableStack()
+  const directory = await mkdtemp(join(setting.directory, 'peers-'))
+  scope.defer(() => rm(directory, { recursive: true, force: true, maxRetries: 3 }))
+  const server = join(directory, 'server')
+  const { count, pathOf } = content === 'large' ? { count: 0, pathOf: () => 'large' } : content
+  await fill(server, count, setting.signal, pathOf)
+  const pair = await startPair(scope, directory, server)
+  if (content === 'large') await potluck(server, 'folder', 'put', benchBucket, setting.large, 'large')
+  const last = pathOf(count - 1).split('/')[0]!
+  const { cid } = (await entryOf(server, last))!
+  await until('the laptop lists the folder', async () => (await entryOf(pair.laptop, last))?.cid === cid, 120_000)
+  return await measure({ ...setting, pair })
+}

@@ -1,0 +1,130 @@
+// Two nodes of Syncthing that know each other and nobody else. A fetch is timed from the moment at which the receiver begins
+// to pull until it has all: what it takes the two to agree on a new folder does not count.
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { systemClock } from '../../../base/clock.ts'
+import { cpuSecondsOf, freePort, type OtherFetcher, Program, run, until } from './program.ts'
+
+const apiKey = 'bench'
+const settings = {
+  globalAnnounceEnabled: false,
+  localAnnounceEnabled: false,
+  relaysEnabled: false,
+  natEnabled: false,
+  stunKeepaliveStartS: 0,
+  crashReportingEnabled: false,
+  urAccepted: -1,
+  autoUpgradeIntervalH: 0,
+  reconnectionIntervalS: 1,
+  // It would otherwise get less of a busy machine than potluck does.
+  setLowPriority: false,
+}
+const fetchMs = 120_000
+
+export interface Node {
+  id: string
+  pid: number | undefined
+  address: string
+  ask(method: string, path: string, body?: object): Promise<Record<string, unknown>>
+}
+
+/** Two nodes that know each other, until the scope ends. */
+export async function startPair(
+  command: string,
+  directory: string,
+  scope: AsyncDisposableStack,
+): Promise<readonly [server: Node, fetcher: Node]> {
+  const [server, fetcher] = [
+    await startNode(command, join(directory, 'server'), scope),
+    await startNode(command, join(directory, 'fetcher'), scope),
+  ]
+  for (const [node, other] of [
+    [server, fetcher],
+    [fetcher, server],
+  ] as const)
+    await node.ask('PUT', `config/devices/${other.id}`, { deviceID: other.id, addresses: [other.address] })
+  return [server, fetcher]
+}
+
+export async function startSyncthing(command: string, directory: string, source: string): Promise<OtherFetcher> {
+  const scope = new AsyncDisposableStack()
+  const [server, fetcher] = await startPair(command, directory, scope)
+  const share = (node: Node, id: string, path: string, type: string) => {
+    const devices = [server, fetcher].map((each) => ({ deviceID: each.id }))
+    return node.ask('PUT', `config/folders/${id}`, { id, path, type, devices, fsWatcherEnabled: false })
+  }
+  const status = (node: Node, id: string) => node.ask('GET', `db/status?folder=${id}`)
+  let runs = 0
+  const cpuSeconds: number[] = []
+  const cpu = (): Promise<number> => cpuSecondsOf([server.pid, fetcher.pid])
+  return {
+    cpuSeconds,
+    async fetch(to) {
+      const id = `run-${runs++}`
+      await mkdir(join(dirname(source), '.stfolder'), { recursive: true })
+      await share(server, id, source, 'sendonly')
+      const isScanned = async ({ state, globalBytes } = {} as Record<string, unknown>) =>
+        state === 'idle' && Number(globalBytes) > 0
+      await until('Syncthing has scanned', async () => isScanned(await status(server, id)), fetchMs)
+      await share(fetcher, id, to, 'receiveonly')
+      await until('Syncthing pulls', async () => (await status(fetcher, id)).state === 'syncing', fetchMs)
+      const startedMs = systemClock.monotonicMs()
+      const cpuBefore = await cpu()
+      const isHere = async () => {
+        const { needBytes, state } = await status(fetcher, id)
+        return needBytes === 0 && state === 'idle'
+      }
+      await until('Syncthing has fetched', isHere, fetchMs)
+      const seconds = (systemClock.monotonicMs() - startedMs) / 1_000
+      cpuSeconds.push((await cpu()) - cpuBefore)
+      // Or the next run would find all of it here.
+      for (const node of [fetcher, server]) await node.ask('DELETE', `config/folders/${id}`)
+      return seconds
+    },
+    [Symbol.asyncDispose]: () => scope.disposeAsync(),
+  }
+}
+
+/** With its version, such as `Syncthing 2.0.15`. */
+export async function syncthingName(command: string): Promise<string> {
+  const { stdout } = await run(command, ['--version'])
+  return `Syncthing ${/\d+(\.\d+)+/.exec(stdout)?.[0] ?? 'of an unknown version'}`
+}
+
+/** A generated configuration that listens only at `address` and contacts nobody. Throws if it lacks a setting for that. */
+export function isolatedConfig(generated: string, address: string): string {
+  // If the default port is taken, there are several addresses, one of them for relays.
+  let config = generated.replace(/(<listenAddress>[^<]*<\/listenAddress>\s*)+/, '<listenAddress></listenAddress>')
+  for (const [name, value] of Object.entries({ ...settings, listenAddress: address })) {
+    if (!config.includes(`<${name}>`)) throw new Error(`this version of Syncthing has no setting ${name}`)
+    config = config.replace(new RegExp(`<${name}>[^<]*`, 'g'), `<${name}>${value}`)
+  }
+  return config
+}
+
+async function startNode(command: string, home: string, scope: AsyncDisposableStack): Promise<Node> {
+  // Version 2 makes no default folder, and refuses the flag.
+  const flags = (await syncthingName(command)).startsWith('Syncthing 1.') ? ['--no-default-folder'] : []
+  await run(command, ['generate', `--home=${home}`, ...flags])
+  const [port, apiPort] = [await freePort(), await freePort()]
+  const address = `tcp://127.0.0.1:${port}`
+  const path = join(home, 'config.xml')
+  // Before it starts: by default it would look for others on the internet at once.
+  await writeFile(path, isolatedConfig(await readFile(path, 'utf8'), address))
+  const api = `--gui-address=127.0.0.1:${apiPort}`
+  const args = ['serve', `--home=${home}`, '--no-browser', api, `--gui-apikey=${apiKey}`]
+  // Or it runs in a child that it watches over, which would outlive it.
+  const { pid } = scope.use(new Program(command, args, { STMONITORED: 'yes', STNOUPGRADE: '1' }))
+  const ask: Node['ask'] = async (method, what, body) => {
+    const answer = await fetch(`http://127.0.0.1:${apiPort}/rest/${what}`, {
+      method,
+      headers: { 'X-API-Key': apiKey },
+      ...(body && { body: JSON.stringify(body) }),
+    })
+    const text = await answer.text()
+    if (!answer.ok) throw new Error(`Syncthing answers ${answer.status}: ${text}`)
+    return text ? JSON.parse(text) : {}
+  }
+  await until('Syncthing runs', async () => Boolean((await ask('GET', 'system/status')).myID))
+  return { id: String((await ask('GET', 'system/status')).myID), pid, address, ask }
+}

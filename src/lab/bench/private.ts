@@ -1,0 +1,108 @@
+// What a private folder costs beside a plain one, in the same run: the time from sharing until a second machine has all files,
+// and the space on a reader and on a holder that does not open the folder. Each folder gets three new processes.
+import { mkdir, readdir, rm, stat } from 'node:fs/promises'
+import { join } from 'node:path'
+import { systemClock } from '../../base/clock.ts'
+import { formatSize } from '../../core/units.ts'
+import { Machine, waitFor } from './growth/machine.ts'
+import { setUpMs, writeTree } from './growth/rows.ts'
+import type { BenchOptions, BenchResult, Figure } from './report.ts'
+
+const photoBytes = 3_000_000
+const smallBytes = 4_096
+
+interface Cost {
+  seconds: number
+  readerMb: number
+  holderMb: number
+}
+
+export async function benchPrivate(options: BenchOptions): Promise<BenchResult> {
+  const { directory, runs, sizeBytes, signal, say } = options
+  const photos = Math.max(1, Math.round(sizeBytes / photoBytes))
+  const workloads = [
+    { what: `${photos} photos of ${formatSize(photoBytes)}`, files: photos, fileBytes: photoBytes },
+    { what: `${options.files} files of 4 KiB`, files: options.files, fileBytes: smallBytes },
+  ]
+  const figures: Figure[] = []
+  for (const { what, ...tree } of workloads) {
+    const source = join(directory, 'source')
+    await writeTree(source, { ...tree, signal })
+    const costs: Record<'plain' | 'private', Cost[]> = { plain: [], private: [] }
+    for (let run = 0; run < runs; run++) {
+      say(`${what}: run ${run + 1} of ${runs}`)
+      for (const kind of ['plain', 'private'] as const) {
+        const work = join(directory, kind)
+        costs[kind].push(await measure({ source, work, files: tree.files, isPrivate: kind === 'private', signal }))
+        await rm(work, { recursive: true, force: true, maxRetries: 5 })
+      }
+    }
+    const figure = (name: string, unit: Figure['unit'], key: keyof Cost): Figure => ({
+      what: `${what}: ${name}`,
+      unit,
+      values: costs.private.map((cost) => cost[key]),
+      ceiling: { what: 'a plain folder', values: costs.plain.map((cost) => cost[key]) },
+    })
+    figures.push(
+      figure('from sharing until a second machine has all', 's', 'seconds'),
+      figure('the home of that reader', 'MB', 'readerMb'),
+      figure('the home of a holder', 'MB', 'holderMb'),
+    )
+    await rm(source, { recursive: true })
+  }
+  return { bench: 'private', figures }
+}
+
+interface Run {
+  source: string
+  work: string
+  files: number
+  isPrivate: boolean
+  signal: AbortSignal
+}
+
+async function measure({ source, work, files, isPrivate, signal }: Run): Promise<Cost> {
+  using stack = new DisposableStack()
+  const [writer, reader, holder] = Array.from({ length: 3 }, () => stack.use(new Machine(signal))) as [
+    Machine,
+    Machine,
+    Machine,
+  ]
+  const waiting = { everyMs: 100, forMs: setUpMs, signal }
+  await writer.ask({ do: 'start', home: join(work, 'writer') })
+  const { line } = await writer.ask({ do: 'invite' })
+  await reader.ask({ do: 'start', home: join(work, 'reader'), line })
+  await mkdir(join(work, 'copy'))
+  const startedMs = systemClock.monotonicMs()
+  await writer.ask({ do: 'share', path: source, isPrivate })
+  const open = () => reader.ask({ do: 'open', path: join(work, 'copy') }).then(() => undefined, String)
+  await waitFor('the folder to be known', open, { ...waiting, everyMs: 20 })
+  const lacking = async () => ((await filesIn(join(work, 'copy'))).length >= files ? undefined : 'files are missing')
+  await waitFor('the first copy', lacking, { ...waiting, everyMs: files > 1_000 ? 250 : 25 })
+  const seconds = (systemClock.monotonicMs() - startedMs) / 1_000
+  await holder.ask({ do: 'start', home: join(work, 'holder'), line })
+  const unproven = async () => {
+    const folder = await reader.folder()
+    return folder.safeCopies >= 3 && !folder.isSyncing ? undefined : folder.why
+  }
+  await waitFor('three proven copies', unproven, { ...waiting, everyMs: 500 })
+  return {
+    seconds,
+    readerMb: await megabytesIn(join(work, 'reader')),
+    holderMb: await megabytesIn(join(work, 'holder')),
+  }
+}
+
+/** Those that have their final names. */
+async function filesIn(directory: string): Promise<string[]> {
+  const entries = await readdir(directory, { recursive: true, withFileTypes: true }).catch(() => [])
+  return entries.flatMap((one) => (one.isFile() && !/^[.~]/.test(one.name) ? [join(one.parentPath, one.name)] : []))
+}
+
+/** Allocated space, the catalog included. */
+async function megabytesIn(home: string): Promise<number> {
+  let bytes = 0
+  for (const part of ['blocks', 'catalog'])
+    for (const path of await filesIn(join(home, part))) bytes += 512 * (await stat(path)).blocks
+  return bytes / 1e6
+}

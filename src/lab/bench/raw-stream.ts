@@ -1,0 +1,23 @@
+// A bare libp2p stream that stores nothing, which is the ceiling of a transfer. The request is the number of bytes, as text.
+import type { Channel } from '../../core/ports.ts'
+
+export const rawProtocol = '/potluck/bench-raw/1.0.0'
+const pieceBytes = 1 << 20
+
+export async function sendRaw(channel: Channel, newPiece: (length: number) => Uint8Array): Promise<void> {
+  const asked = await channel.read()
+  const piece = newPiece(pieceBytes)
+  for (let left = Number(Buffer.concat(asked ?? []).toString()); left > 0; left -= pieceBytes)
+    await channel.write([piece])
+  await channel.close()
+}
+
+/** `what` names the stream in the error if it ends early. */
+export async function receiveRaw(channel: Channel, sizeBytes: number, what: string): Promise<void> {
+  await channel.write([Buffer.from(String(sizeBytes))])
+  let received = 0
+  for (let pieces = await channel.read(); pieces; pieces = await channel.read())
+    for (const piece of pieces) received += piece.byteLength
+  if (received < sizeBytes) throw new Error(`${what} ended after ${received} of ${sizeBytes} bytes`)
+  await channel.close()
+}

@@ -1,0 +1,118 @@
+// A process of `bench reach`: a relay, a peer that only relays bring anybody to, or one that dials such a peer. It does one
+// thing after the other, as its parent says, and measures on its own clock.
+
+import { randomBytes } from 'node:crypto'
+import type { CID } from 'multiformats/cid'
+import { type Clock, sleep, systemClock } from '../../base/clock.ts'
+import { silentLog } from '../../base/log.ts'
+import { systemRandom } from '../../base/random.ts'
+import { withoutPeerId } from '../../core/address.ts'
+import { Block, codecs } from '../../core/block.ts'
+import type { PeerId, PeerInfo } from '../../core/peer.ts'
+import { BlocksSupplier } from '../../network/exchange/blocks-client.ts'
+import { blocksProtocol } from '../../network/exchange/blocks-protocol.ts'
+import { serveBlocks } from '../../network/exchange/blocks-server.ts'
+import { newHeld } from '../../network/exchange/memory-budgets.ts'
+import { linksOf } from '../../content/files/unixfs/links.ts'
+import { type Host, openHost } from '../../network/p2p/host.ts'
+import { newIdentity } from '../../network/p2p/identity.ts'
+import { secretsOf } from '../../network/p2p/secrets/secrets.ts'
+import { openStore, type Store } from '../../content/store/open.ts'
+import { rawProtocol, receiveRaw, sendRaw } from './raw-stream.ts'
+import { answerParent } from './role.ts'
+
+export type ReachCommand =
+  | { do: 'open'; directory: string; listen: string[]; bootstrap: string[]; identity?: string; announce?: string[] }
+  /** Waits until it has a place at a relay. */
+  | { do: 'place' }
+  /** The first block of a peer, on a new connection or on the one that there is. */
+  | { do: 'block'; peer: PeerId; addresses: string[] }
+  | { do: 'connect'; address: string }
+  | { do: 'transfer'; peer: PeerId; addresses: string[]; bytes: number }
+  /** How much it has relayed. */
+  | { do: 'relayed' }
+  | { do: 'close' }
+
+export interface ReachAnswer {
+  seconds?: number
+  relayedBytes?: number
+  peer?: PeerId
+  addresses?: string[]
+  identity?: string
+}
+
+const clock: Clock = systemClock
+const pollMs = 5
+const block = Block.of(codecs.raw, new Uint8Array(64 * 1024).fill(7))
+let host: Host | undefined
+/** Kept while the process lives, as what it remembers of others. */
+let store: Store | undefined
+
+answerParent<ReachCommand, ReachAnswer>(async (command) => {
+  if (command.do === 'open') return await open(command)
+  const own = host!
+  if (command.do === 'relayed') return { relayedBytes: own.status().relaying.relayedBytes }
+  if (command.do === 'close') {
+    await own[Symbol.asyncDispose]()
+    return {}
+  }
+  const startedMs = clock.monotonicMs()
+  if (command.do === 'place') while (own.reach().relays.length === 0) await sleep(clock, pollMs)
+  if (command.do === 'connect') await own.network.connect(command.address)
+  if (command.do === 'block') await firstBlock(own, command)
+  if (command.do === 'transfer') await transfer(own, command, command.bytes)
+  const seconds = (clock.monotonicMs() - startedMs) / 1000
+  return { seconds, peer: own.network.self, addresses: own.network.addresses().map(withoutPeerId) }
+})
+
+async function open(command: ReachCommand & { do: 'open' }): Promise<ReachAnswer> {
+  const { directory, listen, bootstrap, identity, announce = [] } = command
+  const common = { clock, random: systemRandom, log: silentLog }
+  store ??= await openStore({ ...common, linksOf }, { directory })
+  const own = identity ? new Uint8Array(Buffer.from(identity, 'base64')) : newIdentity()
+  host = await openHost(
+    { ...common, datastore: store.table('libp2p') },
+    {
+      identity: own,
+      listen,
+      bootstrap,
+      network: { kind: 'private', secrets: secretsOf({ kind: 'member', bytes: new Uint8Array(32).fill(1) }) },
+      mdns: false,
+      upnp: false,
+      announce,
+      relay: { alwaysRelay: listen.length > 0, relayRate: 0 },
+    },
+  )
+  using lease = store.lease('bench')
+  const writer = store.writer(lease)
+  await writer.put(block)
+  await writer.flush()
+  const serving = {
+    store,
+    clock: systemClock,
+    held: newHeld(),
+    upload: { bytesPerSecond: Number.POSITIVE_INFINITY },
+    onSent: () => {},
+  }
+  await host.network.handle(blocksProtocol, { streamsMax: 8 }, (channel) => serveBlocks(channel, serving))
+  await host.network.handle(rawProtocol, { streamsMax: 4 }, (channel) => sendRaw(channel, randomBytes))
+  const addresses = host.network.addresses().map(withoutPeerId)
+  return { peer: host.network.self, addresses, identity: Buffer.from(own).toString('base64') }
+}
+
+async function firstBlock(own: Host, { peer, addresses }: PeerInfo): Promise<void> {
+  const channel = await own.network.open({ peer, addresses }, [blocksProtocol])
+  const { promise, resolve, reject } = Promise.withResolvers<void>()
+  const onAnswer = (cid: CID, bytes: Uint8Array | undefined) => {
+    Block.verify(cid, bytes!)
+    resolve()
+  }
+  const supplier = new BlocksSupplier(channel, { onAnswer, onGone: reject })
+  supplier.ask([block.cid])
+  await promise
+  supplier.close()
+}
+
+async function transfer(own: Host, { peer, addresses }: PeerInfo, bytes: number): Promise<void> {
+  await receiveRaw(await own.network.open({ peer, addresses }, [rawProtocol]), bytes, 'the transfer')
+}

@@ -1,0 +1,70 @@
+// A minimal S3 client, cheap enough that a benchmark measures the server. It shares no code with potluck's own.
+import { createHmac, hash } from 'node:crypto'
+import { Agent, request } from 'node:http'
+import { systemClock } from '../../base/clock.ts'
+
+export interface S3Endpoint {
+  /** `http://127.0.0.1:9000` */
+  address: string
+  id: string
+  secret: string
+}
+
+export const benchRegion = 'us-east-1'
+
+/** `target`: a path and query in canonical form, with sorted parameters and `=` after each name. Header names are lowercase. */
+export function signedHeaders(
+  { address, id, secret }: S3Endpoint,
+  method: string,
+  target: string,
+  given: Record<string, string> = {},
+): Record<string, string> {
+  const date = given['x-amz-date'] ?? new Date(systemClock.nowMs()).toISOString().replace(/[-:]|\.\d+/g, '')
+  const scope = `${date.slice(0, 8)}/${benchRegion}/s3/aws4_request`
+  const host = address.slice(address.indexOf('//') + 2)
+  const headers = { host, 'x-amz-date': date, 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD', ...given }
+  const sorted = Object.entries(headers).sort(([a], [b]) => (a < b ? -1 : 1))
+  const names = sorted.map(([name]) => name).join(';')
+  const [path, query = ''] = target.split('?')
+  const lines = [method, path, query, ...sorted.map((pair) => pair.join(':')), '', names]
+  const canonical = hash('sha256', Buffer.from([...lines, headers['x-amz-content-sha256']].join('\n'), 'latin1'))
+  const signature = [...scope.split('/'), `AWS4-HMAC-SHA256\n${date}\n${scope}\n${canonical}`]
+    .reduce((key, part) => createHmac('sha256', key).update(part).digest(), Buffer.from(`AWS4${secret}`))
+    .toString('hex')
+  const authorization = `AWS4-HMAC-SHA256 Credential=${id}/${scope},SignedHeaders=${names},Signature=${signature}`
+  return { ...headers, authorization }
+}
+
+export class BenchClient implements Disposable {
+  readonly #endpoint: S3Endpoint
+  readonly #signal: AbortSignal
+  readonly #agent = new Agent({ keepAlive: true })
+
+  constructor(endpoint: S3Endpoint, signal: AbortSignal) {
+    this.#endpoint = endpoint
+    this.#signal = signal
+  }
+
+  /** Resolves with the size of the reply's body. Throws unless the status is 200. */
+  send(method: string, target: string, body?: Uint8Array): Promise<number> {
+    this.#signal.throwIfAborted()
+    const options = { method, agent: this.#agent, headers: signedHeaders(this.#endpoint, method, target) }
+    return new Promise((resolve, reject) => {
+      const sending = request(this.#endpoint.address + target, options, (reply) => {
+        let [sizeBytes, problem] = [0, '']
+        reply.on('error', reject).on('data', (piece: Buffer) => {
+          sizeBytes += piece.byteLength
+          if (reply.statusCode !== 200) problem += piece
+        })
+        reply.on('end', () =>
+          reply.statusCode === 200 ? resolve(sizeBytes) : reject(new Error(`${method} ${target}: ${problem}`)),
+        )
+      })
+      sending.on('error', reject).end(body)
+    })
+  }
+
+  [Symbol.dispose](): void {
+    this.#agent.destroy()
+  }
+}

@@ -1,0 +1,97 @@
+// The servers of `bench s3`: potluck and Garage as processes on loopback, each with every write synced to disk.
+import { randomBytes } from 'node:crypto'
+import { mkdir, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { heapFlags } from '../../peer/node/heap.ts'
+import { launcher, potluck } from './launcher.ts'
+import { freePort, Program, run, until } from './others/program.ts'
+import { benchRegion, type S3Endpoint } from './s3-client.ts'
+
+export const benchBucket = 'bench'
+const nodeNames = ['a', 'b', 'c']
+
+/** Its processes end with the scope that it was started in. */
+export interface S3Cluster {
+  endpoint: S3Endpoint
+  programs: Program[]
+}
+
+/** Starts one peer, and makes a key for it. */
+export async function startPotluckPeer(scope: AsyncDisposableStack, home: string): Promise<S3Cluster> {
+  const address = `127.0.0.1:${await freePort()}`
+  const program = await startPeer(scope, home, '--s3', address)
+  const { id, secret } = JSON.parse(await potluck(home, 'key', 'create', `bench-${randomBytes(4).toString('hex')}`))
+  return { endpoint: { address: `http://${address}`, id, secret }, programs: [program] }
+}
+
+export async function startPeer(scope: AsyncDisposableStack, home: string, ...flags: string[]): Promise<Program> {
+  const local = ['--listen', '/ip4/127.0.0.1/tcp/0', '--gateway', '127.0.0.1:0', '--no-mdns', '--no-upnp']
+  const api = `127.0.0.1:${await freePort()}`
+  const args = [launcher, '--home', home, 'start', ...local, '--api', api, '--copies', '3', ...flags]
+  const program = scope.use(new Program(process.execPath, [...heapFlags, ...args]))
+  await until('potluck listens', () => fetch(`http://${api}/health`).then(({ ok }) => ok), 600_000)
+  await until('potluck is ready', () => potluck(home, 'members').then(Boolean))
+  return program
+}
+
+export async function startPotluck(scope: AsyncDisposableStack, directory: string): Promise<S3Cluster> {
+  const [first, ...others] = nodeNames.map((name) => join(directory, name)) as [string, ...string[]]
+  const cluster = await startPotluckPeer(scope, first)
+  const { line } = JSON.parse(await potluck(first, 'invite'))
+  for (const home of others) {
+    cluster.programs.push(await startPeer(scope, home))
+    await potluck(home, 'join', line)
+  }
+  await until('all members give space', async () => {
+    const members = (await potluck(first, 'members')).trim().split('\n')
+    const isReady = ({ liveness, used }: { liveness: string; used: unknown }): boolean =>
+      liveness === 'alive' && used !== null
+    return members.filter((member) => isReady(JSON.parse(member))).length === nodeNames.length
+  })
+  await potluck(first, 'folder', 'create', benchBucket)
+  return cluster
+}
+
+export async function startGarage(scope: AsyncDisposableStack, directory: string, command: string): Promise<S3Cluster> {
+  const rpcSecret = randomBytes(32).toString('hex')
+  const nodes = await Promise.all(nodeNames.map((name) => configureGarage(join(directory, name), rpcSecret)))
+  const programs = nodes.map(({ config }) => scope.use(new Program(command, ['-c', config, 'server'])))
+  const garage = async (config: string, ...args: string[]): Promise<string> =>
+    (await run(command, ['-c', config, ...args])).stdout.trim()
+  const { config: first, address } = nodes[0]!
+  for (const { config } of nodes) await until('Garage is ready', () => garage(config, 'status').then(Boolean))
+  for (const [index, { config }] of nodes.entries()) {
+    const node = await garage(config, 'node', 'id', '--quiet')
+    if (config !== first) await garage(first, 'node', 'connect', node)
+    await garage(first, 'layout', 'assign', '--zone', `zone${index}`, '--capacity', '100G', node.split('@')[0]!)
+  }
+  await garage(first, 'layout', 'apply', '--version', '1')
+  const [id, secret] = [`GK${randomBytes(12).toString('hex')}`, randomBytes(32).toString('hex')]
+  await until('Garage has a layout', () => garage(first, 'bucket', 'create', benchBucket).then(() => true))
+  await garage(first, 'key', 'import', '--yes', id, secret)
+  await garage(first, 'bucket', 'allow', '--read', '--write', benchBucket, '--key', id)
+  return { endpoint: { address, id, secret }, programs }
+}
+
+/** Compression is off because the test data is random, and trying would only cost Garage time. */
+async function configureGarage(directory: string, rpcSecret: string): Promise<{ config: string; address: string }> {
+  const [rpc, api] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`]
+  const settings = {
+    metadata_dir: join(directory, 'meta'),
+    data_dir: join(directory, 'data'),
+    replication_factor: nodeNames.length,
+    metadata_fsync: true,
+    data_fsync: true,
+    compression_level: 'none',
+    rpc_secret: rpcSecret,
+    rpc_bind_addr: rpc,
+    rpc_public_addr: rpc,
+    's3_api.api_bind_addr': api,
+    's3_api.s3_region': benchRegion,
+  }
+  const config = join(directory, 'garage.toml')
+  await mkdir(directory, { recursive: true })
+  const lines = Object.entries(settings).map(([name, value]) => `${name} = ${JSON.stringify(value)}\n`)
+  await writeFile(config, lines.join(''), { mode: 0o600 })
+  return { config, address: `http://${api}` }
+}

@@ -1,0 +1,191 @@
+// `bench s3`: three members beside three nodes of MinIO and of Garage, one cluster at a time, and the cost of a listing page at two
+// bucket sizes.
+import { randomBytes } from 'node:crypto'
+import { readFile, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { Readable } from 'node:stream'
+import { systemClock } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { formatSize } from '../../core/units.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { Home } from '../../peer/home/home.ts'
+import { openPeer } from '../../peer/operations/open.ts'
+import { closedLoop } from './load.ts'
+import { startMinio } from './others/minio.ts'
+import { findProgram, secondsOf } from './others/program.ts'
+import { type BenchOptions, type BenchResult, type Figure, median } from './report.ts'
+import { BenchClient } from './s3-client.ts'
+import { benchBucket, type S3Cluster, startGarage, startPotluck, startPotluckPeer } from './s3-clusters.ts'
+import { type Measured, measureRclone } from './s3-rclone.ts'
+
+const smallBytes = 4_096
+const largeObjects = 4
+/** The smaller bucket, unless the larger one is not larger. */
+const fewObjects = 10_000
+const pagesTimed = 21
+const fillBatch = 10_000
+
+const usualRows = ['small', 'large', 'listing']
+const allRows = [...usualRows, 'rclone']
+
+type S3Options = BenchOptions & { durationMs?: number; rows?: string[] | undefined }
+
+interface Contender {
+  what: string
+  start: (scope: AsyncDisposableStack, directory: string) => Promise<S3Cluster>
+  runs: Measured[][]
+}
+
+export async function benchS3(options: S3Options): Promise<BenchResult> {
+  const { rows = usualRows } = options
+  const unknown = rows.find((row) => !allRows.includes(row))
+  if (unknown !== undefined)
+    throw new NodeError('REQUEST_INVALID', `there is no row '${unknown}'; there are ${allRows.join(', ')}`)
+  if (rows.includes('rclone') && !(await findProgram('rclone')))
+    throw new NodeError('REQUEST_INVALID', "the row 'rclone' needs rclone on the PATH")
+  const figures = rows.some((row) => row !== 'listing') ? await compareClusters(options) : []
+  if (rows.includes('listing')) figures.push(await measureListing(options))
+  return { bench: 's3', figures }
+}
+
+async function compareClusters(options: S3Options): Promise<Figure[]> {
+  const { directory, runs, signal, say } = options
+  const own: Contender = { what: 'potluck', start: startPotluck, runs: [] }
+  const others = new Set(await installedOthers(options))
+  for (let run = 0; run < runs; run++) {
+    say(`run ${run + 1} of ${runs}`)
+    for (const contender of [own, ...others])
+      try {
+        await using scope = new AsyncDisposableStack()
+        const cluster = await contender.start(scope, join(directory, `${contender.what}-${run}`))
+        contender.runs.push(await measure(options, cluster))
+      } catch (error) {
+        if (contender === own || signal.aborted) throw error
+        say(`${contender.what} is left out: ${sentenceOf(error)}`)
+        others.delete(contender)
+      }
+  }
+  const column = ({ what, runs }: Contender, at: number) => ({ what, values: runs.map((run) => run[at]!.value) })
+  const figures = own.runs[0]!.map(({ what, unit }, at) => ({
+    ...{ what, unit, values: column(own, at).values },
+    others: [...others].map((other) => column(other, at)),
+  }))
+  // Memory is known only on Linux.
+  return figures.filter(({ values }) => values[0]! > 0)
+}
+
+async function installedOthers({ signal, say }: S3Options): Promise<Contender[]> {
+  const found: Contender[] = []
+  for (const [what, start] of Object.entries({ Garage: startGarage, MinIO: startMinio })) {
+    const [name, variable] = [what.toLowerCase(), what.toUpperCase()]
+    const command = await findProgram(process.env[variable], name)
+    if (command) found.push({ what, start: (scope, directory) => start(scope, directory, command, signal), runs: [] })
+    else say(`${what} is not installed; to compare with it, put ${name} on the PATH, or set ${variable}`)
+  }
+  return found
+}
+
+/** Every object has different content, so nothing is deduplicated. */
+async function measure(options: S3Options, { endpoint, programs }: S3Cluster): Promise<Measured[]> {
+  const { rows = usualRows, signal } = options
+  using client = new BenchClient(endpoint, signal)
+  const small = rows.includes('small') ? await measureSmall(client, options) : []
+  const copied = rows.includes('rclone') ? await measureRclone(endpoint, options) : []
+  const large = rows.includes('large') ? await measureLarge(client, options) : []
+  const value = Math.max(...(await Promise.all(programs.map(({ pid }) => peakMegabytes(pid)))))
+  return [...small, ...large, ...copied, { what: 'peak resident memory of the largest process', unit: 'MB', value }]
+}
+
+async function measureSmall(client: BenchClient, { durationMs = 5_000 }: S3Options): Promise<Measured[]> {
+  const rateOf = async (inFlight: number, work: () => Promise<unknown>): Promise<number> => {
+    await closedLoop(systemClock, { inFlight, durationMs: durationMs / 2 }, work)
+    return await closedLoop(systemClock, { inFlight, durationMs }, work)
+  }
+  let [written, read] = [0, 0]
+  const putNext = () => client.send('PUT', `/${benchBucket}/small/${written++}`, randomBytes(smallBytes))
+  const getNext = () => get(client, `small/${read++ % written}`, smallBytes)
+  return [
+    { what: 'PUT of 4 KiB, 32 in flight', unit: 'writes/s', value: await rateOf(32, putNext) },
+    { what: 'GET of 4 KiB, 32 in flight', unit: 'reads/s', value: await rateOf(32, getNext) },
+    { what: 'PUT of 4 KiB, 16 in flight', unit: 'writes/s', value: await rateOf(16, putNext) },
+    { what: 'PUT of 4 KiB, one at a time', unit: 'writes/s', value: await rateOf(1, putNext) },
+  ]
+}
+
+async function measureLarge(client: BenchClient, { sizeBytes }: S3Options): Promise<Measured[]> {
+  let [putSeconds, getSeconds] = [0, 0]
+  for (let index = 0; index < largeObjects; index++) {
+    const body = randomBytes(sizeBytes)
+    putSeconds += await secondsOf(() => client.send('PUT', `/${benchBucket}/large/${index}`, body))
+  }
+  for (let index = 0; index < largeObjects; index++)
+    getSeconds += await secondsOf(() => get(client, `large/${index}`, sizeBytes))
+  const megabytes = (largeObjects * sizeBytes) / 1e6
+  return [
+    { what: `PUT of ${formatSize(sizeBytes)}`, unit: 'MB/s', value: megabytes / putSeconds },
+    { what: `GET of ${formatSize(sizeBytes)}`, unit: 'MB/s', value: megabytes / getSeconds },
+  ]
+}
+
+async function get(client: BenchClient, key: string, expectedBytes: number): Promise<void> {
+  if ((await client.send('GET', `/${benchBucket}/${key}`)) !== expectedBytes) throw new Error(`${key} is cut off`)
+}
+
+async function measureListing(options: BenchOptions): Promise<Figure> {
+  const { files } = options
+  const few = files > fewObjects ? fewObjects : Math.ceil(files / 10)
+  const ceiling = { what: `of ${few} objects`, values: await pageMs(options, few) }
+  return { what: `a listing page of ${files} objects`, unit: 'ms', values: await pageMs(options, files), ceiling }
+}
+
+async function peakMegabytes(pid: number | undefined): Promise<number> {
+  const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '')
+  return (Number(/^VmHWM:\s*(\d+)/m.exec(status)?.[1] ?? 0) * 1024) / 1e6
+}
+
+/** A thousand in each directory, so that filling takes linear time. The index of the keys is flat either way. */
+const nameOf = (index: number): string =>
+  `${String(Math.floor(index / 1_000)).padStart(6, '0')}/object-${String(index).padStart(9, '0')}`
+
+/** For each run, the median time of a page that begins at different keys, on one peer with so many objects. */
+async function pageMs({ directory, runs, files, signal, say }: BenchOptions, objects: number): Promise<number[]> {
+  const home = join(directory, `listing-${objects}`)
+  say(`filling a bucket with ${objects} objects`)
+  await fill(home, objects, signal)
+  await using scope = new AsyncDisposableStack()
+  scope.defer(() => rm(home, { recursive: true, force: true, maxRetries: 3 }))
+  using client = new BenchClient((await startPotluckPeer(scope, home)).endpoint, signal)
+  const keys = Math.min(1_000, Math.ceil(files / 10))
+  const page = async (index: number): Promise<number> => {
+    const after = nameOf(Math.floor((index * (objects - keys)) / pagesTimed))
+    const target = `/${benchBucket}?list-type=2&max-keys=${keys}&start-after=${encodeURIComponent(after)}`
+    return 1_000 * (await secondsOf(() => client.send('GET', target)))
+  }
+  say(`the first page, which builds the index, took ${Math.round(await page(0))} ms`)
+  const medians: number[] = []
+  for (let run = 0; run <= runs; run++) {
+    const times: number[] = []
+    for (let index = 0; index < pagesTimed; index++) times.push(await page(index))
+    medians.push(median(times))
+  }
+  // The first run warms up.
+  return medians.slice(1)
+}
+
+/** Creates a home with a bucket of so many objects, which all have the same content. */
+export async function fill(home: string, objects: number, signal: AbortSignal, keyOf = nameOf): Promise<void> {
+  const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
+  await using peer = await openPeer({ home: new Home(home), online: true, doing: 'start', flags, signal })
+  await peer.folders.create(benchBucket, { signal })
+  const grant = (await peer.keys.byId((await peer.keys.create('fill')).id))!
+  await peer.served.change(grant, benchBucket, { signal }, async (folder) => {
+    await using content = await peer.served.ingest(folder, Readable.from([randomBytes(100)]), { signal })
+    const { cid, sizeBytes, dagBytes } = content
+    const item = { type: 'file', cid, sizeBytes, dagBytes, mode: 0o644, mtimeMs: systemClock.nowMs() } as const
+    for (let from = 0; from < objects; from += fillBatch) {
+      const length = Math.min(fillBatch, objects - from)
+      const puts = Array.from({ length }, (_, at) => ({ names: keyOf(from + at).split('/'), item }))
+      await folder.state.put(puts, { signal })
+    }
+  })
+}

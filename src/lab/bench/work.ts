@@ -1,0 +1,94 @@
+// `bench work`: what ordinary use of one folder costs three machines: saves, the rename of a large directory, and a restart.
+// Each figure is the sum over the machines, and includes the work until `wait` returns.
+import { randomBytes } from 'node:crypto'
+import { rename, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { sleep, systemClock } from '../../base/clock.ts'
+import { platform } from '../../base/platform.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { Machine, type Usage, usageDuring } from './growth/machine.ts'
+import { writeTree } from './growth/rows.ts'
+import { type BenchOptions, type BenchResult, type Figure, figure } from './report.ts'
+
+const [saves, saveBytes] = [20, 20_000]
+/** In `lean` the author is lean. In `holder` the third machine has no directory. */
+const kinds = ['plain', 'private', 'lean', 'holder']
+
+export interface WorkOptions extends BenchOptions {
+  rows?: string[] | undefined
+  /** Of the rest after the first copy, and of all saves of a run. */
+  periodMs: number
+}
+
+type Note = (what: string, unit: Figure['unit'], value: number) => void
+
+/** Throws REQUEST_INVALID. */
+export async function benchWork({ rows = kinds, ...options }: WorkOptions): Promise<BenchResult> {
+  if (!platform.hasLinuxCalls)
+    throw new NodeError('REQUEST_INVALID', 'bench work needs Linux, which counts the bytes that a process writes')
+  if (!(options.periodMs > 0)) throw new NodeError('REQUEST_INVALID', 'the period must be longer than zero')
+  if (rows.some((row) => !kinds.includes(row)))
+    throw new NodeError('REQUEST_INVALID', `the rows of bench work are ${kinds.join(', ')}`)
+  const figures = new Map<string, Figure>()
+  for (const kind of new Set(rows))
+    await measure(kind, { ...options, directory: join(options.directory, kind) }, (what, unit, value) => {
+      const name = `${kind}: ${what}`
+      if (!figures.has(name)) figures.set(name, figure(name, unit))
+      figures.get(name)!.values.push(value)
+    })
+  return { bench: 'work', figures: [...figures.values()] }
+}
+
+async function measure(kind: string, options: WorkOptions, note: Note): Promise<void> {
+  const { directory, files, runs, periodMs, signal, say } = options
+  using stack = new DisposableStack()
+  const machines = [0, 1, 2].map(() => stack.use(new Machine(signal)))
+  const homes = machines.map((_, at) => join(directory, `home-${at}`))
+  const [author, path] = [machines[0]!, join(directory, 'files-0')]
+  const waitForAll = async (): Promise<void> => {
+    for (const machine of machines) await machine.ask({ do: 'wait' })
+  }
+  say(`${kind}: sharing ${files} files`)
+  await writeTree(join(path, 'tree-0'), { files, fileBytes: 4_096, signal })
+  for (const [at, home] of homes.entries())
+    await machines[at]!.ask({ do: 'start', home, line: at > 0 ? (await author.ask({ do: 'invite' })).line : undefined })
+  await waitForAll()
+  await author.ask({ do: 'share', path, isPrivate: kind === 'private', lean: kind === 'lean' })
+  for (const at of kind === 'holder' ? [1] : [1, 2])
+    await machines[at]!.ask({ do: 'open', path: join(directory, `files-${at}`) })
+  await waitForAll()
+  await sleep(systemClock, periodMs, signal)
+  for (let run = 1; run <= runs; run++) {
+    say(`${kind}: saves, run ${run} of ${runs}`)
+    const used = await usageDuring(machines, async () => {
+      for (let count = 0; count < saves; count++) {
+        await writeFile(join(path, 'letter'), randomBytes(saveBytes + count))
+        await sleep(systemClock, periodMs / saves, signal)
+      }
+      await author.ask({ do: 'wait' })
+    })
+    note(`CPU time of ${saves} saves`, 's', total(used, 'cpuMs') / 1e3)
+    note('catalog commits of one save', 'commits', total(used, 'commits') / saves)
+    note('written to files for one save', 'MB', total(used, 'writtenBytes') / saves / 1e6)
+    note('sent for one save, without TCP headers', 'kB', total(used, 'sentBytes') / saves / 1e3)
+  }
+  for (let run = 1; run <= runs && kind === 'plain'; run++) {
+    say(`${kind}: rename and restart, run ${run} of ${runs}`)
+    for (const machine of machines) machine.takePeakBytes()
+    const move = (): Promise<void> => rename(join(path, `tree-${run - 1}`), join(path, `tree-${run}`)).then(waitForAll)
+    note('CPU time of renaming all files', 's', total(await usageDuring(machines, move), 'cpuMs') / 1e3)
+    note('peak private memory meanwhile', 'MB', Math.max(...machines.map((one) => one.takePeakBytes())) / 1e6)
+    await machines.pop()!.ask({ do: 'stop' })
+    const restarted = stack.use(new Machine(signal))
+    const used = await usageDuring(machines, async () => {
+      await restarted.ask({ do: 'start', home: homes[2]! })
+      await restarted.ask({ do: 'wait' })
+    })
+    note('CPU time of a restart', 's', total([...used, await restarted.usage()], 'cpuMs') / 1e3)
+    machines.push(restarted)
+  }
+}
+
+function total(used: readonly Usage[], key: keyof Usage): number {
+  return used.reduce((sum, usage) => sum + usage[key], 0)
+}

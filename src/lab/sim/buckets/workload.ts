@@ -1,0 +1,139 @@
+// Clients of one bucket, which call what the S3 adapter calls. They write, delete, read and list a few keys through any member,
+// race with conditional writes, and read through another member as soon as a write is acknowledged.
+
+import { codeOf } from '../../../base/errors.ts'
+import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
+import type { Bucket, ObjectInfo, Use } from '../../../peer/buckets/objects.ts'
+import { type Peer, programOf, streamOf } from '../peer/program.ts'
+import type { Stage } from '../peer/stage.ts'
+import type { Workload } from '../peer/users.ts'
+import { pick } from '../random.ts'
+import { grant, onBucket } from './client.ts'
+import { absent, type Request } from './linearizable.ts'
+
+const name = 'bucket'
+const keys = ['a', 'a/b']
+const refusal = new Error('its condition does not hold')
+const checkers = {
+  durable: 'acknowledged objects are on a majority',
+  readable: 'objects can be read through every member',
+}
+
+/** The value is the extension of an object, and the beginning of its content. */
+const valueIn = (object: ObjectInfo | undefined): string =>
+  object ? Buffer.from(object.extension!).toString() : absent
+
+export class BucketWorkload implements Workload {
+  readonly #stage: Stage
+  readonly #requests = new Set<Request>()
+  /** What a client was last told about each key. */
+  readonly #known = new Map<string, string>()
+  #written = 0
+
+  constructor(stage: Stage) {
+    this.#stage = stage
+  }
+
+  prepare(first: Peer): Promise<void> {
+    return programOf(first).call(({ served }, options) => served.create(grant, name, options))
+  }
+
+  step(awake: readonly Peer[]): void {
+    const { random, storage } = this.#stage
+    const servers = awake.filter((peer) => !storage.has(peer))
+    if (servers.length === 0) return
+    const [roll, key, peer] = [random.unit(), pick(random, keys), pick(random, servers)]
+    const found = this.#known.get(key) ?? absent
+    if (roll < 0.45) for (const one of [peer, pick(random, servers)]) void this.#write(one, { key, found })
+    else if (roll < 0.75) void this.#write(peer, { key })
+    else if (roll < 0.85) void this.#write(peer, { key, written: absent })
+    else void this.#read(peer, roll < 0.92 ? key : undefined)
+  }
+
+  /** Returns all requests of the run. */
+  async readEverywhere(): Promise<Request[]> {
+    const { ledger, judged } = this.#stage
+    const reads = ledger.members().flatMap((peer) =>
+      [undefined, ...keys].map(async (key) => {
+        judged.check(checkers.readable, await this.#read(peer, key), `${peer.name} cannot read ${key ?? 'the list'}`)
+      }),
+    )
+    await Promise.all(reads)
+    return [...this.#requests]
+  }
+
+  async #write(peer: Peer, given: Pick<Request, 'key' | 'found' | 'written'>): Promise<void> {
+    const { history, random, ledger } = this.#stage
+    const { key, found, written = `o${++this.#written}` } = given
+    const request: Request = { key, found, written, peer: peer.name, startMs: history.nowMs, endMs: Infinity }
+    const bytes = Buffer.from(`${written} `.padEnd(pick(random, [300, 300, 35_000]), '.'))
+    const check = (current: ObjectInfo | undefined): void => {
+      if (found !== undefined && valueIn(current) !== found) throw refusal
+    }
+    const what = `sets the object ${key} to ${written}${found === undefined ? '' : ` if it is ${found}`}`
+    const isDone = await this.#use(peer, what, 'write', async (bucket, { served }, options) => {
+      await using content =
+        written === absent ? undefined : await served.ingestObject(bucket.folder, streamOf(bytes), options)
+      const object = content && { content, mtimeMs: 0, extension: Buffer.from(written) }
+      this.#requests.add(request)
+      const stored = await bucket.write({ key, object, check }).catch((error: unknown) => {
+        const refused = { found: undefined, written: undefined, notFound: found, endMs: history.nowMs }
+        if (error === refusal) Object.assign(request, refused)
+        else if (['NO_ROOM', 'COPIES_UNAVAILABLE'].includes(codeOf(error) ?? '')) this.#requests.delete(request)
+        throw error
+      })
+      request.endMs = history.nowMs
+      this.#known.set(key, written)
+      if (stored && 'cid' in stored) this.#checkDurable(peer, stored)
+    })
+    const others = ledger.members().filter((other) => other !== peer && other.run?.program && !other.run.clock.asleep)
+    if (isDone && others.length > 0) await this.#read(pick(random, others), key)
+  }
+
+  /** A majority of the copies that the writer's view of the cluster can make. */
+  #checkDurable(peer: Peer, object: ObjectInfo): void {
+    const { ledger, judged } = this.#stage
+    const givers = programOf(peer)
+      .components.circles.readable.membership.view()
+      .members.filter(({ capacity }) => capacity > 0)
+    const majority = Math.floor(Math.min(programOf(peer).peer.settings.copies, givers.length) / 2) + 1
+    ledger.update()
+    const copies = new Set([...ledger.holdersOf(object.cid), ...ledger.losersOf(object.cid)]).size
+    judged.check(checkers.durable, copies >= majority, `${valueIn(object)} is acknowledged with ${copies} copies`)
+  }
+
+  /** Without a key it lists the bucket. */
+  #read(peer: Peer, key: string | undefined): Promise<boolean> {
+    const { history, judged } = this.#stage
+    const startMs = history.nowMs
+    return this.#use(
+      peer,
+      key ? `gets the object ${key}` : 'lists the bucket',
+      'read',
+      async (bucket, { served }, options) => {
+        const query = { prefix: '', delimiter: '', after: '', limit: keys.length }
+        const objects = key ? [(await bucket.head(key)) as ObjectInfo | undefined] : (await bucket.list(query)).items
+        for (const each of key ? [key] : keys) {
+          const found = valueIn(objects.find((object) => object?.key === each))
+          this.#requests.add({ key: each, found, peer: peer.name, startMs, endMs: history.nowMs })
+          this.#known.set(each, found)
+        }
+        if (!key || !objects[0]) return
+        const content = Buffer.concat(await Array.fromAsync(served.read(bucket.folder, objects[0].cid, options)))
+        const isRight = content.toString().startsWith(`${valueIn(objects[0])} `)
+        judged.check(checkers.readable, isRight, `${peer.name} reads other content for ${valueIn(objects[0])}`)
+      },
+    )
+  }
+
+  #use(
+    peer: Peer,
+    what: string,
+    use: Use,
+    work: (bucket: Bucket, local: LocalPeer, options: { signal: AbortSignal }) => Promise<void>,
+  ): Promise<boolean> {
+    return this.#stage.users.run(peer, what, (program) =>
+      onBucket(program, { bucket: name, use }, (bucket, options) => work(bucket, program.peer, options)),
+    )
+  }
+}

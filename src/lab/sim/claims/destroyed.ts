@@ -1,0 +1,37 @@
+// An edit destroys a lean file that had no copy yet. Its version stays listed, and a restore reports it, but it was not lost with the
+// machine that a claim was about. This finds such versions in the stores, without asking the code under test.
+import { Breaks } from '../../../base/breaks.ts'
+import { Block, codecs } from '../../../core/block.ts'
+import { keptIn } from '../../../folders/map/contents.ts'
+import { type Peer, programOf } from '../peer/program.ts'
+import { type ClaimsWorkload, folder } from './workload.ts'
+
+const onlyVersions =
+  /^the restore is incomplete: \w+: \d+ earlier versions? could not be recovered(; no answer|\. Restored)/
+
+/** The CIDs of the texts written to a lean directory that no machine has now. Empty unless every store can be inspected. */
+export function destroyedTexts({ stage, leanTexts }: ClaimsWorkload, claimant: Peer): Set<string> {
+  const programs = stage.cluster.running().map(programOf)
+  const open = programOf(claimant).folderOf(folder)
+  if (!open || programs.length < stage.cluster.peers.length) return new Set()
+  const keys = programOf(claimant).components.keys.held(open.options.id)
+  const isStored = ({ cid, bytes }: Block): boolean => {
+    const names = [cid, ...keys.map(({ key }) => key.nameOf(bytes, cid.multihash.digest).cid)]
+    return programs.some((one) => one.folderOf(folder)?.store.has(cid) || names.some((name) => one.store.has(name)))
+  }
+  const blocks = leanTexts.map((text) => Block.of(codecs.raw, Buffer.from(text)))
+  return new Set(blocks.filter((block) => !isStored(block)).map(({ cid }) => `${cid}`))
+}
+
+/** True if a restore has failed only for earlier versions, all of which were destroyed before the loss. */
+export async function lacksOnlyDestroyed(
+  peer: Peer,
+  failure: string,
+  destroyed: ReadonlySet<string>,
+): Promise<boolean> {
+  const open = programOf(peer).folderOf(folder)
+  if (!open || !onlyVersions.test(failure)) return false
+  for await (const { cid, isCurrent } of keptIn(open.state.nodes, open.state.state, new Breaks(peer.run!.clock), {}))
+    if (!open.store.has(cid) && (isCurrent || !destroyed.has(`${cid}`))) return false
+  return true
+}

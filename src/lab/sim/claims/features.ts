@@ -1,0 +1,44 @@
+// The features of a household, each drawn independently, and the pairs of them that a run has covered.
+import type { Random } from '../../../base/random.ts'
+import { pick } from '../random.ts'
+
+const options = {
+  secrecy: ['plain', 'private', 'converted'],
+  /** How the laptop writes. `mounted` takes a mount's way into the folder, without the kernel and its staging files. */
+  use: ['whole', 'lean', 'partial', 'mounted', 'bucket'],
+  /** Whether the NAS has the folder open. */
+  nas: ['reader', 'holder'],
+  snapshots: ['snapshots', undefined],
+  locks: ['locks', undefined],
+  trash: ['trash', undefined],
+  disks: ['one disk', 'several disks'],
+  sleepers: ['sleepers', undefined],
+  friend: ['friend stays', 'friend away', 'friend full', 'friend quits'],
+  paper: ['kit', 'printed key', 'no paper'],
+  second: ['second laptop', undefined, undefined],
+  ending: ['single survivor', undefined, undefined],
+  /** Whether the laptop writes a name of 255 UTF-16 units, and whether the NAS's disk can hold them. */
+  names: ['long names', 'names too long for the NAS', undefined],
+} as const
+
+export type Features = { [K in keyof typeof options]: (typeof options)[K][number] }
+export type Feature = NonNullable<Features[keyof Features]>
+
+export const pairPrefix = 'pair: '
+
+export function drawFeatures(random: Random): Features {
+  return Object.fromEntries(
+    Object.entries(options).map(([key, some]) => [key, pick<unknown>(random, some)]),
+  ) as Features
+}
+
+/** The pairs of these features, or of all. Only a private folder has a key to print, and only the test of a claim uses the trash. */
+export function pairsOf(used?: ReadonlySet<Feature>): string[] {
+  const groups = Object.values(options).map((some) =>
+    some.filter((one) => one !== undefined && (used?.has(one) ?? true)),
+  )
+  return groups
+    .flatMap((some, at) => some.flatMap((a) => groups.slice(at + 1).flatMap((rest) => rest.map((b) => `${a} + ${b}`))))
+    .filter((pair) => pair !== 'plain + printed key' && pair !== 'trash + single survivor')
+    .map((pair) => pairPrefix + pair)
+}

@@ -1,0 +1,147 @@
+// Takes a claim at its word: destroys what it says may be lost, restores with only what a person would have, and compares the bytes
+// with what the users wrote.
+import { sentenceOf } from '../../../base/errors.ts'
+import { Block, codecs } from '../../../core/block.ts'
+import { type Peer, programOf } from '../peer/program.ts'
+import type { World } from '../peer/world.ts'
+import { destroyedTexts, lacksOnlyDestroyed } from './destroyed.ts'
+import { pairsOf } from './features.ts'
+import { type ClaimsWorkload, type Expected, folder, restoredInto } from './workload.ts'
+
+export const claimKinds = ['risk home', 'risk', 'status', 'kit check'] as const
+export type ClaimKind = (typeof claimKinds)[number]
+
+export const checkerOf = (kind: ClaimKind): string => `the restore works if '${kind}' said so`
+
+const { name } = folder
+
+/** Whether a machine says that this loss would be survived. The drill knows only that machine's changes. */
+export async function isClaimed({ papers }: ClaimsWorkload, peer: Peer, kind: ClaimKind): Promise<boolean> {
+  const asking = programOf(peer).call(async (local, options) => {
+    if (kind === 'risk' || kind === 'risk home') {
+      const zone = kind === 'risk' ? undefined : peer.machine.zone
+      return ['nothing', 'access'].includes((await local.overview.risk(undefined, { ...options, zone })).verdict)
+    }
+    if (kind === 'status') {
+      await local.folders.scan(name, options).catch(() => {})
+      return (await local.status(options)).findings!.length === 0
+    }
+    const kit = papers.findLast((paper) => paper.kind === 'kit')
+    const checked = kit && (await local.kits.check(kit.key, options))
+    return checked !== undefined && checked.folders.length > 0 && !checked.unshared
+  })
+  return await asking.catch(() => false)
+}
+
+export async function testClaim(world: World, claims: ClaimsWorkload, claimant: Peer, kind: ClaimKind): Promise<void> {
+  const { cluster, faults, history, judged } = world
+  const call = <T>(work: Promise<T>): Promise<T> => cluster.time.until(work, 600_000)
+  const lost = kind === 'risk home' || kind === 'kit check' ? claims.house : [claimant]
+  const files = claims.expected(kind === 'kit check' ? [claimant] : claims.house)
+  const destroyed = destroyedTexts(claims, claimant)
+  const reader = claims.house.find((peer) => !lost.includes(peer) && canRead(claims, claimant, peer))
+  history.event(`${claimant.name} is told by '${kind}' that ${lost.map((one) => one.name).join(' and ')} may be lost`)
+  const isInTrash =
+    claims.features.trash !== undefined && !reader && kind === 'risk home' && (await trash(world, claims, claimant))
+  for (const peer of lost) {
+    faults.gone.add(peer)
+    cluster.crash(peer, { power: true })
+    world.users.abandon(peer)
+  }
+  cluster.fabric.unplugged.clear()
+  faults.heal()
+  // The simulator's trash keeps a folder for a minute.
+  await cluster.time.run(isInTrash ? 30_000 : 60_000)
+  if (reader && claims.features.trash && files.values().some((texts) => !texts.has(undefined)))
+    await throughTrash(world, claims, reader)
+  const survivor = reader ?? (await newMachine(world))
+  const failure = await call(
+    (reader ? reopen(reader) : restore(claims, survivor, isInTrash)).then(() => undefined, sentenceOf),
+  )
+  await cluster.time.run(reader ? 30_000 : 0)
+  const hasFailed = failure !== undefined && !(await call(lacksOnlyDestroyed(survivor, failure, destroyed)))
+  const lacking = hasFailed
+    ? failure
+    : await call(lackingOn(claims, survivor, files, kind !== 'kit check').catch(sentenceOf))
+  judged.check(checkerOf(kind), !lacking, `on ${survivor.name}: ${lacking}`)
+  for (const pair of pairsOf(claims.used)) judged.add(pair)
+}
+
+export function canRead({ features }: ClaimsWorkload, claimant: Peer, peer: Peer): boolean {
+  const program = programOf(claimant)
+  return program.folderOf(folder)?.isPrivate ? program.levelOf(peer.peer) !== 'none' : features.secrecy !== 'private'
+}
+
+/** Only a kit restores from the trash. A lock refuses the removal. */
+async function trash({ cluster, users }: World, claims: ClaimsWorkload, peer: Peer): Promise<boolean> {
+  if (claims.papers.at(-1)?.kind !== 'kit') return false
+  const removing = users.call(peer, 'removes the folder', ({ folders }, options) => folders.remove(name, options))
+  const isRemoved = await cluster.time.until(removing, 600_000)
+  await cluster.time.run(3_000)
+  claims.used.add('trash')
+  return isRemoved
+}
+
+async function throughTrash({ cluster, users }: World, claims: ClaimsWorkload, peer: Peer): Promise<void> {
+  const both = users.run(peer, 'removes the folder, and brings it back', async ({ peer: local }) => {
+    claims.used.add('trash')
+    await local.folders.remove(name)
+    await local.pinRestore(name)
+  })
+  await cluster.time.until(both, 600_000)
+}
+
+export async function newMachine({ cluster }: World): Promise<Peer> {
+  const fresh = cluster.add()
+  fresh.invitedBy = []
+  cluster.fabric.unplugged.add(fresh.machine)
+  await cluster.startAll([fresh])
+  return fresh
+}
+
+export async function reopen(peer: Peer): Promise<void> {
+  if (!programOf(peer).folderOf(folder)) await programOf(peer).open(folder, 'whole')
+}
+
+export async function restore(
+  { papers, friend }: ClaimsWorkload,
+  fresh: Peer,
+  isInTrash: boolean,
+  holder?: Peer,
+): Promise<void> {
+  const [paper, { kits, folders }] = [papers.at(-1), programOf(fresh).peer]
+  if (!paper) throw new Error('nobody has a key on paper')
+  if (paper.kind === 'key')
+    return void (await folders.recover(paper.key, folder.root, { from: (holder ?? friend).machine.address }))
+  const { trash = [] } = await kits.restore(paper.key, restoredInto, { from: holder?.machine.address })
+  if (isInTrash && trash.includes(name)) await kits.restore(paper.key, restoredInto, { trash: true })
+}
+
+/** The first thing that is missing or wrong. */
+export async function lackingOn(
+  claims: ClaimsWorkload,
+  peer: Peer,
+  files: Expected,
+  hasSnapshots: boolean,
+): Promise<string | undefined> {
+  const open = programOf(peer).folderOf(folder)
+  if (!open) return 'the folder is neither restored nor named'
+  const { nodes, state } = open.state
+  const states: [string, typeof state.top, Expected][] = [['the folder', state.top, files]]
+  for (const [label, expected] of hasSnapshots ? claims.snapshots : [])
+    states.push([`the snapshot ${label}`, (await open.kept.snapshots.open(label, {})).top, expected])
+  for (const [where, top, expected] of states)
+    for (const [path, texts] of expected) {
+      const item = top && (await nodes.shownAt(top, path.split('/')))?.item
+      const cid = item && item.type !== 'folder' ? item.cid : undefined
+      const isRight = [...texts].some((text) =>
+        text === undefined ? !cid : Block.of(codecs.raw, Buffer.from(text)).cid.equals(cid),
+      )
+      if (!isRight)
+        return `${where} has ${cid ?? 'nothing'} at ${path}, and not ${[...texts][0]?.split(' .')[0] ?? 'nothing'}`
+      if (!cid) continue
+      await programOf(peer).call((_, { signal }) => open.state.bringAll([cid], { linksOf: () => [], signal }))
+      await open.store.get(cid)
+    }
+  return undefined
+}

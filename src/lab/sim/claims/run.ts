@@ -1,0 +1,224 @@
+// The course of a run with claims. Users work under faults, and at random moments a machine is asked whether a loss would be survived;
+// the first yes is tested. Without one, all is healed and the advice of `status` is followed until no finding is left.
+
+import type { FindingInfo } from '../../../api/findings.ts'
+import { storeTimes } from '../../../content/store/limits.ts'
+import { addDisks, loseDisk } from '../peer/data-disks.ts'
+import { type Peer, programOf } from '../peer/program.ts'
+import type { World } from '../peer/world.ts'
+import { pick } from '../random.ts'
+import { pairsOf } from './features.ts'
+import { checkerOf, claimKinds, isClaimed, testClaim } from './loss.ts'
+import { addSecondLaptop, inviteChecker } from './second-laptop.ts'
+import { survivorChecker, testSurvivor } from './survivor.ts'
+import { type ClaimsWorkload, folder } from './workload.ts'
+
+const checkers = {
+  advice: 'following the advice ends a finding',
+  quiet: 'a household without findings has no problem and no risk',
+  snapshots: 'an acknowledged snapshot keeps its files',
+  lapse: 'the end of the off-site copy is a problem',
+} as const
+
+const calmMs = 30_000
+const hourMs = 3_600_000
+/** How often a finding may still be there after a calm period, before it counts as lasting. */
+const patience = 8
+const roomyBytes = 100e9
+
+export class ClaimsRun {
+  readonly #world: World
+  readonly #claims: ClaimsWorkload
+  readonly #work: (steps: number) => Promise<void>
+  #hasLostDisk = false
+  /** The friend has quit while it kept a private folder. */
+  #hasLapsed = false
+
+  constructor(world: World, claims: ClaimsWorkload, work: (steps: number) => Promise<void>) {
+    this.#world = world
+    this.#claims = claims
+    this.#work = work
+    for (const name of [
+      ...claimKinds.map(checkerOf),
+      ...Object.values(checkers),
+      inviteChecker,
+      survivorChecker,
+      ...pairsOf(),
+    ])
+      world.judged.add(name, 0)
+  }
+
+  async live(steps: number): Promise<void> {
+    const { random, cluster, faults } = this.#world
+    const third = Math.ceil(steps / 3)
+    for (const peer of this.#claims.features.disks === 'several disks' ? cluster.peers : [])
+      await this.#ask(addDisks(this.#world, peer))
+    await this.#work(third)
+    if (this.#claims.features.second) await addSecondLaptop(this.#world, this.#claims)
+    await this.#trouble()
+    for (let part = 0; part < 2; part++) {
+      await this.#work(third)
+      if (this.#claims.features.ending) continue
+      if (random.unit() < 0.4 && (await this.#claim(pick(random, [0, 2_000, 20_000])))) return
+    }
+    cluster.fabric.unplugged.clear()
+    faults.heal()
+    await cluster.time.run(600_000, () => faults.areAllUp && this.#claims.isIdle)
+    // Nothing is claimed of an empty folder.
+    await this.#ask(this.#claims.edit(this.#claims.laptop))
+    const isMended = await this.#followAdvice()
+    await this.#checkSnapshots()
+    if (!isMended || this.#world.judged.findings.length > 0) return
+    if (!(this.#claims.features.ending && (await testSurvivor(this.#world, this.#claims)))) await this.#claim(0)
+  }
+
+  /** The loss of a disk may have taken the only copy. */
+  async #checkSnapshots(): Promise<void> {
+    const { laptop, snapshots, incomplete } = this.#claims
+    if (this.#hasLostDisk || snapshots.size === 0) return
+    const listed = (await this.#ask(Array.fromAsync(programOf(laptop).peer.folders.snapshots(folder.name)))) ?? []
+    for (const label of snapshots.keys()) {
+      const found = listed.find((one) => one.label === label)
+      const what = found ? `lacks ${found.lostFiles} files` : 'is gone'
+      this.#world.judged.check(
+        checkers.snapshots,
+        found !== undefined && (!found.lostFiles || incomplete.has(label)),
+        `the snapshot ${label} ${what}`,
+      )
+    }
+  }
+
+  async #trouble(): Promise<void> {
+    const { cluster, history, random } = this.#world
+    const { features, friend, laptop } = this.#claims
+    for (const { name, machine } of [
+      features.friend === 'friend away' ? friend : [],
+      random.unit() < 0.3 ? laptop : [],
+    ].flat()) {
+      history.event(`${name} is cut off`)
+      cluster.fabric.unplugged.add(machine)
+      cluster.fabric.changed()
+    }
+    if (features.friend === 'friend quits') {
+      this.#hasLapsed = features.secrecy === 'private'
+      this.#setCapacity(friend, 0)
+    }
+    if (features.sleepers) {
+      history.event(`${laptop.name} sleeps`)
+      cluster.sleep(laptop)
+      cluster.time.schedule(60_000 * random.unit(), () => cluster.wake(laptop))
+    }
+    // The second laptop has no added disks.
+    const running = cluster.running().filter((peer) => peer !== this.#claims.second?.peer)
+    if (features.disks !== 'several disks' || running.length === 0) return
+    this.#hasLostDisk = true
+    loseDisk(this.#world, pick(random, running))
+    // Nobody can know of it sooner.
+    await cluster.time.run(10 * storeTimes.diskCheckMs)
+  }
+
+  /** True if some machine has made a claim, which was tested. */
+  async #claim(afterMs: number): Promise<boolean> {
+    const { cluster, random, users } = this.#world
+    await cluster.time.run(afterMs)
+    await cluster.time.run(60_000, () => this.#claims.isIdle)
+    const able = users.awake().filter((peer) => programOf(peer).folderOf(folder))
+    if (able.length === 0 || !this.#claims.isIdle) return false
+    const [peer, first] = [pick(random, able), Math.floor(random.unit() * claimKinds.length)]
+    for (const kind of [...claimKinds.slice(first), ...claimKinds.slice(0, first)]) {
+      if (!users.awake().includes(peer) || !(await this.#ask(isClaimed(this.#claims, peer, kind)))) continue
+      if (!peer.run?.program) return false
+      await testClaim(this.#world, this.#claims, peer, kind)
+      return true
+    }
+    return false
+  }
+
+  /** False if content is lost for good, which no advice can mend. */
+  async #followAdvice(): Promise<boolean> {
+    const { cluster, judged } = this.#world
+    const [followed, { laptop, features }] = [new Map<string, number>(), this.#claims]
+    for (;;) {
+      await cluster.time.run(calmMs)
+      this.#claims.look(cluster.running())
+      const { findings = [], problems = [] } = (await this.#ask(programOf(laptop).peer.status()))!
+      if (findings.some(({ cause }) => cause === 'offSiteEnded'))
+        judged.check(
+          checkers.lapse,
+          problems.some(({ kind }) => kind === 'copies'),
+          'it is a finding and no problem',
+        )
+      const [first] = findings
+      if (!first) break
+      // An edit destroys a lean file that had no copy yet.
+      const mayLose = this.#hasLostDisk || features.use === 'lean' || features.use === 'partial'
+      const rounds = followed.get(first.cause) ?? 0
+      if (rounds >= patience && mayLose && first.loss === 'none') return false
+      if (rounds >= patience)
+        return judged.check(checkers.advice, false, `${first.message}; ${first.mend ?? 'no advice'}`)
+      followed.set(first.cause, rounds + 1)
+      // Some work is tried again only hourly.
+      if (rounds >= patience / 2) cluster.skip(hourMs)
+      if (first.remedy) await this.#follow(first)
+    }
+    judged.add(checkers.advice, followed.size)
+    await this.#checkQuiet()
+    return true
+  }
+
+  async #follow({ remedy }: FindingInfo): Promise<void> {
+    const claims = this.#claims
+    if (remedy?.action === 'makePrivate') await this.#ask(claims.convert())
+    if (remedy?.action === 'printKit') await this.#ask(claims.print('kit'))
+    if (remedy?.action === 'giveSpace' && claims.friend.capacity < roomyBytes)
+      this.#setCapacity(claims.friend, roomyBytes)
+    if (remedy?.action === 'keepWhole' && claims.machines.get(claims.laptop.name).role !== 'bare')
+      await this.#ask(
+        programOf(claims.laptop)
+          .configure(folder, 'whole')
+          .catch(() => {}),
+      )
+  }
+
+  async #checkQuiet(): Promise<void> {
+    const { cluster, judged } = this.#world
+    const { laptop, friend } = this.#claims
+    let alarms: string[] = []
+    for (let round = 0; round < patience; round++) {
+      const { peer } = programOf(laptop)
+      const { problems = [] } = (await this.#ask(peer.status()))!
+      const { findings } = (await this.#ask(peer.overview.risk(undefined, { zone: laptop.machine.zone })))!
+      alarms = [
+        ...problems.flatMap(({ kind, message }) =>
+          this.#hasLostDisk && (kind === 'disk' || kind === 'rot') ? [] : message,
+        ),
+        ...findings.flatMap((one) => (one.severity === 'access' ? [] : `'risk home' finds ${JSON.stringify(one)}`)),
+      ]
+      if (alarms.length === 0) break
+      await cluster.time.run(calmMs)
+    }
+    if (friend.capacity === 0)
+      judged.check(checkers.lapse, !this.#hasLapsed, 'the friend gives no space, and status has no finding')
+    else judged.check(checkers.quiet, alarms.length === 0, alarms.join('; '))
+  }
+
+  /** A simulated machine reads its capacity when it starts. */
+  #setCapacity(peer: Peer, capacity: number): void {
+    const { cluster, history, faults, users } = this.#world
+    history.event(`${peer.name} sets its capacity to ${capacity}`)
+    Object.assign(peer, { capacity })
+    cluster.crash(peer, { power: false })
+    users.abandon(peer)
+    faults.start(peer)
+  }
+
+  /** Undefined if the machine has crashed meanwhile. */
+  async #ask<T>(question: Promise<T>): Promise<T | undefined> {
+    let isOver = false
+    const asked = question.finally(() => {
+      isOver = true
+    })
+    await this.#world.cluster.time.run(180_000, () => isOver)
+    return isOver ? await asked : undefined
+  }
+}

@@ -1,0 +1,41 @@
+// Adds a second laptop to a household that is in use. It redeems a real ticket at the first laptop's door, and gets a private folder
+// only through that ticket.
+import { sentenceOf } from '../../../base/errors.ts'
+import { decodeInvite, type Ticket } from '../../../network/p2p/secrets/invite.ts'
+import { type Redeemed, redeemOver } from '../../../peer/node/access/redeem.ts'
+import { ticketProtocol } from '../../../peer/node/access/ticket-messages.ts'
+import { type Peer, programOf } from '../peer/program.ts'
+import type { World } from '../peer/world.ts'
+import { simulatedSigner } from '../proofs.ts'
+import { type ClaimsWorkload, folder } from './workload.ts'
+
+export const inviteChecker = 'one invite gives a second laptop the folder'
+
+export async function addSecondLaptop(world: World, claims: ClaimsWorkload): Promise<void> {
+  const { cluster, faults, history, judged } = world
+  faults.heal()
+  await cluster.time.run(600_000, () => faults.areAllUp && claims.isIdle)
+  const peer = cluster.add({ zone: claims.laptop.machine.zone })
+  history.event(`${claims.laptop.name} invites ${peer.name} with all private folders`)
+  const ticket = await cluster.time.until(redeemInvite(claims, peer).catch(sentenceOf), 600_000)
+  if (typeof ticket !== 'object') {
+    faults.gone.add(peer)
+    return void judged.check(inviteChecker, false, `it is not admitted: ${ticket}`)
+  }
+  claims.second = { peer, ticket }
+  faults.start(peer)
+  const hasFolder = (): boolean => peer.run?.program?.folderOf(folder) !== undefined
+  for (let seconds = 0; seconds < 120 && !hasFolder(); seconds++) {
+    claims.look(cluster.running())
+    await cluster.time.run(1_000, hasFolder)
+  }
+  judged.check(inviteChecker, hasFolder(), `${peer.name} cannot open it`)
+  claims.used.add('second laptop')
+}
+
+async function redeemInvite({ laptop, doors, stage }: ClaimsWorkload, { peer }: Peer): Promise<Redeemed | undefined> {
+  const { line } = await programOf(laptop).peer.invite({ folders: 'all' })
+  const channel = await doors.visitorOf(stage.random.bytes(32)).knock(laptop.machine.address, ticketProtocol, {})
+  const { clock } = laptop.run!
+  return await redeemOver(channel, decodeInvite(line) as Ticket, { clock, signer: simulatedSigner(peer) })
+}

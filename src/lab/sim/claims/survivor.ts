@@ -1,0 +1,80 @@
+// The power fails at the moment of an acknowledgment, and one machine of the house comes back. Whatever it had made durable must be
+// there after `recover`, or after a restore from it with the key on paper. The friend is in another house, and stays.
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { type Peer, programOf } from '../peer/program.ts'
+import type { World } from '../peer/world.ts'
+import { pick } from '../random.ts'
+import { pairsOf } from './features.ts'
+import { canRead, lackingOn, newMachine, reopen, restore } from './loss.ts'
+import { type ClaimsWorkload, folder, saveInBucket, upload } from './workload.ts'
+
+export const survivorChecker = 'a single survivor gives back every acknowledged write'
+
+/** The household must be without findings. False if no single machine is sure to have everything. */
+export async function testSurvivor(world: World, claims: ClaimsWorkload): Promise<boolean> {
+  const { cluster, faults, history, judged, random, users } = world
+  const { laptop, house, papers } = claims
+  const call = <T>(work: Promise<T>): Promise<T> => cluster.time.until(work, 600_000)
+  const others = house.filter((peer) => peer !== laptop)
+  if (others.length === 0 || house.length > claims.settingsOf(laptop).copies!) return false
+  const survivor = pick(random, others)
+  const hasPaper = papers.length > 0 && programOf(laptop).folderOf(folder)!.isPrivate
+  const ways = [canRead(claims, laptop, survivor) ? 'recover' : [], hasPaper ? 'paper' : []].flat()
+  if (ways.length === 0) return false
+  const way = pick(random, ways)
+  if (!(await writeLast(world, claims, survivor))) return false
+  const files = claims.expected()
+  if (way === 'recover') {
+    // This write is promised to nobody, but must not take the earlier ones with it.
+    upload(programOf(laptop), 'interrupted', Buffer.from('interrupted')).catch(() => {})
+    await cluster.time.run(pick(random, [0, 30, 100, 250]) * random.unit())
+  }
+  history.event(`the power fails, and only ${survivor.name} comes back`)
+  for (const peer of house) {
+    if (peer !== survivor) faults.gone.add(peer)
+    cluster.crash(peer, { power: true })
+    users.abandon(peer)
+  }
+  await cluster.startAll([survivor])
+  await cluster.time.run(60_000)
+  const reader = way === 'paper' ? await newMachine(world) : survivor
+  const recovering = way === 'paper' ? restore(claims, reader, false, survivor) : recover(claims, survivor)
+  const failure = await call(recovering.then(() => undefined, sentenceOf))
+  await cluster.time.run(way === 'paper' ? 0 : 30_000)
+  const lacking = failure ?? (await call(lackingOn(claims, reader, files, true).catch(sentenceOf)))
+  judged.check(survivorChecker, !lacking, `on ${reader.name}, by ${way}: ${lacking}`)
+  claims.used.add('single survivor')
+  for (const pair of pairsOf(claims.used)) judged.add(pair)
+  return true
+}
+
+/** Ends as soon as the survivor must have the laptop's last write. False if that was not promised. */
+async function writeLast({ cluster, random }: World, claims: ClaimsWorkload, survivor: Peer): Promise<boolean> {
+  const { laptop, house, features } = claims
+  const { voters } = programOf(laptop).components.records.votes.status()
+  const isVoted = features.use === 'bucket' && voters.includes(survivor.peer)
+  if (isVoted && voters.length > 2) {
+    // Every majority then includes the survivor.
+    for (const peer of house) if (peer !== laptop && peer !== survivor) cluster.fabric.unplugged.add(peer.machine)
+    cluster.fabric.changed()
+    await cluster.time.run(20_000)
+  }
+  for (let left = pick(random, [1, 2, 4]); left > 0; left--)
+    await cluster.time.until(claims.edit(laptop, { isCommit: isVoted }), 600_000)
+  // Other writes are promised by `wait`.
+  try {
+    if (!isVoted) await cluster.time.until(programOf(laptop).peer.wait(), 600_000)
+    return true
+  } catch (error) {
+    if (codeOf(error) === 'UNSETTLED' && features.friend === 'friend full') return false
+    throw error
+  }
+}
+
+async function recover({ house }: ClaimsWorkload, survivor: Peer): Promise<void> {
+  const program = programOf(survivor)
+  for (const { peer } of house) if (peer !== survivor.peer) await program.peer.forget(peer)
+  await program.peer.recover({ acceptLoss: true })
+  await reopen(survivor)
+  await saveInBucket(program, 'after the recovery', Buffer.from('text'))
+}

@@ -1,0 +1,302 @@
+// A cluster in one process: machines with disks, the programs that run on them, and everything that may happen to them. Who
+// stands where, how far clocks are off and how long anything takes comes from one seed. The programs get ports and nothing
+// else; what they are made of is the business of whoever starts them.
+import { base58btc } from 'multiformats/bases/base58'
+import type { Log } from '../../base/log.ts'
+import { type Random, seededRandom } from '../../base/random.ts'
+import { sha256 } from '../../core/block.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Admission, Broadcast, LinksOf, Network, Signer, Table } from '../../core/ports.ts'
+import { KeptSecrets } from '../../peer/node/stored-secrets.ts'
+import { openMemoryStore } from '../../content/store/memory.ts'
+import type { UserFile } from '../../content/store/memory-disk.ts'
+import type { Store } from '../../content/store/open.ts'
+import { Gossip } from './broadcast.ts'
+import { PeerClock, SimulatedTime } from './clock.ts'
+import { type MountedDisk, SimulatedDisk } from './disk.ts'
+import { Fabric, type Machine } from './fabric.ts'
+import { SimulatedNetwork } from './network.ts'
+import { simulatedAdmission, simulatedSigner } from './proofs.ts'
+import { fork } from './random.ts'
+
+/** What a program is given to run on. */
+export interface MachinePorts {
+  /** What people call the peer in a history. */
+  name: string
+  network: Network
+  broadcast: Broadcast
+  signer: Signer
+  admission: Admission
+  clock: PeerClock
+  random: Random
+  log: Log
+  table(name: string): Table
+  /** Opens the store of the machine. */
+  openStore(linksOf: LinksOf, userFile?: UserFile): Promise<Store>
+  isDiskFull(): boolean
+  /** True while the machine has no network at all. */
+  isUnplugged?(): boolean
+  /** Default: a large disk that stays empty. */
+  space?: (() => { freeBytes: number; totalBytes: number } | undefined) | undefined
+  /** Calls back if this run ends in a power cut. */
+  onPowerLoss(listener: () => void): void
+  zone: string
+  capacity: number
+  /** What people call the others. */
+  nameOf(peer: PeerId): string
+  /** Addresses of peers that it was invited by, with `/p2p/` tails. */
+  invitedBy: string[]
+  /** Only where members replace the secret. */
+  secrets: KeptSecrets | undefined
+}
+
+export type StartProgram<P extends AsyncDisposable> = (ports: MachinePorts) => Promise<P>
+
+interface Run<P> {
+  clock: PeerClock
+  network: SimulatedNetwork
+  disk: MountedDisk
+  /** Undefined until it has started. */
+  program: P | undefined
+  onPowerLoss: (() => void)[]
+}
+
+export interface SimulatedPeer<P> {
+  readonly name: string
+  readonly peer: PeerId
+  readonly machine: Machine
+  readonly disk: SimulatedDisk
+  readonly capacity: number
+  readonly book: Map<PeerId, string[]>
+  invitedBy: string[]
+  skewMs: number
+  run: Run<P> | undefined
+}
+
+export interface ClusterDeps<P extends AsyncDisposable> {
+  start: StartProgram<P>
+  log: (peer: string) => Log
+}
+
+export interface ClusterOptions {
+  seed: number
+  zones: number
+  /** Share of segments and messages that are lost. */
+  loss?: number
+  /** True if disks acknowledge before they sync. */
+  disksLie?: boolean | undefined
+  /** True if members replace the secret of their cluster. */
+  rotates?: boolean
+  /** Bytes that the next machine gives to the cluster; 100 GB each if nobody says. */
+  capacityOf?: () => number
+}
+
+const secret = 'one for all'
+/** A disk with a cache of half a second that calls it the disk. */
+const lies = { acknowledgesEarly: true, slowness: 250 }
+const startLimitMs = 120_000
+
+export class Cluster<P extends AsyncDisposable> {
+  readonly time = new SimulatedTime()
+  readonly random: Random
+  readonly fabric: Fabric
+  readonly peers: SimulatedPeer<P>[] = []
+  skippedMs = 0
+  /** Machines whose wall clock has been set at some time. */
+  readonly skewed = new Set<SimulatedPeer<P>>()
+  readonly #gossip: Gossip
+  readonly #deps: ClusterDeps<P>
+  readonly #zones: number
+  readonly #disksLie: boolean
+  readonly #capacityOf: () => number
+  /** What an invite line holds; undefined where nobody replaces the secret. */
+  readonly #invited: Uint8Array | undefined
+
+  constructor(
+    deps: ClusterDeps<P>,
+    { seed, zones, loss = 0, disksLie = false, rotates = false, capacityOf = () => 100e9 }: ClusterOptions,
+  ) {
+    this.#capacityOf = capacityOf
+    this.#deps = deps
+    this.#zones = zones
+    this.#disksLie = disksLie
+    this.random = seededRandom(seed)
+    if (rotates) this.#invited = sha256(Buffer.from(secret))
+    this.fabric = new Fabric({ time: this.time, random: fork(this.random) }, { loss })
+    this.#gossip = new Gossip(this.fabric)
+  }
+
+  /** A new machine with an empty disk, which is not started yet. */
+  add({ capacity = this.#capacityOf(), zone }: { capacity?: number; zone?: string } = {}): SimulatedPeer<P> {
+    const index = this.peers.length
+    const place = zone ?? `zone-${index % this.#zones}`
+    const peer = base58btc.baseEncode(publicKeyOf(this.random)) as PeerId
+    const added: SimulatedPeer<P> = {
+      name: `p${index + 1}`,
+      peer,
+      machine: this.fabric.machine(`/ip4/10.0.${index >>> 8}.${index & 255}/tcp/4101`, place),
+      disk: new SimulatedDisk(fork(this.random)),
+      capacity,
+      book: new Map(),
+      invitedBy: this.running().map((other) => `${other.machine.address}/p2p/${other.peer}`),
+      skewMs: this.skippedMs,
+      run: undefined,
+    }
+    if (this.#disksLie) Object.assign(added.disk.faults, lies)
+    this.peers.push(added)
+    return added
+  }
+
+  /** Peers whose program runs, asleep or not. */
+  running(): SimulatedPeer<P>[] {
+    return this.peers.filter(({ run }) => run?.program !== undefined)
+  }
+
+  nameOf(peer: PeerId): string {
+    return this.peers.find((other) => other.peer === peer)?.name ?? peer
+  }
+
+  byName(name: string): SimulatedPeer<P> | undefined {
+    return this.peers.find((peer) => peer.name === name)
+  }
+
+  /** Starts the program with what its disk kept. Resolves when it is up; never, if it crashes before. */
+  async start(peer: SimulatedPeer<P>): Promise<P> {
+    if (peer.run) throw new Error(`${peer.name} runs already`)
+    peer.machine.isOn = true
+    const clock = new PeerClock(this.time, { skewMs: peer.skewMs })
+    const { machine, book } = peer
+    const disk = peer.disk.mount(clock)
+    const [self, invited] = [peer.peer, this.#invited]
+    const secrets = invited && new KeptSecrets({ clock, table: disk.table('home') }, { self, invited })
+    const network = new SimulatedNetwork(
+      { fabric: this.fabric, machine, clock, book },
+      { self, cluster: secret, secrets },
+    )
+    const run: Run<P> = { clock, network, disk, program: undefined, onPowerLoss: [] }
+    peer.run = run
+    this.fabric.changed()
+    const program = await this.#deps.start({
+      name: peer.name,
+      network,
+      broadcast: this.#gossip.portOf(network),
+      signer: simulatedSigner(peer.peer),
+      admission: secrets?.live ?? simulatedAdmission(peer.peer, secret),
+      secrets,
+      clock,
+      random: fork(this.random),
+      log: this.#deps.log(peer.name),
+      table: (name) => disk.table(name),
+      openStore: (linksOf, userFile) =>
+        openMemoryStore({
+          disk: peer.disk.blocks.memory,
+          linksOf,
+          clock,
+          commit: () => disk.commit(),
+          ...(userFile && { userFile }),
+          clones: false,
+        }),
+      isDiskFull: () => peer.disk.faults.isFull,
+      isUnplugged: () => this.fabric.unplugged.has(peer.machine),
+      onPowerLoss: (listener) => void run.onPowerLoss.push(listener),
+      zone: machine.zone,
+      capacity: peer.capacity,
+      nameOf: (other) => this.nameOf(other),
+      invitedBy: peer.invitedBy,
+    })
+    if (peer.run !== run) return await new Promise(() => {})
+    run.program = program
+    return program
+  }
+
+  /** Runs until all of these programs are up. */
+  async startAll(peers: SimulatedPeer<P>[]): Promise<void> {
+    await this.time.until(Promise.all(peers.map((peer) => this.start(peer))), startLimitMs)
+  }
+
+  /** A clean stop. */
+  async stop(peer: SimulatedPeer<P>): Promise<void> {
+    const { run } = peer
+    if (!run) return
+    await run.program?.[Symbol.asyncDispose]()
+    if (peer.run !== run) return
+    run.network.close()
+    this.#end(peer, run)
+  }
+
+  /** The program dies in the middle of whatever it does. `power` takes the machine with it. */
+  crash(peer: SimulatedPeer<P>, { power }: { power: boolean }): void {
+    const { run } = peer
+    if (!run) return
+    run.network.kill({ isTold: !power })
+    peer.machine.isOn = !power
+    if (power) for (const listener of run.onPowerLoss) listener()
+    this.#end(peer, run)
+    this.fabric.changed()
+  }
+
+  /** A crash after which the disk is empty. Who the peer is was kept elsewhere. */
+  wipe(peer: SimulatedPeer<P>): void {
+    this.crash(peer, { power: true })
+    peer.disk.wipe()
+  }
+
+  #end(peer: SimulatedPeer<P>, run: Run<P>): void {
+    peer.run = undefined
+    run.clock.stop()
+    peer.disk.crash()
+    this.#gossip.leave(run.network)
+  }
+
+  sleep(peer: SimulatedPeer<P>): void {
+    peer.run?.clock.sleep()
+    this.fabric.changed()
+  }
+
+  wake(peer: SimulatedPeer<P>): void {
+    peer.run?.clock.wake()
+    this.fabric.changed()
+  }
+
+  /** Sets a wall clock off, for as long as the machine lives. */
+  skew(peer: SimulatedPeer<P>, byMs: number): void {
+    this.skewed.add(peer)
+    peer.skewMs += byMs
+    peer.run?.clock.jump(byMs)
+  }
+
+  /** Leaves out a stretch of time on all machines, running or not. */
+  skip(byMs: number): void {
+    this.skippedMs += byMs
+    for (const peer of this.peers) {
+      peer.skewMs += byMs
+      peer.run?.clock.skip(byMs)
+    }
+  }
+
+  /** Nobody of one side hears the other; with `oneWay` the others still hear them. */
+  partition(side: SimulatedPeer<P>[], { oneWay = false }: { oneWay?: boolean } = {}): void {
+    for (const inside of side) {
+      for (const outside of this.peers) {
+        if (side.includes(outside)) continue
+        this.fabric.cut(outside.machine, inside.machine)
+        if (!oneWay) this.fabric.cut(inside.machine, outside.machine)
+      }
+    }
+  }
+
+  /** Ends every partition, every sleep and every trouble of disks; the dead stay dead. */
+  healAll(): void {
+    this.fabric.heal()
+    for (const peer of this.peers) {
+      peer.disk.faults.slowness = this.#disksLie ? lies.slowness : 1
+      peer.disk.faults.isFull = false
+      this.wake(peer)
+    }
+  }
+}
+
+/** A PeerId's bytes as they really are: the identity multihash of an Ed25519 public key. */
+function publicKeyOf(random: Random): Uint8Array {
+  return Uint8Array.of(0x00, 0x24, 0x08, 0x01, 0x12, 0x20, ...random.bytes(32))
+}

@@ -1,0 +1,125 @@
+// Users of a plain folder that an admin makes private while they work. They write whether or not their machines have heard of it.
+// The fault `convert` starts the conversion, and ending.ts judges it.
+import { Block, codecs } from '../../../core/block.ts'
+import { hasDirectory, isLean, Machines } from '../peer/machines.ts'
+import { type FolderSpec, type Peer, programOf } from '../peer/program.ts'
+import { dayMs, type Shape, type Stage } from '../peer/stage.ts'
+import { addStorageMachines } from '../peer/storage-machines.ts'
+import type { Workload } from '../peer/users.ts'
+import { fork, pick } from '../random.ts'
+import { Disks } from '../rights/disks.ts'
+
+/** Every name and content of the folder has it. */
+export const mark = 'Converted'
+export const converted: FolderSpec = { name: `${mark}-folder`, root: '/converted' }
+const commonPaths = ['a', 'b', 'd/a']
+
+export interface Write {
+  readonly name: string
+  readonly text: string
+  readonly block: Block
+  readonly author: Peer
+  /** The folder was private on its author's machine. */
+  readonly isPrivate: boolean
+  isOnDisk: boolean
+  isAcknowledged: boolean
+  /** It has had all its plain copies. */
+  wasReplicated: boolean
+}
+
+export class ConversionWorkload implements Workload {
+  readonly stage: Stage
+  readonly machines: Machines
+  readonly disks: Disks
+  readonly writes: Write[] = []
+  readonly snapshots: string[] = []
+  readonly messages: { to: Peer; bytes: Uint8Array }[] = []
+  readonly #options: NonNullable<Shape['conversion']>
+  #snapshotCount = 0
+
+  constructor(stage: Stage, options: NonNullable<Shape['conversion']>) {
+    this.stage = stage
+    this.#options = options
+    this.machines = new Machines(fork(stage.random), { folder: converted, roles: options.roles })
+    this.disks = new Disks(stage.cluster.peers)
+  }
+
+  async prepare(first: Peer): Promise<void> {
+    const { cluster, random } = this.stage
+    const [program, others] = [programOf(first), cluster.peers.slice(1)]
+    if (this.#options.storageMachines > 0) {
+      for (const { peer } of others) if (random.unit() < 0.7) await program.peer.role(peer, 'member')
+      await addStorageMachines(this.stage, first, this.#options.storageMachines)
+    }
+    await program.share(converted, this.machines.get(first.name).role, 365 * dayMs)
+  }
+
+  started(peer: Peer): void {
+    peer.machine.tap = (bytes) => void this.messages.push({ to: peer, bytes: bytes.slice() })
+  }
+
+  look(members: readonly Peer[]): void {
+    this.machines.open(members)
+    for (const peer of members) this.disks.learn(programOf(peer).components.ledger.all())
+    this.disks.update()
+    const { cluster, judged } = this.stage
+    // What a lean machine stores is only passing through.
+    const able = cluster.peers.filter(({ name }) => !isLean(this.machines.get(name).role))
+    for (const write of this.writes) {
+      const { cid } = write.block
+      const holders = cluster.peers.filter((peer) => peer.disk.blocks.holds(cid) || this.disks.namesOn(peer, cid)[0])
+      write.wasReplicated ||= able.filter(({ disk }) => disk.blocks.holds(cid)).length >= 3
+      if (!write.wasReplicated) continue
+      const sentence = (): string => `${write.name} is only on [${holders.map(({ name }) => name)}]`
+      judged.check('plain copies outlast the making of encrypted ones', holders.length >= 3, sentence)
+    }
+  }
+
+  step(awake: readonly Peer[]): void {
+    const { random, users, ledger } = this.stage
+    const roll = random.unit()
+    if (roll < 0.75) this.edit(pick(random, ledger.members()))
+    if (roll < 0.75 || awake.length === 0) return
+    const peer = pick(random, awake)
+    if (roll < 0.93 || !programOf(peer).folderOf(converted))
+      return void users.run(peer, 'collects', (program) => program.peer.gc())
+    const label = `${mark}-${++this.#snapshotCount}`
+    void users
+      .call(peer, `takes the snapshot ${label}`, ({ folders }, options) =>
+        folders.snapshot(converted.name, label, options),
+      )
+      .then((isTaken) => isTaken && this.snapshots.push(label))
+  }
+
+  /** A directory is also edited while its program does not run. */
+  edit(peer: Peer): void {
+    const { random, users, history } = this.stage
+    const { role, disk } = this.machines.get(peer.name)
+    const open = peer.run?.clock.asleep ? undefined : peer.run?.program?.folderOf(converted)
+    const [name, roll] = [`s${this.writes.length + 1}`, random.unit()]
+    const isOnDisk = hasDirectory(role) && disk.checked > 0 && (!open || random.unit() < 0.85)
+    if (role === 'holder' || !(isOnDisk || open)) return
+    // On a lean disk an edit could destroy the only copy of a version.
+    const short = roll < 0.5 || (isOnDisk && isLean(role)) ? name : pick(random, commonPaths)
+    const path = short.replace(/[^/]+/g, (one) => `${mark}-${one}`)
+    const did = (what: string): void => history.end(history.begin(peer.name, what))
+    if (roll > 0.9 && isOnDisk && short !== name) return void (disk.remove(path) && did(`deletes ${short}`))
+    const text = `${mark} ${name} `.padEnd(random.unit() < 0.15 ? 20_000 : 300, '.')
+    const block = Block.of(codecs.raw, Buffer.from(text))
+    const facts = { isPrivate: open?.isPrivate === true, isOnDisk, isAcknowledged: isOnDisk, wasReplicated: false }
+    const write: Write = { name, text, block, author: peer, ...facts }
+    this.writes.push(write)
+    if (isOnDisk) return void (disk.write(path, text, { isPrivate: false }) && did(`writes ${name} to ${short}`))
+    void users.run(peer, `puts ${name} to ${short}`, async (program) => {
+      await program.put(converted, path, block.bytes)
+      write.isAcknowledged = true
+    })
+  }
+
+  /** Only the first machine does it: two admins who are apart would make two private folders. True if it succeeded. */
+  convert(): Promise<boolean> {
+    return this.stage.users.call(this.stage.cluster.peers[0]!, 'makes the folder private', ({ folders }, options) =>
+      folders.set(converted.name, { ...options, private: true }),
+    )
+  }
+}

@@ -1,0 +1,77 @@
+// Judges the folder that every machine has in full: all disks have the same, every text that ever rested in it can be brought back,
+// and no machine has reported a change that its user did not make.
+import { contentsSince } from '../../../folders/map/contents.ts'
+import { wantedBetween } from '../../../folders/map/differences.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import type { Judged } from '../judged.ts'
+import { programOf } from '../peer/program.ts'
+import type { UserDisk } from './user-disk.ts'
+import type { DisksWorkload } from './workload.ts'
+
+const same = 'all have the same'
+
+export async function checkDisks({ stage, machines }: DisksWorkload, judged: Judged): Promise<void> {
+  const members = stage.ledger.members()
+  const roots = new Set(members.map((peer) => programOf(peer).folderOf(machines.folder)?.state.root))
+  if (!judged.check(same, roots.size === 1 && !roots.has(undefined), `there are ${roots.size} states`)) return
+  const owed = new Set(members.flatMap(({ name }) => [...machines.get(name).disk.owed]))
+  for (const peer of members) {
+    const [{ name }, program] = [peer, programOf(peer)]
+    const [folder, { disk }] = [program.folderOf(machines.folder)!, machines.get(name)]
+    judged.check(same, folder.state.done === folder.state.root, `${name} has not written its state`)
+    judged.add(same, disk.tree.size)
+    for (const difference of await differencesOf(folder, disk)) judged.check(same, false, `${name} ${difference}`)
+    // Each machine is a preferred holder, and must have proven its copy.
+    const [status] = await Array.fromAsync(program.peer.folders.status(machines.folder.name))
+    const { state, copies } = status!.replication!
+    judged.check(
+      'all copies are proven',
+      state === 'safe' && copies >= members.length,
+      `${name} says '${state}' with ${copies} copies`,
+    )
+    const kept = new Set<string>()
+    for await (const cid of contentsSince(folder.state.nodes, undefined, folder.state.state))
+      kept.add(Buffer.from(peer.disk.blocks.read(cid) ?? []).toString())
+    for (const text of owed) judged.check('no text is lost', kept.has(text), `${name} has no '${text}'`)
+  }
+}
+
+/**
+ * The disk must have the state, and its status must say so. Of two names that a disk takes for one, it has one and reports the other.
+ * `lost`: CIDs that a fault has taken from every machine.
+ */
+export async function differencesOf(
+  { state, disk }: OpenFolder,
+  { tree, foldsCase }: UserDisk,
+  lost: ReadonlySet<string> = new Set(),
+): Promise<string[]> {
+  const { missing, why } = disk.status()
+  const [sentences, extra]: [string[], Set<string>] = [[], new Set(tree.keys())]
+  const collides = (path: string): boolean =>
+    foldsCase &&
+    tree
+      .keys()
+      .some((other) => `${path}/`.toLowerCase().startsWith(`${other}/`.toLowerCase()) && !path.startsWith(other))
+  let lacks = false
+  for await (const { path, item } of wantedBetween(state.nodes, undefined, state.state.top)) {
+    extra.delete(path)
+    if (tree.get(path) === (item?.type === 'folder' ? null : `${item?.cid}`)) continue
+    lacks = true
+    const isLost = item?.type === 'file' && lost.has(`${item.cid}`)
+    if (!collides(path) && !isLost) sentences.push(`${tree.has(path) ? 'has another' : 'lacks'} ${path}`)
+  }
+  sentences.push(...extra.values().map((path) => `alone has ${path}`))
+  if (lacks !== missing.files > 0 || why)
+    sentences.push(`reports ${missing.files} missing files: ${why ?? missing.why}`)
+  return sentences
+}
+
+export function checkReports({ stage, machines }: DisksWorkload, judged: Judged): void {
+  const checker = 'only changes of users are reported'
+  for (const { name } of stage.ledger.members()) {
+    const { inventions, checked } = machines.get(name).disk
+    judged.add(checker, checked)
+    for (const what of checked === 0 ? ['nothing'] : inventions)
+      judged.check(checker, false, `${name} reported ${what}`)
+  }
+}

@@ -1,0 +1,249 @@
+// The `UserFiles` port over files in memory, as one process of an ordinary user has it. Every change passes a gate, where a test or a
+// simulation may delay or end that process.
+import type { AddRun } from '../../../content/files/add/add-file.ts'
+import { diskError, FilesError } from '../../../content/files/errors.ts'
+import { readFile } from '../../../content/files/read/read.ts'
+import type { Capabilities } from '../../../content/files/system/capabilities.ts'
+import type { Attributes } from '../../../content/files/system/disk.ts'
+import { FileLayout } from '../../../content/files/unixfs/layout.ts'
+import type { Part } from '../../../content/files/unixfs/unixfs.ts'
+import { isTemporary } from '../../../content/files/write/temporary.ts'
+import { folderOf } from '../../../folders/disk/index/file-index.ts'
+import type { Seen, UserFiles } from '../../../folders/disk/fs/user-files.ts'
+
+export interface MemoryNode {
+  kind: 'file' | 'link' | 'folder'
+  bytes: Uint8Array
+  mode: number
+  mtimeMs: number
+  changedMs: number
+  number: number
+  device: number
+}
+
+/** What a process needs of `MemoryFiles`. */
+export interface MemoryTree {
+  readonly capabilities: Capabilities
+  readonly capacityBytes: number
+  /** Only a process is held to it. */
+  readonly nameBytesMax: number
+  readonly notes: Map<string, string | undefined>
+  /** Paths that a program has open for writing. */
+  readonly openFiles: ReadonlySet<string>
+  readonly sqliteLocks: ReadonlySet<string>
+  readonly bindMounts: ReadonlySet<string>
+  readonly watchers: Set<(path: string) => void>
+  readonly nodes: ReadonlyMap<string, MemoryNode>
+  nodeAt(path: string): MemoryNode | undefined
+  seenAt(path: string): Seen | undefined
+  namesIn(folder: string): string[]
+  deviceOf(path: string): number
+  put(path: string, bytes: Uint8Array, options?: { mode?: number; kind?: 'file' | 'link' }): void
+  makeFolder(path: string): void
+  setAttributes(path: string, attributes: Attributes): void
+  rename(from: string, to: string): void
+  exchange(a: string, b: string): void
+  delete(path: string): void
+  sync(path: string): void
+}
+
+type Gate = () => Promise<void>
+type Writing = Pick<UserFiles, 'write' | 'writeAll' | 'removeLeftovers' | 'setAttributes' | 'sync' | 'syncAll'>
+type Naming = Pick<UserFiles, 'makeLink' | 'makeFolder' | 'move' | 'moveAll' | 'rename' | 'remove' | 'removeFolder'>
+
+export function processOf(tree: MemoryTree, gate: Gate): UserFiles {
+  return {
+    ...writing(tree, gate),
+    ...naming(tree, gate),
+    capabilities: async () => tree.capabilities,
+    exchange: async (a, b) => {
+      await gate()
+      const isPossible = tree.nodeAt(a) !== undefined && tree.nodeAt(a)?.device === tree.nodeAt(b)?.device
+      if (isPossible) tree.exchange(a, b)
+      return isPossible
+    },
+    mountPoints: async () => new Set(tree.bindMounts),
+    inUse: async (paths) => tree.openFiles.intersection(new Set(paths)),
+    lockedBySqlite: async (paths) => tree.sqliteLocks.intersection(new Set(paths)),
+    hasExtendedAttributes: async () => false,
+    inherit: async () => [],
+    note: async (path, name) => tree.notes.get(`${path}\0${name}`),
+    setNote: async (path, name, text) => void tree.notes.set(`${path}\0${name}`, text),
+    look: async (path) => {
+      const refusal = nameRefusal(tree, path)
+      if (refusal) throw refusal
+      return tree.seenAt(path)
+    },
+    lookAll: async (paths) => paths.map((path) => nameRefusal(tree, path) ?? tree.seenAt(path)),
+    list: async (folder) => {
+      need(tree, folder, 'folder')
+      return { names: tree.namesIn(folder), misnamed: [] }
+    },
+    open: async (path) => {
+      const { bytes } = need(tree, path, 'file')
+      return {
+        read: async (offset, length) => bytes.subarray(offset, offset + length),
+        [Symbol.asyncDispose]: async () => {},
+      }
+    },
+    read: async (path) => need(tree, path).bytes,
+    readLink: async (path) => need(tree, path).bytes,
+    add: (run, path) => add(tree, run, path),
+    addAll: (run, paths) => Promise.all(paths.map((path) => add(tree, run, path).catch(() => undefined))),
+    watch: (folder, tell) => {
+      // Of this very one, whatever is at its path later.
+      const number = tree.nodeAt(folder)?.number
+      const watcher = (path: string): void => {
+        if (path.startsWith(`${folder}/`) && tree.nodeAt(folder)?.number === number) tell(path.slice(folder.length + 1))
+      }
+      tree.watchers.add(watcher)
+      return { isStarting: false, close: () => tree.watchers.delete(watcher) }
+    },
+  }
+}
+
+function writing(tree: MemoryTree, gate: Gate): Writing {
+  const underWay = new Set<string>()
+  let count = 0
+  const write = async (path: string, bytes: Uint8Array, attributes: Attributes): Promise<string> => {
+    await gate()
+    requireWritable(tree, path)
+    const usedBytes = tree.nodes.values().reduce((sum, node) => sum + node.bytes.byteLength, bytes.byteLength)
+    if (usedBytes > tree.capacityBytes) throw new FilesError('DISK_FULL', 'the disk is full')
+    const temporary = `${folderOf(path)}/.new.potluck-1-${String(++count).padStart(16, '0')}`
+    tree.put(temporary, new Uint8Array(bytes))
+    tree.setAttributes(temporary, attributes)
+    underWay.add(temporary)
+    return temporary
+  }
+  const syncAll = async (paths: readonly string[]): Promise<void> => {
+    if (paths.length > 0) await gate()
+    for (const path of paths) tree.sync(path)
+  }
+  return {
+    write: async (path, { reader, cid, signal }, { isSynced = true, ...attributes }, place) => {
+      const temporary = await write(
+        path,
+        Buffer.concat(await Array.fromAsync(readFile(reader, cid, { signal }))),
+        attributes,
+      )
+      if (isSynced) tree.sync(temporary)
+      await place(temporary).finally(() => tree.nodeAt(temporary) && tree.delete(temporary))
+    },
+    writeAll: async (files, place) => {
+      const written: (string | Error)[] = []
+      for (const { path, bytes, ...attributes } of files)
+        written.push(await write(path, bytes, attributes).catch((error: Error) => error))
+      await place(written)
+    },
+    removeLeftovers: async (folder) => {
+      for (const path of tree.namesIn(folder).map((name) => `${folder}/${name}`))
+        if (isTemporary(path) && !underWay.has(path)) tree.delete(path)
+    },
+    setAttributes: async (path, attributes) => {
+      await gate()
+      need(tree, path)
+      tree.setAttributes(path, attributes)
+    },
+    sync: (path) => syncAll([path]),
+    syncAll,
+  }
+}
+
+function naming(tree: MemoryTree, gate: Gate): Naming {
+  /** Makes a change to the entries at some paths, unless it is not `possible`. */
+  const change = async (paths: string[], possible: () => unknown, act: () => void): Promise<boolean> => {
+    await gate()
+    if (!possible()) return false
+    for (const path of paths) requireWritable(tree, path)
+    act()
+    return true
+  }
+  const isVacant = (from: string, to: string): boolean => [undefined, tree.nodeAt(from)].includes(tree.nodeAt(to))
+  const move = (from: string, to: string): Promise<boolean> =>
+    change(
+      [from, to],
+      () => need(tree, from) && !tree.nodeAt(to),
+      () => tree.rename(from, to),
+    )
+  return {
+    move,
+    moveAll: async (moves) => {
+      const moved: (Seen | null | undefined | Error)[] = []
+      for (const { from, to } of moves)
+        moved.push(
+          await move(from, to).then(
+            (isMoved) => (isMoved ? (tree.seenAt(to) ?? null) : undefined),
+            (error: Error) => error,
+          ),
+        )
+      return moved
+    },
+    rename: (from, to) =>
+      change(
+        [from, to],
+        () =>
+          need(tree, from).device === tree.deviceOf(to) && (need(tree, from).kind !== 'folder' || isVacant(from, to)),
+        () => tree.rename(from, to),
+      ),
+    remove: async (path) =>
+      void (await change(
+        [path],
+        () => need(tree, path),
+        () => tree.delete(path),
+      )),
+    makeFolder: (path) =>
+      change(
+        [path],
+        () => !tree.nodeAt(path),
+        () => tree.makeFolder(path),
+      ),
+    removeFolder: (path) =>
+      change(
+        [path],
+        () => need(tree, path, 'folder') && tree.namesIn(path).length === 0,
+        () => tree.delete(path),
+      ),
+    makeLink: async (target, path) => {
+      const make = (): void => tree.put(path, target, { kind: 'link', mode: 0o777 })
+      if (!(await change([path], () => !tree.nodeAt(path), make)))
+        throw new FilesError('TARGET_EXISTS', `'${path}' is there`)
+    },
+  }
+}
+
+async function add(tree: MemoryTree, run: AddRun, path: string): Promise<Part> {
+  const node = need(tree, path, 'file')
+  const clone = await run.clone(path, node.bytes.byteLength)
+  const layout = new FileLayout(run.profile)
+  const { chunkBytes } = run.profile
+  for (let at = 0; at === 0 || at < node.bytes.byteLength; at += chunkBytes)
+    await run.putAll(layout.add(await run.putLeaf(node.bytes.slice(at, at + chunkBytes), at, path, { clone })))
+  const { root, done } = layout.finish()
+  await run.putAll(done)
+  if (tree.nodeAt(path)?.mtimeMs !== node.mtimeMs) throw new FilesError('FILE_CHANGED', `'${path}' changed`)
+  return root
+}
+
+function need(tree: MemoryTree, path: string, kind?: MemoryNode['kind']): MemoryNode {
+  const node = tree.nodeAt(path)
+  if (!node || (kind && node.kind !== kind))
+    throw new FilesError('NOT_FOUND_PATH', `there is no ${kind ?? 'entry'} '${path}'`)
+  return node
+}
+
+/** As on Linux, a missing directory above the name hides that it is too long. */
+function nameRefusal(tree: MemoryTree, path: string): Error | undefined {
+  if (Buffer.byteLength(path) <= tree.nameBytesMax) return undefined
+  const names = path.split('/')
+  const at = names.findIndex((name) => Buffer.byteLength(name) > tree.nameBytesMax)
+  if (at < 0 || !tree.nodeAt(names.slice(0, at).join('/'))) return undefined
+  return diskError(Object.assign(new Error('name too long'), { code: 'ENAMETOOLONG' }), 'use', path)
+}
+
+function requireWritable(tree: MemoryTree, path: string): void {
+  const refusal = nameRefusal(tree, path)
+  if (refusal) throw refusal
+  if (!(need(tree, folderOf(path), 'folder').mode & 0o200) && tree.capabilities.modes)
+    throw new FilesError('PERMISSION', `the directory of '${path}' is read-only`)
+}

@@ -1,0 +1,173 @@
+// Users who save files, sometimes in bursts, and add to a name, on machines that go back to snapshots. They restore earlier
+// versions at random times. No file is renamed or purged, so every version stays under its path.
+import { Block, codecs } from '../../../core/block.ts'
+import { limits } from '../../../core/limits.ts'
+import { hasSeen, keyOfDot } from '../../../folders/map/entries.ts'
+import { parseTag } from '../../../folders/map/tags.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import type { SharedState } from '../../../folders/state/state.ts'
+import type { Edit } from '../../../folders/types.ts'
+import { Machines } from '../peer/machines.ts'
+import { type Peer, programOf } from '../peer/program.ts'
+import type { Shape, Stage } from '../peer/stage.ts'
+import type { Workload } from '../peer/users.ts'
+import { fork, pick } from '../random.ts'
+import { isCurrentIn, restoreAndCheck, rowOf } from './checks.ts'
+import { GrowingName } from './name.ts'
+import { type Moment, type Shared, VersionRecord } from './record.ts'
+import { Snapshots } from './snapshots.ts'
+import type { HistoryView } from './view.ts'
+
+const paths = ['a', 'b', 'c', 'd/a', 'd/b']
+const burst = { saves: limits.folderVersionsLast + 12, everyMs: 450 }
+
+export class HistoryWorkload implements Workload, HistoryView {
+  readonly stage: Stage
+  readonly machines: Machines
+  readonly record: VersionRecord
+  readonly name: GrowingName
+  readonly snapshots: Snapshots
+  readonly kept = new Map<string, ReadonlySet<Shared | string>>()
+  readonly #shape: NonNullable<Shape['history']>
+  readonly #texts = new Map<string, string>()
+  readonly #deciding = new Set<OpenFolder>()
+  #savesLeft: number | undefined
+
+  constructor(stage: Stage, shape: NonNullable<Shape['history']>) {
+    const folder = { name: 'history', root: '/history', isPrivate: shape.isPrivate }
+    this.stage = stage
+    this.#shape = shape
+    this.machines = new Machines(fork(stage.random), { folder, roles: ['whole', 'whole', 'whole', 'whole', 'holder'] })
+    this.record = new VersionRecord(shape.keepMs)
+    this.name = new GrowingName(stage)
+    this.snapshots = new Snapshots(this)
+  }
+
+  get realMs(): number {
+    return this.stage.cluster.time.nowMs + this.stage.cluster.skippedMs
+  }
+
+  get isBusy(): boolean {
+    return (this.#savesLeft ?? 0) > 0
+  }
+
+  folderAt({ run }: Peer): OpenFolder | undefined {
+    return run?.program?.folderOf(this.machines.folder)
+  }
+
+  momentAt({ run }: Peer): Moment {
+    return { realMs: this.realMs, clockMs: run?.clock.nowMs() ?? 0 }
+  }
+
+  async prepare(first: Peer): Promise<void> {
+    const { folder } = this.machines
+    await programOf(first).share(folder, 'whole', this.#shape.keepMs)
+    const { peers, time } = this.stage.cluster
+    const pause = (): Promise<void> => new Promise((resolve) => time.schedule(3_000, resolve))
+    const others = peers.slice(1).filter(({ name }) => this.machines.get(name).role !== 'holder')
+    for (const { peer } of folder.isPrivate ? others : []) await programOf(first).peer.folders.grant(folder.name, peer)
+    for (const peer of others) await programOf(peer).open(folder, 'whole')
+    for (const peer of peers) this.edit(peer)
+    await pause()
+    for (const peer of peers) this.snapshots.take(peer)
+  }
+
+  started(peer: Peer): void {
+    this.machines.get(peer.name).disk.onEdits = (state, edits) => this.#reporting(peer, state as SharedState, edits)
+  }
+
+  look(members: readonly Peer[]): void {
+    for (const peer of members) {
+      const folder = this.folderAt(peer)
+      const has = ({ dot, cid }: Shared): boolean => hasSeen(folder!.state.state.vector, dot) && folder!.store.has(cid)
+      this.kept.set(peer.name, new Set([...(folder ? this.record.all.filter(has) : []), ...this.name.storedAt(peer)]))
+      if (folder?.disk.status().held) void this.#decide(peer, folder)
+    }
+  }
+
+  step(awake: readonly Peer[]): void {
+    const { random, ledger } = this.stage
+    const roll = random.unit()
+    if (roll < 0.7 || awake.length === 0) this.edit(pick(random, ledger.members()))
+    else if (roll < 0.87) void this.name.add(pick(random, awake))
+    else void restoreAndCheck(this, pick(random, awake), this.stage.judged)
+  }
+
+  edit(peer: Peer): void {
+    const { random, history } = this.stage
+    const path = pick(random, paths)
+    if (!this.#mayEdit(peer)) return
+    const text = random.unit() < 0.8 ? this.#save(peer, path) : undefined
+    if (text || this.machines.get(peer.name).disk.remove(path))
+      history.end(history.begin(peer.name, text ? `writes '${text}' to ${path}` : `deletes ${path}`))
+  }
+
+  /** Once in a run, a program saves one file more often than its last versions are kept. */
+  saveOften(peer: Peer): void {
+    const { random, history, cluster } = this.stage
+    if (this.#savesLeft !== undefined || !this.#mayEdit(peer)) return
+    const path = pick(random, paths)
+    history.event(`${peer.name} begins to save ${path} ${burst.saves} times`)
+    this.#savesLeft = burst.saves
+    const next = (): void => {
+      if (this.#mayEdit(peer)) this.#save(peer, path)
+      if (--this.#savesLeft! > 0) cluster.time.schedule(burst.everyMs, next)
+    }
+    next()
+  }
+
+  #mayEdit(peer: Peer): boolean {
+    return this.machines.get(peer.name).role !== 'holder' && !this.snapshots.awaitsScan(peer)
+  }
+
+  #save({ name }: Peer, path: string): string {
+    const text = `text ${String(this.#texts.size + 1).padStart(3, '0')} of ${name}`
+    this.#texts.set(`${Block.of(codecs.raw, Buffer.from(text)).cid}`, text)
+    this.machines.get(name).disk.write(path, text, { isPrivate: false })
+    return text
+  }
+
+  /** Returns what to call once the state has taken the edits. */
+  async #reporting(
+    peer: Peer,
+    shared: SharedState,
+    edits: readonly Edit[],
+  ): Promise<(tags: (string | undefined)[]) => void> {
+    const [{ vector }, before] = [shared.state, this.momentAt(peer)]
+    // Deleting what the folder has replaced already changes nothing.
+    const overtaken = new Set<string>()
+    for (const { path, before: tag } of edits.filter(({ isSuspect }) => !isSuspect)) {
+      const row = await rowOf(shared, path)
+      this.record.changing(path, (one) => isCurrentIn(row, one), before)
+      // A conflict copy is a version of another name.
+      for (const copy of this.record.tagged(tag).filter((one) => one.path !== path))
+        this.record.changing(copy.path, (one) => one === copy, before)
+      if (!row?.live.some(({ dot }) => tag && parseTag(tag).dots.has(keyOfDot(dot)))) overtaken.add(path)
+    }
+    return (tags) => {
+      const after = this.momentAt(peer)
+      // Nothing is known of the write's time if the clock was set meanwhile.
+      const isTimed = Math.abs(after.clockMs - before.clockMs - (after.realMs - before.realMs)) < 1
+      for (const [at, { path, now, before: tag, isSuspect }] of edits.entries()) {
+        // A save at the moment at which the program sets the file's time is held like rot, until its user decides.
+        if (isSuspect) continue
+        if (now || !overtaken.has(path)) this.snapshots.reported(peer, edits[at]!)
+        const text = now?.type === 'file' && this.#texts.get(`${now.cid}`)
+        const atMs = isTimed ? Math.ceil(after.clockMs) : Number.POSITIVE_INFINITY
+        const [replaced] = this.record.tagged(tag)
+        if (text) this.record.written({ path, cid: now.cid, text, atMs, replaced }, peer.name, tags[at]!, vector)
+      }
+    }
+  }
+
+  async #decide(peer: Peer, folder: OpenFolder): Promise<void> {
+    if (this.#deciding.has(folder) || folder.disk.status().state === 'scanning') return
+    const decision = pick(this.stage.random, ['accept', 'revert'] as const)
+    this.snapshots.deciding(peer, folder.disk.status().held!)
+    this.#deciding.add(folder)
+    await this.stage.users.call(peer, `runs ${decision}`, ({ folders }, options) =>
+      folders[decision](folder.options.name, options),
+    )
+    this.#deciding.delete(folder)
+  }
+}

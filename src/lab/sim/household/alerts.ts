@@ -1,0 +1,47 @@
+// The alerts of a household's machines, held against what has really happened: none without a failure, and for each failure one from
+// every machine that should notice it, which is not repeated and ends.
+import type { Alert } from '../../../peer/node/observer.ts'
+import type { Peer } from '../peer/program.ts'
+import type { Stage } from '../peer/stage.ts'
+
+export class Alerts {
+  readonly #stage: Stage
+  /** Begun and not ended, by machine and ID. */
+  readonly #open = new Map<string, { peer: Peer; alert: Alert }>()
+  /** What has begun since the present failure did; undefined while there is none. */
+  #begun: Set<string> | undefined
+
+  constructor(stage: Stage) {
+    this.#stage = stage
+  }
+
+  get isQuiet(): boolean {
+    return this.#open.size === 0
+  }
+
+  receive(peer: Peer, alert: Alert): void {
+    const { judged, history } = this.#stage
+    const { event, id, title, message } = alert
+    history.event(`${peer.name} alerts (${event}): ${message}`)
+    if (event === 'end') return void this.#open.delete(`${peer.name} ${id}`)
+    this.#open.set(`${peer.name} ${id}`, { peer, alert })
+    const said = `${peer.name} says '${title}'`
+    if (!this.#begun) return void judged.check('sleep raises no alert', false, said)
+    judged.check('no alert is repeated', !this.#begun.has(said), said)
+    this.#begun.add(said)
+  }
+
+  failureBegins(): void {
+    this.#begun = new Set()
+  }
+
+  has(peer: Peer, kind: Alert['kind']): boolean {
+    return this.#open.values().some((one) => one.peer === peer && one.alert.kind === kind)
+  }
+
+  failureEnds(): void {
+    const [open] = this.#open.values()
+    this.#stage.judged.check('alerts end', !open, `${open?.peer.name} still says '${open?.alert.message}'`)
+    this.#begun = undefined
+  }
+}

@@ -1,0 +1,131 @@
+// A household: a NAS that stays on, and machines that sleep. Two of those have a folder open. Users save files there, a backup
+// writes objects to the NAS, and what was acknowledged is remembered, so that year.ts can look for it after each misfortune.
+
+import type { CID } from 'multiformats/cid'
+import { Block, codecs } from '../../../core/block.ts'
+import type { Config } from '../../../peer/home/config.ts'
+import type { ObjectInfo } from '../../../peer/buckets/objects.ts'
+import { grant, onBucket, putObject } from '../buckets/client.ts'
+import { Machines } from '../peer/machines.ts'
+import { type Peer, programOf } from '../peer/program.ts'
+import { dayMs, type Shape, type Stage } from '../peer/stage.ts'
+import type { Workload } from '../peer/users.ts'
+import { fork } from '../random.ts'
+import { Alerts } from './alerts.ts'
+
+const bucket = 'backup'
+const kept = 'no acknowledged write is lost'
+
+export class HouseholdWorkload implements Workload {
+  readonly machines: Machines
+  readonly alerts: Alerts
+  readonly #stage: Stage
+  readonly #copies: number
+  /** By path and by key. Each is written once. */
+  readonly #files = new Map<string, string>()
+  readonly #objects = new Map<string, string>()
+  readonly #blocks: CID[] = []
+
+  constructor(stage: Stage, { copies }: NonNullable<Shape['household']>) {
+    this.#stage = stage
+    this.#copies = copies
+    this.alerts = new Alerts(stage)
+    this.machines = new Machines(fork(stage.random), { folder: { name: 'photos', root: '/photos' }, roles: ['whole'] })
+  }
+
+  get nas(): Peer {
+    return this.#stage.cluster.peers[0]!
+  }
+
+  get sleepers(): Peer[] {
+    return this.#stage.cluster.peers.slice(1)
+  }
+
+  /** The machines that have the folder open. */
+  get laptops(): Peer[] {
+    return this.sleepers.slice(0, 2)
+  }
+
+  /** The periods of repair have their defaults. That of alerts is short, since skipped time counts as sleep. */
+  settingsOf(peer: Peer): Partial<Config> {
+    return { copies: this.#copies, 'alerts.after': 40_000, presence: peer === this.nas ? 'always' : 'sometimes' }
+  }
+
+  async prepare(): Promise<void> {
+    const [first, ...others] = this.laptops
+    for (const { name } of this.#stage.cluster.peers) this.machines.get(name).role = 'holder'
+    for (const { name } of this.laptops) this.machines.get(name).role = 'whole'
+    await programOf(first!).share(this.machines.folder, 'whole', 30 * dayMs)
+    for (const peer of others) await programOf(peer).open(this.machines.folder, 'whole')
+    await programOf(this.nas).call(({ served }, options) => served.create(grant, bucket, options))
+  }
+
+  /** The year has its own schedule. */
+  step(): void {}
+
+  /** Saves a new file, and shares it. */
+  async save(peer: Peer): Promise<void> {
+    const { users, judged } = this.#stage
+    const path = `f${this.#blocks.length}`
+    const text = this.#textOf(path)
+    this.machines.get(peer.name).disk.write(path, text, { isPrivate: false })
+    const { name } = this.machines.folder
+    const isShared = await users.call(peer, `saves ${path}`, ({ folders }, options) => folders.scan(name, options))
+    if (judged.check('folders go on', isShared, `${peer.name} cannot share ${path}`)) this.#files.set(path, text)
+  }
+
+  async backUp(): Promise<void> {
+    const { users, judged } = this.#stage
+    const key = `o${this.#blocks.length}`
+    const text = this.#textOf(key)
+    const isDone = await users.run(this.nas, `backs up ${key}`, (program) =>
+      putObject(program, { bucket }, key, Buffer.from(text)),
+    )
+    if (judged.check('the NAS alone takes writes', isDone, `${key} is refused`)) this.#objects.set(key, text)
+  }
+
+  /** Which machine has which block of a file or an object, as `MACHINE has BLOCK`. */
+  holdings(peers: readonly Peer[] = this.#stage.cluster.peers): Set<string> {
+    const held = ({ name, disk }: Peer): string[] =>
+      this.#blocks.flatMap((cid, at) => (disk.blocks.holds(cid) ? [`${name} has block ${at}`] : []))
+    return new Set(peers.flatMap(held))
+  }
+
+  /** The blocks of files and objects that fewer than `least` of these machines have. */
+  shortOn(peers: readonly Peer[], least: number): number[] {
+    return this.#blocks.flatMap((cid, at) =>
+      peers.filter(({ disk }) => disk.blocks.holds(cid)).length < least ? [at] : [],
+    )
+  }
+
+  checkFiles(): void {
+    for (const { name } of this.laptops) {
+      const { disk } = this.machines.get(name)
+      const textAt = (path: string): string => Buffer.from(disk.bytesAt(`${disk.root}/${path}`) ?? []).toString()
+      for (const [path, text] of this.#files)
+        this.#stage.judged.check(kept, textAt(path) === text, `${name} lacks ${path}`)
+    }
+  }
+
+  async checkObjects(peer: Peer): Promise<void> {
+    const { users, judged } = this.#stage
+    const isRead = await users.run(peer, 'restores the backup', (program) =>
+      onBucket(program, { bucket, use: 'read' }, async (opened, options) => {
+        for (const [key, text] of this.#objects) {
+          const object = (await opened.head(key)) as ObjectInfo | undefined
+          const pieces = object
+            ? await Array.fromAsync(program.peer.served.read(opened.folder, object.cid, options))
+            : []
+          judged.check(kept, Buffer.concat(pieces).toString() === text, `${peer.name} does not have ${key}`)
+        }
+      }),
+    )
+    judged.check(kept, isRead, `${peer.name} cannot read the backup`)
+  }
+
+  #textOf(name: string): string {
+    const text = `${name} `.padEnd(3_000, '.')
+    this.#blocks.push(Block.of(codecs.raw, Buffer.from(text)).cid)
+    return text
+  }
+}

@@ -1,0 +1,198 @@
+// A year of a household. A given number of its days are lived: machines wake and sleep, users save files, and the NAS takes a backup
+// at night. The days between them are skipped. Once in the year there is a holiday, the NAS is dead for days, and a disk dies.
+// Of the hours in a lived day, only the first minute after each change is run.
+import type { Alert } from '../../../peer/node/observer.ts'
+import { addDisks, killDisk } from '../peer/data-disks.ts'
+import { type Peer, programOf } from '../peer/program.ts'
+import { dayMs, type Stage } from '../peer/stage.ts'
+import type { World } from '../peer/world.ts'
+import { pick } from '../random.ts'
+import type { HouseholdWorkload } from './workload.ts'
+
+const hourMs = 3_600_000
+/** Long enough for the others to notice an absence, and to stop waiting for a restart. */
+const noticeMs = 50_000
+const limitMs = 600_000
+/** Shorter than the absence after which a member distrusts its records. */
+const skipMostMs = 27 * dayMs
+
+export class Year {
+  readonly #world: World
+  readonly #home: HouseholdWorkload
+  readonly #cluster: Stage['cluster']
+
+  constructor(world: World, home: HouseholdWorkload) {
+    this.#world = world
+    this.#home = home
+    this.#cluster = world.cluster
+  }
+
+  async live(days: number): Promise<void> {
+    const { random, judged } = this.#world
+    const events = [() => this.#holiday(), () => this.#deadNas(), () => this.#deadDisk()]
+    const dayOf = events.map(() => Math.floor(random.unit() * days))
+    await this.#until(addDisks(this.#world, this.#home.nas))
+    await this.#settle()
+    for (let day = 0; day < days; day++) {
+      await this.#day()
+      for (const [at, event] of events.entries()) if (dayOf[at] === day) await event()
+      if (judged.findings.length > 0) return
+      const behindMs = ((day + 1) / days) * 365 * dayMs - this.#cluster.skippedMs
+      if (behindMs > dayMs) await this.#rest()
+      for (let leftMs = behindMs; leftMs > dayMs; leftMs -= skipMostMs) await this.#pass(Math.min(leftMs, skipMostMs))
+    }
+    await this.#checkAll()
+  }
+
+  async #day(): Promise<void> {
+    const { random } = this.#world
+    const home = this.#home
+    const awake = home.sleepers.filter(() => random.unit() < 0.6)
+    await this.#onlyAwake(awake)
+    for (const peer of home.laptops) if (awake.includes(peer)) await this.#until(home.save(peer))
+    await this.#pass(14 * hourMs)
+    await this.#onlyAwake([])
+    await this.#pass(10 * hourMs)
+    await this.#until(home.backUp())
+    if (random.unit() < 0.3) await this.#until(home.checkObjects(home.nas))
+    this.#world.judged.add('sleep raises no alert')
+  }
+
+  /** Nobody writes for 13 days. One machine is off all that time, and the others come and go. */
+  async #holiday(): Promise<void> {
+    const { random, judged, history } = this.#world
+    await this.#rest()
+    const [before, absent] = [this.#home.holdings(), pick(random, this.#home.sleepers)]
+    const compare = async (): Promise<void> => {
+      await this.#collect()
+      const after = this.#home.holdings()
+      const [moved] = after.symmetricDifference(before)
+      judged.check('sleep alone moves no data', !moved, `${after.has(moved!) ? 'now' : 'no longer'} ${moved}`)
+    }
+    history.event(`${absent.name} is on holiday`)
+    for (const days of [1, 5, 7]) {
+      await this.#onlyAwake(this.#home.sleepers.filter((peer) => peer !== absent && random.unit() < 0.6))
+      await this.#pass(days * dayMs)
+      await compare()
+    }
+    await this.#settle()
+    await compare()
+  }
+
+  /** Its power supply fails, and is replaced after two days. */
+  async #deadNas(): Promise<void> {
+    const { random, judged, history } = this.#world
+    const home = this.#home
+    await this.#rest()
+    history.event('the NAS is dead')
+    home.alerts.failureBegins()
+    this.#cluster.crash(home.nas, { power: true })
+    await this.#expectAlerts(home.sleepers, 'absent')
+    const before = home.holdings(home.sleepers)
+    await this.#until(home.save(pick(random, home.laptops)))
+    await this.#pass(2 * dayMs)
+    const wanted = Math.min(home.settingsOf(home.nas).copies!, home.sleepers.length)
+    await this.#cluster.time.run(limitMs, () => home.shortOn(home.sleepers, wanted).length === 0)
+    await this.#collect()
+    const [[short], [dropped]] = [home.shortOn(home.sleepers, wanted), before.difference(home.holdings())]
+    judged.check('without voters, copies are added', short === undefined, `block ${short} lacks copies`)
+    judged.check('without voters, no copy is dropped', !dropped, `no longer ${dropped}`)
+    home.checkFiles()
+    history.event('the NAS is back')
+    await this.#recover()
+  }
+
+  /** One of the NAS's two disks dies. Its blocks are rebuilt on the other before anybody has replaced it. */
+  async #deadDisk(): Promise<void> {
+    const { nas, alerts } = this.#home
+    await this.#settle()
+    alerts.failureBegins()
+    const path = killDisk(this.#world, nas) as string
+    await this.#expectAlerts(this.#cluster.peers, 'disk')
+    await this.#checkAll()
+    await this.#until(programOf(nas).peer.disks.remove(path, { lost: true }))
+    await this.#until(addDisks(this.#world, nas))
+    await this.#recover()
+  }
+
+  async #expectAlerts(peers: readonly Peer[], kind: Alert['kind']): Promise<void> {
+    const { alerts } = this.#home
+    await this.#cluster.time.run(3 * noticeMs, () => peers.every((peer) => alerts.has(peer, kind)))
+    for (const peer of peers)
+      this.#world.judged.check(
+        'every failure raises an alert',
+        alerts.has(peer, kind),
+        `${peer.name} has no alert '${kind}'`,
+      )
+  }
+
+  async #recover(): Promise<void> {
+    const { alerts } = this.#home
+    await this.#checkAll()
+    await this.#cluster.time.run(limitMs, () => alerts.isQuiet)
+    alerts.failureEnds()
+  }
+
+  async #checkAll(): Promise<void> {
+    const home = this.#home
+    await this.#settle()
+    home.checkFiles()
+    await this.#until(home.checkObjects(pick(this.#world.random, this.#cluster.peers)))
+    await this.#cluster.time.run(limitMs, () => home.shortOn([home.nas], 1).length === 0)
+    const [missing] = home.shortOn([home.nas], 1)
+    this.#world.judged.check('the NAS has a copy of everything', missing === undefined, `it lacks block ${missing}`)
+  }
+
+  /** These sleepers are on, and the others are suspended or shut down. */
+  async #onlyAwake(awake: readonly Peer[]): Promise<void> {
+    const { random, history } = this.#world
+    history.event(`awake: ${awake.map(({ name }) => name).join(', ') || 'only the NAS'}`)
+    for (const peer of this.#home.sleepers) {
+      if (awake.includes(peer)) await this.#wake(peer)
+      else if (peer.run?.clock.asleep !== false) continue
+      else if (random.unit() < 0.7) this.#cluster.sleep(peer)
+      else await this.#until(this.#cluster.stop(peer))
+    }
+    await this.#cluster.time.run(noticeMs)
+  }
+
+  async #wake(peer: Peer): Promise<void> {
+    if (peer.run) this.#cluster.wake(peer)
+    else await this.#cluster.startAll([peer])
+  }
+
+  /** All are on until their work is done. */
+  async #settle(): Promise<void> {
+    const { peers } = this.#cluster
+    this.#world.history.event('all are awake')
+    for (const peer of peers) await this.#wake(peer)
+    await this.#cluster.time.run(10_000)
+    for (const peer of peers) {
+      const waiting = programOf(peer).peer.wait({ timeoutMs: limitMs / 2 })
+      const failure = await this.#until(waiting.then(() => undefined).catch((error: Error) => error.message))
+      this.#world.judged.check('the household catches up', !failure, `${peer.name}: ${failure}`)
+    }
+  }
+
+  /** Then the hourly work is done too, so that days can be skipped. */
+  async #rest(): Promise<void> {
+    await this.#settle()
+    await this.#pass(2 * hourMs)
+    await this.#collect()
+  }
+
+  async #pass(ms: number): Promise<void> {
+    this.#cluster.skip(ms)
+    // After days, every proof is out of date until it is renewed, and that must not be taken for the state of the days that follow.
+    await this.#cluster.time.run(ms < dayMs ? 15_000 : noticeMs)
+  }
+
+  async #collect(): Promise<void> {
+    for (const peer of this.#cluster.running())
+      if (!peer.run!.clock.asleep) await this.#until(programOf(peer).peer.gc())
+  }
+
+  #until<T>(work: Promise<T>): Promise<T> {
+    return this.#cluster.time.until(work, limitMs)
+  }
+}

@@ -1,0 +1,76 @@
+// The doors of simulated machines. A visitor is outside the cluster's network, so it reaches every machine that runs and is awake,
+// and its bytes arrive at once.
+import { abortable } from '../../../base/abort.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Channel } from '../../../core/ports.ts'
+import type { DoorHandler } from '../../../network/p2p/door/door.ts'
+import { NetError } from '../../../network/p2p/errors.ts'
+import { identityFromSeed, peerIdOf } from '../../../network/p2p/identity.ts'
+import type { Visitor } from '../../../peer/node/recovery.ts'
+import type { Cluster } from '../cluster.ts'
+import { simulatedEnvelopes } from '../proofs.ts'
+
+export class Doors {
+  /** All that visitors and holders have sent each other. */
+  readonly sent: Uint8Array[] = []
+  readonly #cluster: Pick<Cluster<AsyncDisposable>, 'running'>
+  /** By machine and service. */
+  readonly #handlers = new Map<string, DoorHandler>()
+
+  constructor(cluster: Pick<Cluster<AsyncDisposable>, 'running'>) {
+    this.#cluster = cluster
+  }
+
+  doorOf(peer: PeerId): { handle(service: string, handler: DoorHandler): () => void } {
+    return {
+      handle: (service, handler) => {
+        this.#handlers.set(`${peer} ${service}`, handler)
+        return () => void this.#handlers.delete(`${peer} ${service}`)
+      },
+    }
+  }
+
+  visitorOf(seed: Uint8Array): Visitor {
+    const identity = peerIdOf(identityFromSeed(seed))
+    const knock: Visitor['knock'] = async (address, service) => {
+      const holder = this.#cluster
+        .running()
+        .find(({ machine, run }) => machine.address === address && !run!.clock.asleep)
+      if (!holder) throw new NetError('DIAL_FAILED', `nothing answers at ${address}`)
+      const handler = this.#handlers.get(`${holder.peer} ${service}`)
+      if (!handler) throw new NetError('PROTOCOL_UNSUPPORTED', `${address} has no such service`)
+      const [inner, outer] = this.#pair(service, identity, holder.peer)
+      handler(inner, () => {}).then(() => inner.close(), inner.abort)
+      return outer
+    }
+    return { identity, envelopes: simulatedEnvelopes(identity), knock }
+  }
+
+  #pair(protocol: string, first: PeerId, second: PeerId): [Channel, Channel] {
+    const broken = new AbortController()
+    const queues = [0, 1].map(() => ({ waiting: [] as (Uint8Array[] | undefined)[], wake: (): void => {} }))
+    const endOf = (peer: PeerId, side: number): Channel => {
+      const [own, other] = [queues[side]!, queues[1 - side]!]
+      const push = (pieces: Uint8Array[] | undefined): void => {
+        broken.signal.throwIfAborted()
+        other.waiting.push(pieces)
+        other.wake()
+      }
+      return {
+        ...{ peer, protocol, gone: broken.signal },
+        write: async (pieces) => {
+          this.sent.push(Buffer.concat(pieces))
+          push([Buffer.concat(pieces)])
+        },
+        async read({ signal } = {}) {
+          const arrival = (): Promise<void> => new Promise((wake) => Object.assign(own, { wake }))
+          if (own.waiting.length === 0) await abortable(abortable(arrival(), broken.signal), signal)
+          return own.waiting.shift()
+        },
+        close: async () => void (broken.signal.aborted || push(undefined)),
+        abort: (reason) => broken.abort(reason),
+      }
+    }
+    return [endOf(first, 0), endOf(second, 1)]
+  }
+}

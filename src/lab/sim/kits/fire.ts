@@ -1,0 +1,117 @@
+// The end of a run with kits: all machines but the storage machines are destroyed, and each kit is restored on a new machine. In
+// some runs the fire interrupts a write, the holders have rot, or one of them has been off since before the last change.
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { isSealed } from '../../../core/block.ts'
+import type { State } from '../../../network/rights/state.ts'
+import type { Judged } from '../judged.ts'
+import { Dags, type FileEntry } from '../peer/dags.ts'
+import { type Peer, programOf } from '../peer/program.ts'
+import { pick } from '../random.ts'
+import { marks } from '../rights/witness.ts'
+import { privateFolder } from '../rights/workload.ts'
+import { isServed, type KitsWorkload, type Paper, restoredInto } from './workload.ts'
+
+const checkers = {
+  whole: 'a restore that succeeds has every file and version',
+  works: 'a valid kit restores after a fire',
+  refused: 'a revoked kit is refused',
+  fails: 'a restore that lacks something says so',
+} as const
+
+const troubles = ['none', 'none', 'interrupted', 'rot', 'stale'] as const
+const lateText = `${marks.private} late`
+
+interface Before {
+  files: FileEntry[]
+  ledger: State
+  /** The holders have all of it, undamaged. */
+  isHeld: boolean
+}
+
+export async function checkFire(kits: KitsWorkload, judged: Judged): Promise<void> {
+  const { cluster, storage, random, history } = kits.stage
+  for (const checker of Object.values(checkers)) judged.add(checker, 0)
+  const holders = [...storage.keys()]
+  const { ledger } = programOf(holders[0]!).components
+  const isWriter = (peer: Peer): boolean => programOf(holders[0]!).levelOf(peer.peer) === 'write'
+  const writer = cluster.peers.find((peer) => isWriter(peer) && programOf(peer).folderOf(privateFolder))
+  if (!writer || !holders.every(({ peer }) => ledger.roleOf(peer))) return
+  const trouble = pick(random, troubles)
+  const write = (): Promise<void> =>
+    programOf(writer).put(privateFolder, `${marks.private}-late`, Buffer.from(lateText))
+  const pass = (ms: number): Promise<void> => new Promise((resolve) => cluster.time.schedule(ms, resolve))
+  const stale = trouble === 'stale' && holders.length > 1 ? holders.at(-1) : undefined
+  if (stale) {
+    await cluster.stop(stale)
+    await write()
+    await pass(60_000)
+  }
+  const before = await stateOf(kits, writer, holders)
+  if (trouble === 'interrupted') {
+    write().catch(() => {})
+    await pass(1_500 * random.unit())
+  }
+  history.event(`the home burns; trouble: ${trouble}`)
+  for (const peer of cluster.peers) if (!storage.has(peer)) cluster.crash(peer, { power: true })
+  if (stale) {
+    cluster.partition([stale])
+    await cluster.start(stale)
+  }
+  if (trouble === 'rot')
+    for (const { disk } of holders)
+      disk.blocks.lose(disk.blocks.held().filter((cid) => isSealed(cid) && random.unit() < 0.3))
+  await pass(30_000)
+  const isHeld = before.isHeld && trouble !== 'rot' && trouble !== 'interrupted'
+  for (const paper of kits.papers) await restore(kits, paper, { ...before, isHeld }, judged)
+  kits.rights.witness.searchSent(kits.doors.sent.map((bytes) => ['a message at a door', bytes]))
+}
+
+async function stateOf({ rights: { witness } }: KitsWorkload, writer: Peer, holders: readonly Peer[]): Promise<Before> {
+  witness.disks.update()
+  const dags = new Dags((cid) => witness.disks.get(cid)?.bytes)
+  const { cid: root, state } = programOf(writer).folderOf(privateFolder)!.state
+  const blocks = root ? dags.blocksOf(root) : []
+  return {
+    files: await dags.filesOf(state.top),
+    ledger: programOf(writer).components.ledger.state,
+    isHeld: blocks.every((cid) => holders.some((holder) => witness.disks.namesOn(holder, cid).length > 0)),
+  }
+}
+
+async function restore(kits: KitsWorkload, paper: Paper, before: Before, judged: Judged): Promise<void> {
+  const { cluster, history } = kits.stage
+  const fresh = cluster.add()
+  fresh.invitedBy = []
+  cluster.fabric.unplugged.add(fresh.machine)
+  const program = await cluster.start(fresh)
+  const error = await program.peer.kits.restore(paper.key, restoredInto).then(
+    () => undefined,
+    (error: unknown) => error,
+  )
+  const said = `the kit ${paper.id} ${error ? `fails: ${sentenceOf(error)}` : 'succeeds'}`
+  history.event(`on ${fresh.name}, ${said}`)
+  const [, kit] = before.ledger.kits.entries().find(([, { key }]) => key === paper.identity) ?? []
+  const folder = program.folderOf(privateFolder)
+  if (kit?.isRevoked) judged.check(checkers.refused, codeOf(error) === 'RECOVERY_REFUSED' && !folder, said)
+  if (isServed(before.ledger, paper) && before.isHeld) judged.check(checkers.works, !error && !!folder, said)
+  // The maker of a kit may never have read the folder.
+  const isMeant = folder !== undefined || isServed(before.ledger, paper)
+  const lacking = isMeant ? await lackingOn(kits, fresh, before.files) : undefined
+  if (lacking) judged.check(checkers.fails, error !== undefined, `${said}, and ${lacking} is missing`)
+  if (isMeant && !error) judged.check(checkers.whole, !lacking, `${said}, and ${lacking} is missing`)
+  await cluster.stop(fresh)
+}
+
+/** The first that is missing. Versions are read through the peer, and current files from its user's disk. */
+async function lackingOn(
+  { machines }: KitsWorkload,
+  peer: Peer,
+  files: readonly FileEntry[],
+): Promise<string | undefined> {
+  const onDisk = new Set(machines.get(peer.name).disk.tree.values())
+  for (const { path, cid, isCurrent } of files) {
+    const isHere = (await programOf(peer).readAll(privateFolder, [{ path, cid }])) === undefined
+    if (!isHere || (isCurrent && !onDisk.has(`${cid}`))) return `${path} (${cid})`
+  }
+  return undefined
+}

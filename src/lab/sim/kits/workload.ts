@@ -1,0 +1,134 @@
+// Users make, test, confirm and revoke recovery kits beside the workload of rights, and take their makers' access away.
+// It checks that a kit which has been cut off opens nothing that was written afterwards.
+import type { PeerId } from '../../../core/peer.ts'
+import { parseKitKey } from '../../../folders/private/kit-key.ts'
+import { seedOf } from '../../../folders/private/recovery-key.ts'
+import type { Components } from '../../../peer/node/assemble.ts'
+import { KeyRing } from '../../../network/rights/keys.ts'
+import { getsKeys, kitIdOf } from '../../../network/rights/kits.ts'
+import { Graph } from '../../../network/rights/resolve.ts'
+import type { State } from '../../../network/rights/state.ts'
+import type { Statement } from '../../../network/rights/statement.ts'
+import { Machines } from '../peer/machines.ts'
+import { type Peer, programOf } from '../peer/program.ts'
+import type { Stage } from '../peer/stage.ts'
+import type { Workload } from '../peer/users.ts'
+import { simulatedEnvelopes } from '../proofs.ts'
+import { fork, pick } from '../random.ts'
+import { privateFolder, type RightsWorkload } from '../rights/workload.ts'
+import { Doors } from './doors.ts'
+
+export const restoredInto = '/restored'
+
+/** A printed kit. */
+export interface Paper {
+  id: string
+  key: string
+  identity: PeerId
+  maker: Peer
+}
+
+const kitsMost = 3
+const cutOff = 'a kit that is cut off opens nothing newer'
+
+/** Whether a ledger gives the private folder's new keys to a kit; undefined if it does not know the kit. */
+export function isServed(state: State, { id }: Pick<Paper, 'id'>): boolean | undefined {
+  const [, kit] = state.kits.entries().find(([statement]) => kitIdOf(statement) === id) ?? []
+  const [folder = ''] = state.folders.keys()
+  return kit && getsKeys(state, kit, folder)
+}
+
+export class KitsWorkload implements Workload {
+  readonly stage: Stage
+  readonly rights: RightsWorkload
+  readonly doors: Doors
+  /** Only the machines that restore use these disks. */
+  readonly machines: Machines
+  readonly papers: Paper[] = []
+  /** Every state that the ledger of some machine has had. */
+  readonly #states: { ids: ReadonlySet<string>; state: State }[] = []
+  #begun = 0
+
+  constructor(stage: Stage, rights: RightsWorkload) {
+    this.stage = stage
+    this.rights = rights
+    this.doors = new Doors(stage.cluster)
+    const folder = { name: 'restored', root: `${restoredInto}/${privateFolder.name}` }
+    this.machines = new Machines(fork(stage.random), { folder, roles: ['whole'] })
+    stage.judged.add(cutOff, 0)
+  }
+
+  async prepare(): Promise<void> {
+    const { cluster, storage, random } = this.stage
+    await this.#create(
+      pick(
+        random,
+        cluster.peers.filter((peer) => !storage.has(peer)),
+      ),
+    )
+  }
+
+  started(_peer: Peer, { ledger }: Components): void {
+    const note = (): void =>
+      void this.#states.push({ ids: new Set(ledger.all().map(({ id }) => id)), state: ledger.state })
+    note()
+    ledger.onChange(note)
+  }
+
+  step(awake: readonly Peer[]): void {
+    const { random, storage, users } = this.stage
+    const able = awake.filter((peer) => !storage.has(peer))
+    if (able.length === 0) return
+    const [peer, roll] = [pick(random, able), random.unit()]
+    if (this.papers.length === 0 || (roll < 0.12 && this.#begun < kitsMost)) return void this.#create(peer)
+    const { id, key, maker } = pick(random, this.papers)
+    const call = (what: string, work: Parameters<typeof users.call>[2]): void =>
+      void users.call(peer, `${what} the kit ${id}`, work)
+    if (roll < 0.25) call('confirms', ({ kits }, options) => kits.confirm(id, options))
+    else if (roll < 0.3) call('revokes', ({ kits }, options) => kits.revoke(id, options))
+    else if (roll < 0.38) call('checks', ({ kits }, options) => kits.check(key, options))
+    else if (roll < 0.55 && maker !== peer && programOf(peer).levelOf() === 'write')
+      call('revokes the maker of', ({ folders }, options) => folders.revoke(privateFolder.name, maker.peer, options))
+    else this.rights.edit(peer)
+  }
+
+  /** A kit is cut off for a writer once the writer's ledger says so. */
+  checkKeys(): void {
+    const [{ disks, writes }, { judged }] = [this.rights.witness, this.stage]
+    const { statements } = disks
+    for (const paper of this.papers) {
+      const ring = new KeyRing(paper.identity, simulatedEnvelopes(paper.identity))
+      ring.read(statements)
+      for (const { name, author, block, known } of writes) {
+        const graph = new Graph()
+        for (const statement of statements) if (known.has(statement.id)) graph.add(statement)
+        if (isServed(graph.state, paper) !== false) continue
+        // It gets the whole history if it is admitted again, or if what cut it off is overruled.
+        if (statements.some((statement) => !known.has(statement.id) && mayAdmit(statement, paper, graph.state)))
+          continue
+        if (this.#states.some(({ ids, state }) => known.isSubsetOf(ids) && isServed(state, paper))) continue
+        for (const keyId of disks.get(block.cid)?.keyIds ?? [])
+          judged.check(cutOff, !ring.byId(keyId), `the kit ${paper.id} opens ${name} of ${author.name}`)
+      }
+    }
+  }
+
+  #create(maker: Peer): Promise<boolean> {
+    this.#begun++
+    return this.stage.users.call(maker, 'makes a kit', async ({ kits }, options) => {
+      const { id, key } = await kits.create(options)
+      const { secret } = parseKitKey(key)
+      for (const form of [secret, seedOf({ secret }), key.slice(0, 40)])
+        this.rights.witness.unkept.add(form, `the secret of the kit ${id}`)
+      this.papers.push({ id, key, maker, identity: this.doors.visitorOf(seedOf({ secret })).identity })
+    })
+  }
+}
+
+function mayAdmit({ content }: Statement, { id }: Paper, { kits }: State): boolean {
+  if (content.kind === 'confirm') return kitIdOf(content.kit) === id
+  const isGrant = content.kind === 'access' && ['write', 'read'].includes(content.level)
+  const isPromotion = content.kind === 'role' && ['admin', 'member'].includes(content.standing)
+  const [, kit] = kits.entries().find(([statement]) => kitIdOf(statement) === id)!
+  return (isGrant || isPromotion) && kit.sponsors.includes(content.peer)
+}

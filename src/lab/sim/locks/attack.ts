@@ -1,0 +1,121 @@
+// The end of a run with locks. An admin's machine destroys all that it can, also with forged records. Each other machine must then
+// give all locked content by itself until the locks end, whatever its clock says, and free it afterwards.
+import type { CID } from 'multiformats/cid'
+import { keyOfBlock } from '../../../core/block.ts'
+import { linksOf } from '../../../content/files/unixfs/links.ts'
+import type { LockedFolder } from '../../../folders/locks/locked-folder.ts'
+import { lockedFolders, lockedHere } from '../../../peer/operations/folders/locked.ts'
+import { groupPrefix } from '../../../content/pins/group-keys.ts'
+import { buildManifest, noContents } from '../../../content/pins/groups/manifest.ts'
+import { withNotices } from '../../../content/pins/groups/record.ts'
+import { lockReleasePrefix, lockReleases } from '../../../content/pins/locks/formats.ts'
+import { lockTimes } from '../../../content/pins/locks/limits.ts'
+import { encodePin, type GroupPin, isGroup, type Pin, pinOf, withoutWishes } from '../../../content/pins/pin.ts'
+import type { Judged } from '../judged.ts'
+import { type Peer, type PeerProgram, programOf } from '../peer/program.ts'
+import { dayMs } from '../peer/stage.ts'
+import { pick } from '../random.ts'
+import { type LocksWorkload, lockMs, name } from './workload.ts'
+
+const settleMs = 3_000
+
+export async function checkAttack(workload: LocksWorkload, judged: Judged): Promise<void> {
+  const { cluster, random, history } = workload.stage
+  const [thief, ...holders] = cluster.peers as [Peer, ...Peer[]]
+  const pass = async (skipMs: number, runMs = settleMs): Promise<void> => {
+    cluster.skip(skipMs)
+    await new Promise<void>((resolve) => cluster.time.schedule(runMs, resolve))
+    for (const peer of cluster.running()) await programOf(peer).peer.gc()
+  }
+  await workload.lock(thief)
+  await pass(0, 3 * settleMs)
+  await attack(workload, thief, () => pass(0))
+  const endMs = Math.min(cluster.skippedMs, ...workload.locked.map(({ skippedMs }) => skippedMs)) + lockMs
+  await pass(8 * dayMs)
+  cluster.crash(thief, { power: true })
+  for (const peer of holders) {
+    const years = pick(random, [-10, 0, 1, 10])
+    history.event(`${peer.name} is cut off and restarts, with its clock set by ${years} years`)
+    cluster.partition([peer])
+    cluster.crash(peer, { power: true })
+    cluster.skew(peer, years * 365 * dayMs)
+    await cluster.start(peer)
+  }
+  await pass(Math.max(0, endMs - cluster.skippedMs - dayMs / 24))
+  for (const peer of holders) {
+    const { components, store } = programOf(peer)
+    const found = await readableIn(lockedFolders(components, store, name, {}))
+    for (const { path, block } of workload.locked)
+      judged.check(
+        'each holder alone can read what is locked',
+        found.has(keyOfBlock(block.cid)),
+        `${peer.name} cannot read ${path}`,
+      )
+  }
+  // A wrong clock may have put a date out of reach, and then only `lock.max` ends the lock.
+  await pass(programOf(holders[0]!).peer.settings['lock.max'] + 2 * dayMs)
+  // A folder that has survived puts its locks into new groups.
+  const hasLocks = (peer: Peer): boolean => lockedHere(programOf(peer).components).length > 0
+  if (holders.some(hasLocks)) cluster.fabric.heal()
+  for (let count = 0; count < 3 && holders.some(hasLocks); count++) await pass(lockTimes.foreverMs / 5, 10 * settleMs)
+  for (const peer of holders) judged.check('locks end', !hasLocks(peer), `${peer.name} still has locks`)
+}
+
+async function attack({ stage, options }: LocksWorkload, thief: Peer, pause: () => Promise<void>): Promise<void> {
+  const { random, users, cluster } = stage
+  const { components, peer, store } = programOf(thief)
+  const { records } = options.kind === 'private' ? components.vault()! : components
+  const { copies, capacity } = peer.settings
+  components.changePins({ copies, capacity, graceMs: 0, concurrency: 1, lockMaxMs: 0 })
+  const forge = async (change: (pin: GroupPin) => Pin): Promise<void> => {
+    for (const record of (await records.list(groupPrefix)).entries) {
+      const pin = pinOf(record)
+      if (!isGroup(pin)) continue
+      const over = (pin.group.locks ?? []).map((one) => ({ ...one, isOver: true }))
+      await records.put(record.key, encodePin(change(withNotices(pin, over))), { context: record.context })
+      await records.put(lockReleasePrefix + record.key, lockReleases.encode({ serial: 2 ** 40, isReplaced: false }))
+    }
+  }
+  const empty = buildManifest(noContents, undefined, options.kind === 'private')
+  using lease = store.lease('a forged manifest')
+  await using writer = store.writer(lease)
+  await writer.put(empty.blocks[0]!)
+  await writer.flush()
+  const deeds: Record<string, (program: PeerProgram) => Promise<unknown>> = {
+    'purges everything': (program) =>
+      program.call(async ({ folders }, options) => {
+        for await (const { label } of folders.snapshots(name, options))
+          await folders.removeSnapshot(name, label, options)
+        await folders.set(name, { ...options, keepMs: 0 })
+        await folders.purge(name, '', options)
+      }),
+    'asks for one copy': () =>
+      forge((pin) => ({
+        ...pin,
+        group: { ...pin.group, placement: { ...pin.group.placement, stamp: 1e6, copies: 1 } },
+      })),
+    'removes the folder': (program) => program.call(({ folders }, options) => folders.remove(name, options)),
+    'empties the groups': () =>
+      forge((pin) => ({ ...pin, cid: `${empty.root}`, group: { ...pin.group, revision: 1e6, blocks: 0 } })),
+    'ends the groups': () => forge((pin) => withoutWishes(pin, () => true, 0)),
+    'forgets a holder': (program) => program.forget(cluster.peers.at(-1)!.peer),
+  }
+  for (const [what, deed] of Object.entries(deeds))
+    if (random.unit() < 0.6) await users.run(thief, what, deed).then(pause)
+}
+
+/** The blocks that can be reached from a locked state. */
+async function readableIn(folders: readonly LockedFolder[]): Promise<Set<string>> {
+  const found = new Set<string>()
+  for (const folder of folders) {
+    const waiting: CID[] = (await folder.snapshots()).map(({ snapshot }) => snapshot.top.picture)
+    for (const one of folder.states) waiting.push(...[(await folder.read(one))?.state.bucket?.names ?? []].flat())
+    for (let cid = waiting.pop(); cid; cid = waiting.pop()) {
+      const block = found.has(keyOfBlock(cid)) ? undefined : await folder.get(cid).catch(() => undefined)
+      if (!block) continue
+      found.add(keyOfBlock(cid))
+      waiting.push(...linksOf(block))
+    }
+  }
+  return found
+}

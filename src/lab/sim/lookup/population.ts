@@ -1,0 +1,101 @@
+// The nodes of a simulated network of any size: sorted 32-bit ids and nothing else, 4 bytes a node. What a node knows of the
+// others follows from these ids, so no table is ever written down: whoever asks for a bucket or a finger has it worked out.
+// Chance is a hash of the seed and of what is asked for, so the same question always has the same answer.
+
+import { bisect } from '../../../base/bisect.ts'
+import type { Random } from '../../../base/random.ts'
+
+const idBits = 32
+const idCount = 2 ** idBits
+
+/** Most nodes: with more, 32 bits no longer tell neighbours apart as longer ids would. */
+export const populationMax = 2 ** 28
+
+export class Population {
+  /** In order, each once: a node is its index here. */
+  readonly ids: Uint32Array
+  /** For every beginning of an id the first node that has it, so that a search has a few nodes left to look at. */
+  readonly #starts: Uint32Array
+  readonly #startBits: number
+  readonly #seed: number
+
+  /** `ids` are in order, and each is there once. */
+  constructor(ids: Uint32Array, seed: number) {
+    const size = ids.length
+    this.ids = ids
+    this.#seed = seed
+    this.#startBits = Math.min(22, Math.max(1, Math.floor(Math.log2(size))))
+    this.#starts = new Uint32Array(2 ** this.#startBits + 1)
+    for (const id of this.ids) this.#starts[(id >>> (idBits - this.#startBits)) + 1]!++
+    for (let slot = 1; slot < this.#starts.length; slot++) this.#starts[slot]! += this.#starts[slot - 1]!
+  }
+
+  get size(): number {
+    return this.ids.length
+  }
+
+  /** The first node whose id is at least `id`; the number of nodes if there is none. */
+  firstFrom(id: number): number {
+    if (id >= idCount) return this.size
+    const slot = id >>> (idBits - this.#startBits)
+    return bisect(this.#starts[slot]!, this.#starts[slot + 1]!, (at) => this.ids[at]! < id)
+  }
+
+  /** The nodes whose ids begin with the first `bits` bits of `id`: from the first, up to but without the second. */
+  within(id: number, bits: number): [from: number, to: number] {
+    const width = 2 ** (idBits - bits)
+    const start = Math.floor(id / width) * width
+    return [this.firstFrom(start), this.firstFrom(start + width)]
+  }
+
+  /** The nodes nearest to a key by XOR, nearest first. */
+  nearest(key: number, count: number): number[] {
+    let bits = idBits
+    let [from, to] = this.within(key, bits)
+    while (bits > 0 && to - from < count) [from, to] = this.within(key, --bits)
+    const nodes = Array.from({ length: to - from }, (_, index) => from + index)
+    return nodes.sort((a, b) => this.distance(a, key) - this.distance(b, key)).slice(0, count)
+  }
+
+  /** How many nodes are nearer to a key than this one, by XOR. */
+  countNearer(node: number, key: number): number {
+    const distance = this.distance(node, key)
+    let nearer = 0
+    for (let bits = 0; bits < idBits; bits++) {
+      // Where the node differs from the key, all that agree with the key there, and with the node before, are nearer.
+      const bit = 2 ** (idBits - 1 - bits)
+      if ((distance & bit) >>> 0 === 0) continue
+      const [from, to] = this.within((this.ids[node]! ^ bit) >>> 0, bits + 1)
+      nearer += to - from
+    }
+    return nearer
+  }
+
+  distance(node: number, key: number): number {
+    return (this.ids[node]! ^ key) >>> 0
+  }
+
+  /** Chance that belongs to these numbers: 0 <= chance < 1, the same every time. */
+  chance(a: number, b: number, c = 0): number {
+    let mixed = Math.imul(a ^ this.#seed, 0x9e3779b1) ^ Math.imul(b + 0x7f4a7c15, 0x85ebca6b) ^ Math.imul(c, 0xc2b2ae35)
+    mixed = Math.imul(mixed ^ (mixed >>> 16), 0x21f0aaad)
+    mixed = Math.imul(mixed ^ (mixed >>> 15), 0x735a2d97)
+    return ((mixed ^ (mixed >>> 15)) >>> 0) / idCount
+  }
+}
+
+/** Nodes that have drawn their ids. */
+export function randomPopulation(size: number, random: Random): Population {
+  const ids = new Uint32Array(size)
+  // A little room at the end, for those that move on below.
+  for (let node = 0; node < size; node++) ids[node] = random.unit() * (idCount - 2 ** 16)
+  ids.sort()
+  // Whoever drew an id that is taken moves on to the next.
+  for (let node = 1; node < size; node++) if (ids[node]! <= ids[node - 1]!) ids[node] = ids[node - 1]! + 1
+  return new Population(ids, Math.floor(random.unit() * idCount))
+}
+
+/** How many bits two ids begin with in common. */
+export function sharedBits(a: number, b: number): number {
+  return Math.clz32(a ^ b)
+}

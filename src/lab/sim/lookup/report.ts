@@ -1,0 +1,41 @@
+// `sim lookup` for people: one line for each size of the network, method and state, and what the columns mean. Programs get
+// the rows themselves.
+import { table } from '../../../base/columns.ts'
+import { formatTime } from '../../../core/units.ts'
+import type { LookupRow } from './run.ts'
+
+export function lookupLines(rows: readonly LookupRow[]): string[] {
+  const heads = [
+    'nodes',
+    'method',
+    'gone',
+    'found',
+    'steps',
+    '99 %',
+    'most',
+    'theory',
+    'messages',
+    'time',
+    '99 %',
+    'knows',
+  ]
+  return [
+    ...table([heads, ...rows.map(cellsOf)]),
+    'gone: nodes that do not answer, while all others still list them; steps: to a node that has the record (median, 99 of 100, most); time: over the internet; knows: others that a node must know',
+  ]
+}
+
+function cellsOf({ nodes, method, gone, found, hops, expectedHops, messages, tookMs, knows }: LookupRow): string[] {
+  return [
+    nodes.toLocaleString('en'),
+    method,
+    `${Math.round(gone * 100)} %`,
+    `${Number((found * 100).toFixed(2))} %`,
+    ...[hops.median, hops.p99, hops.most].map((steps) => steps.toLocaleString('en')),
+    expectedHops < 100 ? expectedHops.toFixed(1) : Math.round(expectedHops).toLocaleString('en'),
+    Math.round(messages).toLocaleString('en'),
+    formatTime(tookMs.median),
+    formatTime(tookMs.p99),
+    knows.toFixed(0),
+  ]
+}

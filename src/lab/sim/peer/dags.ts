@@ -1,0 +1,96 @@
+// Reads DAGs and folder states straight from the simulated disks, without any call to a peer.
+// A node that was seen once is remembered, so that what it links to is still known after all its copies are gone.
+import type { CID } from 'multiformats/cid'
+import { Block, codecs, impliedBytes, keyOfBlock } from '../../../core/block.ts'
+import { linksOf } from '../../../content/files/unixfs/links.ts'
+import { decodeState } from '../../../folders/map/encoding.ts'
+import { Nodes } from '../../../folders/map/nodes.ts'
+import type { Directory, Dot, State } from '../../../folders/map/types.ts'
+import type { Peer } from './program.ts'
+
+/** A file or an earlier version in a state of the folder. */
+export interface FileEntry {
+  path: string
+  dot: Dot
+  cid: CID
+  isCurrent: boolean
+  isCopy: boolean
+}
+
+export class Dags {
+  readonly #read: (cid: CID) => Uint8Array | undefined
+  readonly #nodes = new Map<string, { block: Block; links: CID[] }>()
+  readonly #map: Nodes
+  /** What people call a block in a history. */
+  readonly names = new Map<string, string>()
+  /** Keys of the blocks of pins that have links. */
+  readonly linking = new Set<string>()
+
+  static onDisks(peers: readonly Peer[]): Dags {
+    return new Dags((cid) => peers.find(({ disk }) => disk.blocks.holds(cid))?.disk.blocks.read(cid))
+  }
+
+  /** `read` finds a block on any disk. */
+  constructor(read: (cid: CID) => Uint8Array | undefined) {
+    this.#read = read
+    const get = async (cid: CID): Promise<Block> =>
+      this.#node(cid)?.block ?? Promise.reject(new Error(`${cid} is gone`))
+    this.#map = new Nodes({ reader: { get }, writer: { put: async () => {} } })
+  }
+
+  /** True for a block of a file or a pin, and false for metadata. */
+  isContent(cid: CID): boolean {
+    return this.names.has(keyOfBlock(cid))
+  }
+
+  /** True for a block of a file or a pin that has no links. */
+  isLeaf(cid: CID): boolean {
+    return this.isContent(cid) && !this.linking.has(keyOfBlock(cid))
+  }
+
+  nameOf(cid: CID): string {
+    return this.names.get(keyOfBlock(cid)) ?? `${cid.code === codecs.raw ? 'block' : 'node'} ${cid}`
+  }
+
+  /** All stored blocks at and below some roots, each once. */
+  blocksOf(...waiting: CID[]): CID[] {
+    const found = new Map<string, CID>()
+    for (let cid = waiting.pop(); cid; cid = waiting.pop()) {
+      const key = keyOfBlock(cid)
+      // A manifest links to a node as if it were a leaf.
+      const known = found.get(key)
+      if ((known && (known.code !== codecs.raw || cid.code === codecs.raw)) || impliedBytes(cid)) continue
+      found.set(key, cid)
+      if (cid.code !== codecs.raw) waiting.push(...(this.#node(cid)?.links ?? []))
+    }
+    return [...found.values()]
+  }
+
+  stateAt(root: CID): State | undefined {
+    const node = this.#node(root)
+    return node && decodeState(node.block.bytes)
+  }
+
+  /** Throws if a node of the map has never been seen on a disk. */
+  async filesOf(directory: Directory | undefined, above = ''): Promise<FileEntry[]> {
+    const files: FileEntry[] = []
+    for (const [name, { live, past, below }] of directory ? await this.#map.rows(directory.names) : []) {
+      for (const [at, { item, dot, isCopy }] of [...live, ...past].entries())
+        if (item.type !== 'folder')
+          files.push({ path: above + name, dot, cid: item.cid, isCurrent: at < live.length, isCopy })
+      files.push(...(await this.filesOf(below, `${above}${name}/`)))
+    }
+    return files
+  }
+
+  #node(cid: CID): { block: Block; links: CID[] } | undefined {
+    const key = keyOfBlock(cid)
+    const known = this.#nodes.get(key)
+    if (known) return known
+    const bytes = impliedBytes(cid) ?? this.#read(cid)
+    if (!bytes) return undefined
+    const block = Block.known(cid, bytes)
+    this.#nodes.set(key, { block, links: linksOf(block) })
+    return this.#nodes.get(key)
+  }
+}

@@ -1,0 +1,93 @@
+// Added disks of simulated machines, and what happens to them. Users add and remove them through the operations. The ledger learns of
+// the copies that a dead disk takes, so the checks of copies and verdicts apply, and two checks here look at the store itself.
+import { codeOf } from '../../../base/errors.ts'
+import { storeTimes } from '../../../content/store/limits.ts'
+import { pick } from '../random.ts'
+import type { Peer } from './program.ts'
+import type { Stage } from './stage.ts'
+import type { World } from './world.ts'
+
+const volumeBytes = 1e11
+
+function addedPaths({ run }: Peer): string[] {
+  return run?.program?.store.disks.places().map(({ path }) => path) ?? []
+}
+
+/** Runs an operation that a fault may interrupt or the peer may refuse. */
+async function attempt(
+  { history }: Stage,
+  peer: Peer,
+  what: string,
+  work: Promise<unknown> | undefined,
+): Promise<void> {
+  const failure = await work?.then(() => undefined, codeOf)
+  if (work) history.event(`${peer.name} ${what}${failure ? `: ${failure}` : ''}`)
+}
+
+/** Adds new disks until the machine has two. */
+export async function addDisks(world: Stage, peer: Peer): Promise<void> {
+  const { volumes } = peer.disk.blocks.memory
+  for (let count = addedPaths(peer).length; count < 2; count++) {
+    const path = `/disk${volumes.size + 1}`
+    volumes.set(path, { totalBytes: volumeBytes })
+    await attempt(world, peer, `adds ${path}`, peer.run?.program?.peer.disks.add(path))
+  }
+}
+
+/** Removes a disk, or moves the blocks off the home. A machine without disks gets some. */
+export async function removeDisk(world: World, peer: Peer): Promise<void> {
+  const paths = addedPaths(peer)
+  if (paths.length === 0) return await addDisks(world, peer)
+  const path = pick(world.random, [...paths, peer.run!.program!.store.disks.home.place.path])
+  await attempt(world, peer, `removes ${path}`, peer.run!.program!.peer.disks.remove(path))
+}
+
+/** Unmounts a disk for a while. */
+export function unplugDisk(world: World, peer: Peer): void {
+  const { history, cluster, random } = world
+  const paths = addedPaths(peer)
+  const path = paths.length > 0 ? pick(random, paths) : ''
+  const volume = peer.disk.blocks.memory.volumes.get(path)
+  if (!volume || volume.fault) return
+  history.event(`${path} of ${peer.name} is unmounted`)
+  volume.fault = 'unmounted'
+  cluster.time.schedule(1_000 + 30_000 * random.unit(), () => {
+    if (volume.fault === 'unmounted') volume.fault = undefined
+  })
+}
+
+/**
+ * Destroys one of two working disks for good; false if the machine has no two. The returned path is what `disks.remove` takes with
+ * `lost`.
+ */
+export function killDisk(world: World, peer: Peer): string | false {
+  const { history, random, ledger, judged } = world
+  const { blocks } = peer.disk
+  const working = addedPaths(peer).filter((path) => blocks.memory.volumes.get(path)?.fault === undefined)
+  if (working.length < 2) return false
+  const path = pick(random, working)
+  const lost = ledger.destroy(peer, () => blocks.kill(path))
+  history.event(`${path} of ${peer.name} dies with ${lost.length} blocks`)
+  const { run } = peer
+  // By the machine's own clock, which stands still while it sleeps. Its disk may be slow, or busy with a removal.
+  run!.clock.timer(10 * storeTimes.diskCheckMs, () => {
+    const store = peer.run === run ? run!.program?.store : undefined
+    if (!store) return
+    const dead = store.disks.lastStatuses().find((disk) => disk.path === path)
+    judged.check('a dead disk is reported', dead?.state !== 'ok', `${peer.name} says that ${path} works`)
+    const counted = lost.find((cid) => store.has(cid) && blocks.isOn(path, cid) && !blocks.isCommitting)
+    judged.check('the blocks of a dead disk stop counting', !counted, `${peer.name} still counts ${counted} on ${path}`)
+  })
+  return path
+}
+
+/** A disk dies, and in half of the cases its owner replaces it. A machine without two disks gets them. */
+export function loseDisk(world: World, peer: Peer): void {
+  const path = killDisk(world, peer)
+  if (!path) return void addDisks(world, peer)
+  if (world.random.unit() < 0.5) return
+  world.cluster.time.schedule(30_000 * world.random.unit(), async () => {
+    await attempt(world, peer, `gives up ${path}`, peer.run?.program?.peer.disks.remove(path, { lost: true }))
+    await addDisks(world, peer)
+  })
+}

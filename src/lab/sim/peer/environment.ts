@@ -1,0 +1,201 @@
+// A real LocalPeer on a simulated machine. Only the host, the home and the user's files are simulated. The host keeps and replaces
+// cluster secrets, but the simulated network does not check them.
+import { Scope } from '../../../base/scope.ts'
+import { sha256 } from '../../../core/block.ts'
+import type { Dht } from '../../../core/ports.ts'
+import { linksOf } from '../../../content/files/unixfs/links.ts'
+import { WrittenPieces } from '../../../content/files/write/written-pieces.ts'
+import { type Config, mergeConfig } from '../../../peer/home/config.ts'
+import { Home } from '../../../peer/home/home.ts'
+import { decodeSecrets, type Secrets, secretsOf } from '../../../network/p2p/secrets/secrets.ts'
+import type { Alert, AlertPorts } from '../../../peer/node/observer.ts'
+import { assembleOnline, type Environment, type Online, type OnlineHost, type OnlinePorts } from '../../../peer/node/online.ts'
+import { LocalPeer } from '../../../peer/operations/local-peer.ts'
+import { ledgerRows } from '../../../network/rights/ledger.ts'
+import type { DiskSpace } from '../../../content/store/disk-space.ts'
+import type { Store } from '../../../content/store/open.ts'
+import type { MachinePorts } from '../cluster.ts'
+import type { UserDisk } from '../folders/user-disk.ts'
+import type { Doors } from '../kits/doors.ts'
+import { simulatedEnvelopes } from '../proofs.ts'
+import { meetInviters } from '../records/peer.ts'
+
+/** What a machine got for its ticket. */
+export interface Ticket {
+  secrets: Secrets
+  statements: readonly Uint8Array[]
+}
+
+export interface LocalPeerOptions extends Pick<OnlinePorts, 'assemble'> {
+  settings: Partial<Config>
+  /** One for each folder that may have a directory. */
+  disks: readonly UserDisk[]
+  ticket?: Ticket | undefined
+  /** Only runs with kits have them. */
+  doors?: Doors | undefined
+  /**
+   * Gets every alert of this machine, as its desktop would. Skipped time counts as sleep, except on a machine whose presence is
+   * `always`; any other machine sees a member gone only while time runs.
+   */
+  onAlert?: ((alert: Alert) => void) | undefined
+}
+
+export interface Started {
+  peer: LocalPeer
+  online: Online
+  store: Store
+}
+
+export const noDht: Dht = {
+  size: () => 0,
+  closest: () => Promise.reject(new Error('there are no servers')),
+  addProviders: async () => {},
+  async *findProviders() {},
+  putValue: async () => 0,
+  getValues: async () => [],
+}
+
+const diskBytes = 1e12
+const firstSecrets = secretsOf({ kind: 'member', bytes: sha256(Buffer.from('a simulated cluster')) })
+const nothing = async (): Promise<undefined> => undefined
+
+export async function startLocalPeer(ports: MachinePorts, options: LocalPeerOptions): Promise<Started> {
+  const { name, zone, capacity, invitedBy: bootstrap, clock, random, log } = ports
+  const { disks, ticket, doors, assemble } = options
+  await using scope = new Scope()
+  const userFile = (path: string): Uint8Array | undefined => disks.find((disk) => disk.bytesAt(path))?.bytesAt(path)
+  const store = scope.use(await ports.openStore(linksOf, userFile))
+  const rows = ledgerRows(ticket?.statements ?? []).filter(([key]) => !store.table('members').get(key))
+  if (rows.length > 0) await store.table('members').write(rows.map(([put, value]) => ({ put, value })))
+  const home = new SimulatedHome(ports)
+  const kept = await home.readSecret('cluster.key')
+  const host = hostOf(
+    ticket?.secrets.current.kind === 'storage' ? withoutSecret(ports) : ports,
+    kept ? decodeSecrets(kept) : (ticket?.secrets ?? firstSecrets),
+    doors,
+  )
+  const openDisk: OnlinePorts['openDisk'] = (parts, state, opened) =>
+    disks.find(({ root }) => root === opened.path)!.open({ ...parts, state }, opened)
+  let online: Online | undefined
+  const environment: Environment = {
+    async openOnline(deps, config) {
+      await using opening = new Scope()
+      online = await assembleOnline({ ...deps, host, openDisk, assemble }, config, opening)
+      return online
+    },
+    alerts: alertPortsOf(ports, options),
+    withReserve: (work) => work(),
+    makeReserve: nothing,
+    realPath: async (path) => path,
+    futurePath: async (path) => path,
+    isDirectory: async () => true,
+    makeDirectory: nothing,
+    visitor: (_, seed) => doors!.visitorOf(seed),
+  }
+  const pieces = new WrittenPieces({ clock, random, table: store.table('pieces'), references: store.references })
+  const thumbnailCache = { get: nothing, put: nothing, keepOnly: nothing, settled: nothing }
+  const deps = { home, store, pieces, environment, thumbnailCache, linksOf, clock, random, log }
+  const config = mergeConfig({ ...options.settings, name, zone, capacity, bootstrap }, {})
+  const opened = scope.move()
+  const peer = new LocalPeer({ ...deps, readable: store.readable, hubPort: { port: undefined } }, config, opened)
+  await scope.use(peer).goOnline()
+  opened.defer(meetInviters(ports))
+  scope.move()
+  return { peer, online: online!, store }
+}
+
+function alertPortsOf(ports: MachinePorts, { onAlert }: LocalPeerOptions): AlertPorts {
+  return {
+    post: nothing,
+    heartbeat: nothing,
+    async notify(alert) {
+      onAlert?.(alert)
+      return 'sent'
+    },
+    networks: () => (ports.isUnplugged?.() ? [] : ['192.168.0.2/24']),
+  }
+}
+
+class SimulatedHome extends Home {
+  readonly #ports: MachinePorts
+
+  constructor(ports: MachinePorts) {
+    super('/simulated/home')
+    this.#ports = ports
+  }
+
+  /** Simulated time would pass at random while a real file is read. */
+  override at(name: string): never {
+    throw new Error(`a simulated home has no file ${name}`)
+  }
+
+  override async make(): Promise<void> {}
+
+  override async readConfig(): Promise<string | undefined> {
+    const bytes = await this.readSecret('config.json')
+    return bytes && Buffer.from(bytes).toString()
+  }
+
+  override writeConfig(text: string): Promise<void> {
+    return this.writeSecret('config.json', Buffer.from(text))
+  }
+
+  override async space(): Promise<DiskSpace> {
+    return this.#ports.space?.() ?? { freeBytes: this.#ports.isDiskFull() ? 0 : diskBytes, totalBytes: diskBytes }
+  }
+
+  override async readSecret(name: string): Promise<Uint8Array | undefined> {
+    return this.#ports.table('home').get(name)
+  }
+
+  override writeSecret(name: string, value: Uint8Array): Promise<void> {
+    return this.#ports.table('home').write([{ put: name, value }])
+  }
+}
+
+function hostOf(
+  { network, signer, admission, broadcast }: MachinePorts,
+  first: Secrets,
+  doors: Doors | undefined,
+): OnlineHost {
+  let secrets = first
+  const relaying = { serving: false, reservations: 0, circuits: 0, relayedBytes: 0 }
+  const addresses = { listening: network.addresses(), unreached: [], refusing: [] }
+  return {
+    ...{ network, signer, admission, broadcast, dht: noDht, envelopes: simulatedEnvelopes(signer.self), loops: [] },
+    secrets: () => secrets,
+    changeSecrets: (changed) => {
+      secrets = changed
+    },
+    status: () => ({
+      ...addresses,
+      relaying,
+      connections: network.connected().length,
+      dhtServers: 0,
+      clocksAheadMs: [],
+      rendezvous: { state: 'off' },
+    }),
+    reach: () => ({
+      kind: 'direct',
+      addresses: network.addresses(),
+      relays: [],
+      mapped: false,
+      why: 'it is simulated',
+    }),
+    door: { handle: () => () => {}, receive: nothing, ...doors?.doorOf(signer.self) },
+    hubTokens: () => undefined,
+    findPeer: nothing,
+    change: nothing,
+    onOwnCopy: () => () => {},
+    suspectCopyAt() {},
+  }
+}
+
+/** With the network key alone a machine can neither check a proof of membership nor read broadcasts. */
+function withoutSecret(ports: MachinePorts): MachinePorts {
+  return {
+    ...ports,
+    admission: { proof: () => sha256(Buffer.from(ports.name)), proves: () => false },
+    broadcast: { publish: async () => 0, subscribe: () => () => {} },
+  }
+}

@@ -1,0 +1,154 @@
+// The faults that a preset can add to those of any cluster (../faults.ts). Each gets a machine that is running.
+import type { CID } from 'multiformats/cid'
+import { reveal } from '../../../core/sealed.ts'
+import type { Part } from '../history/snapshots.ts'
+import { seconds } from '../history.ts'
+import { pick } from '../random.ts'
+import { addDisks, loseDisk, removeDisk, unplugDisk } from './data-disks.ts'
+import type { Peer } from './program.ts'
+import { dayMs } from './stage.ts'
+import type { World } from './world.ts'
+
+export type FaultName = keyof typeof faultTable
+
+export const faultTable = {
+  rotFew: (world, peer) => rot(world, peer, heldShare(world, peer, 0.03)),
+  rotSome: (world, peer) => rot(world, peer, heldShare(world, peer, 0.1)),
+  rotAll: (world, peer) => rot(world, peer, heldShare(world, peer, 1)),
+  rotContent(world, peer) {
+    const content = heldShare(world, peer, 0.5).filter((cid) => world.pool?.dags.isContent(cid))
+    rot(world, peer, content)
+  },
+  /** All copies of one block of a file or a pin. */
+  rotEverywhere(world) {
+    const { random, ledger, pool: { texts = [], pinned = [] } = {} } = world
+    const blocks = random.unit() < 0.6 ? texts.map(({ block }) => block) : pinned.flatMap(({ blocks }) => blocks)
+    const held = blocks.filter(({ cid }) => ledger.holdersOf(cid).length > 0)
+    if (held.length === 0) return
+    const { cid } = pick(random, held)
+    for (const peer of ledger.members()) rot(world, peer, [cid])
+  },
+  /** The catalog still lists them, and the next audit must notice it. */
+  loseAllBlocks({ faults, history, ledger }, peer) {
+    if (!faults.mayLose(peer)) return
+    faults.wiped.add(peer.name)
+    history.event(`${peer.name} loses all its blocks`)
+    ledger.destroy(peer, () => peer.disk.blocks.loseAll())
+  },
+  /** For longer than the grace time, as is the next. */
+  isolate({ cluster, history, ledger, random }) {
+    const [members, forMs] = [ledger.members(), 40_000 + 80_000 * random.unit()]
+    const side = members.filter(() => random.unit() < 0.4).slice(0, Math.floor(members.length / 2))
+    if (side.length === 0) return
+    history.event(`${side.map(({ name }) => name).join(' ')} are cut off for ${seconds(forMs)} s`)
+    cluster.partition(side)
+    cluster.time.schedule(forMs, () => cluster.fabric.heal())
+  },
+  switchOff({ cluster, history, faults, users, random }, peer) {
+    const forMs = 30_000 + 120_000 * random.unit()
+    history.event(`${peer.name} is switched off for ${seconds(forMs)} s`)
+    void cluster.stop(peer).then(() => {
+      users.abandon(peer)
+      cluster.time.schedule(forMs, () => faults.start(peer))
+    })
+  },
+  /** Versions expire, and the trash is emptied. */
+  passDays({ history, cluster, ledger }) {
+    history.event('three days pass')
+    cluster.skip(3 * dayMs)
+    ledger.update()
+  },
+  cutPowerInWrite: ({ faults }, peer) => faults.cutPowerInWrite(peer),
+  /** Often a machine loses power while it stores or replicates them. */
+  burstOfPins({ pool, storage, cluster, faults, users, random }, peer) {
+    if (storage.has(peer) || peer.run?.clock.asleep) return
+    pool!.burst(peer)
+    if (random.unit() < 0.3) return
+    const victim = pick(random, cluster.peers)
+    cluster.time.schedule(500 * random.unit() ** 2, () => users.isWorking && faults.cutPowerInWrite(victim))
+  },
+  /** Once in a run. The machine has to get the ledger from members that it cannot check. */
+  wipeStorage({ storage, faults, history, cluster, users, random }) {
+    const [peer, ticket] = pick(random, [...storage])
+    if (faults.wiped.size > 0 || !peer.run?.program) return
+    history.event(`${peer.name} loses its disk`)
+    faults.wiped.add(peer.name)
+    ticket.statements = []
+    cluster.wipe(peer)
+    users.abandon(peer)
+    cluster.time.schedule(5_000, () => faults.start(peer))
+  },
+  snapshot({ versions, cluster, faults, users, random }, peer) {
+    if (random.unit() < 0.5) return versions!.snapshots.take(peer)
+    versions!.look([peer])
+    void cluster.stop(peer).then(() => {
+      users.abandon(peer)
+      if (!peer.run) versions!.snapshots.take(peer)
+      faults.start(peer)
+    })
+  },
+  rollBackMachine: (world, peer) => rollBack(world, peer, 'machine'),
+  rollBackHome: (world, peer) => rollBack(world, peer, 'home'),
+  rollBackFiles: (world, peer) => rollBack(world, peer, 'files'),
+  /** Most clocks are corrected, some only after the run's last fault. */
+  jumpYears({ history, cluster, random }, peer) {
+    const years = pick(random, [-10, -1, 1, 10])
+    const set = (by: number): void => {
+      history.event(`the clock of ${peer.name} jumps by ${by} years`)
+      cluster.skew(peer, by * 365 * dayMs)
+    }
+    set(years)
+    if (random.unit() < 0.8) cluster.time.schedule(2_000 + 90_000 * random.unit() ** 2, () => set(-years))
+  },
+  saveOften: ({ versions }, peer) => versions!.saveOften(peer),
+  /** The folder's disk, and half of the time the home's too. */
+  fillDisks({ versions, history, cluster, random }, peer) {
+    const [{ disk }, withHome] = [versions!.machines.get(peer.name), random.unit() < 0.5]
+    history.event(`the folder's disk of ${peer.name} is full${withHome ? ', and that of its home' : ''}`)
+    const set = (isFull: boolean): void => {
+      disk.isFull = isFull
+      if (withHome) peer.disk.faults.isFull = isFull
+    }
+    set(true)
+    cluster.time.schedule(2_000 + 18_000 * random.unit(), () => set(false))
+  },
+  /** Some machines lose power or run out of space in the seconds in which they do their parts. */
+  convert({ conversion, cluster, faults, random }) {
+    if (!cluster.peers[0]!.run?.clock.asleep) void conversion!.convert()
+    for (const peer of cluster.peers.filter(() => random.unit() < 0.4))
+      cluster.time.schedule(4_000 * random.unit() ** 2, () => {
+        if (!conversion!.stage.users.isWorking) return
+        if (random.unit() < 0.7) faults.cutPowerInWrite(peer)
+        else faults.fill(peer)
+      })
+  },
+  addDisks: (world, peer) => void addDisks(world, peer),
+  removeDisk: (world, peer) => void removeDisk(world, peer),
+  unplugDisk,
+  loseDisk,
+} satisfies Record<string, (world: World, peer: Peer) => void>
+
+function rollBack({ versions, faults }: World, peer: Peer, part: Part): void {
+  versions!.snapshots.rollBack(peer, part, faults, () => {
+    versions!.edit(peer)
+    void versions!.name.add(peer)
+  })
+}
+
+function heldShare({ random }: World, { disk }: Peer, share: number): CID[] {
+  return disk.blocks.held().filter(() => random.unit() < share)
+}
+
+/** Only the pool accounts for losses. Other blocks rot only if two more machines hold them, so that none of them may be lost. */
+function rot({ shape, cluster, history, ledger, pool, rights, faults }: World, peer: Peer, cids: readonly CID[]): void {
+  const sealed = rights?.witness.disks
+  sealed?.update()
+  const others = cluster.peers.filter((other) => other !== peer && !faults.gone.has(other))
+  const holds = (other: Peer, cid: CID): boolean =>
+    other.disk.blocks.holds(cid) || (sealed?.namesOn(other, reveal(cid)).length ?? 0) > 0
+  const mayRot = (cid: CID): boolean =>
+    shape.rotsAnything || pool?.dags.isContent(cid) || others.filter((other) => holds(other, cid)).length >= 2
+  const rotten = ledger.rot(peer, cids.filter(mayRot)).map((cid) => pool?.dags.nameOf(cid) ?? cid)
+  const what = rotten.length > 3 ? `${rotten.length} blocks` : rotten.join(', ')
+  if (rotten.length > 0) history.event(`${peer.name} has rot in ${what}`)
+}

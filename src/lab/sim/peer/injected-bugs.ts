@@ -1,0 +1,208 @@
+// Bugs for the checks to find, one at a time. Each replaces a port of the pins, or alters the components of a peer or its open
+// folders. Nothing in production does either.
+import type { Member } from '../../../core/member.ts'
+import type { FetchSession } from '../../../core/ports.ts'
+import { type RootEdit, RootsView } from '../../../core/roots.ts'
+import { plainCid } from '../../../core/sealed.ts'
+import { registerPrefix } from '../../../folders/commits/register.ts'
+import { stageAnswers, stagingProtocol } from '../../../folders/commits/staging.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import type { Components, Ports } from '../../../peer/node/assemble.ts'
+import type { State } from '../../../network/rights/state.ts'
+import { overriding } from '../overriding.ts'
+
+type Spoil = NonNullable<Ports['spoil']>
+type Deps = ReturnType<Spoil>
+type Tamper = (real: Components) => Components
+
+export interface Bug {
+  pins: Spoil | undefined
+  components: Tamper | undefined
+  folder: ((open: OpenFolder) => void) | undefined
+}
+
+const ofPins = {
+  // A holder leaves out one of several blocks that it fetches for a group, and an audit may miss that.
+  'skips-a-block': (real) =>
+    withSessions(real, (session) => ({
+      bringAll: (roots, options) => session.bringAll(roots.length > 2 ? roots.slice(1) : roots, options),
+    })),
+  // The writer of a group keeps only its manifest, before anybody has proven a copy.
+  'drops-own-writes': (real) =>
+    withEdits(real, (edit) => (`${edit.name}`.startsWith('manifest/') ? { ...edit, metadataOnly: true } : edit)),
+  // Named roots are never replaced by ones that keep less.
+  'never-releases': (real) => withEdits(real, (edit) => (edit.root ? { ...edit, metadataOnly: false } : [])),
+  // A holder does not count what it holds already.
+  'ignores-capacity': (real) => ({ ...real, store: overriding(real.store, { heldBytes: 0 }) }),
+} satisfies Record<string, Spoil>
+
+const ofWholePins = {
+  // A holder claims a pin when only its root has arrived.
+  'held-too-soon': (real) =>
+    withSessions(real, (session) => ({ fetchDag: async (cid, options) => void (await session.get(cid, options)) })),
+  // A coordinator hears `held` where a member has said `fetching`. These are texts of DAG-CBOR, with their lengths.
+  'trims-too-soon': (real) => ({
+    ...real,
+    async openCalls(options) {
+      const calls = await real.openCalls(options)
+      const spoil = (answer: Uint8Array): Uint8Array =>
+        Buffer.from(Buffer.from(answer).toString('latin1').replaceAll('\x68fetching', '\x64held'), 'latin1')
+      return overriding(calls, { call: async (...given) => spoil(await calls.call(...given)) })
+    },
+  }),
+  // A coordinator that is cut off takes every member for alive.
+  'names-blindly': ({ membership, ...real }) => {
+    const alive = (member: Member): Member => ({ ...member, liveness: 'alive' })
+    const members = (): Member[] => membership.members().map(alive)
+    return {
+      ...real,
+      membership: overriding(membership, { members, member: (id) => members().find(({ peer }) => peer === id) }),
+    }
+  },
+} satisfies Record<string, Spoil>
+
+const ofRights = {
+  // The first key encrypts everything, whoever has had it.
+  'keeps-old-key': (real) => {
+    real.keys.current = async (folder) => real.keys.held(folder)[0]!.key
+    return real
+  },
+  // Folders take every reader for a writer.
+  'ignores-read-only': (real) => ({
+    ...real,
+    ledger: overriding(real.ledger, {
+      get state() {
+        return withWriters(real.ledger.state)
+      },
+    }),
+  }),
+  // Storage machines are in the circle of readable records and pins.
+  'trusts-storage': (real) => {
+    const roleOf = real.ledger.roleOf.bind(real.ledger)
+    real.ledger.roleOf = (peer) => (roleOf(peer) === 'storage' ? 'member' : roleOf(peer))
+    return real
+  },
+  // A writer looks for other copies of what it encrypts.
+  'asks-by-plain-cid': (real) => {
+    const current = real.keys.current.bind(real.keys)
+    real.keys.current = async (folder) => {
+      const key = await current(folder)
+      const nameOf: typeof key.nameOf = (plain, digest) => {
+        Array.fromAsync(real.exchange.askConnected(plainCid(digest))).catch(() => {})
+        return key.nameOf(plain, digest)
+      }
+      return overriding(key, { nameOf })
+    }
+    return real
+  },
+} satisfies Record<string, Tamper>
+
+const ofCommits = {
+  // A member confirms that it has staged a commit, and stores nothing.
+  'stages-nothing': (real) => ({
+    ...real,
+    openCalls: (options) =>
+      real.openCalls(
+        options.protocol === stagingProtocol
+          ? {
+              ...options,
+              answer: async () => stageAnswers.encode({ noRoom: undefined, takesBlocks: true, receipt: undefined }),
+            }
+          : options,
+      ),
+  }),
+  // A commit that has lost a race overwrites the register instead of reading it again.
+  'overwrites-the-register': (real) => {
+    const put: Components['records']['put'] = async (key, value, options) => {
+      if (!key.startsWith(registerPrefix)) return await real.records.put(key, value, options)
+      const { context: ifVersion } = await real.records.get(key, { strict: true })
+      return await real.records.put(key, value, { ...options, ifVersion })
+    }
+    return { ...real, records: overriding(real.records, { put }) }
+  },
+} satisfies Record<string, Tamper>
+
+const ofFolders = {
+  // Every run goes on counting under the same writer ID, and a merge believes the counts.
+  'reuses-counters': ({ writers, state }) => {
+    Object.defineProperty(writers, 'isConfirmed', { value: true })
+    state.keepMs = () => Number.NEGATIVE_INFINITY
+  },
+} satisfies Record<string, Bug['folder']>
+
+/** What release 0.3.0 did. */
+const ofClaims = {
+  // A key counts as a way back although it was never shown.
+  'counts-unprinted-keys': {
+    components(real) {
+      const put: Components['records']['put'] = (key, value, options) =>
+        real.records.put(key.replace('key-shown/', 'unread/'), value, options)
+      return { ...real, records: overriding(real.records, { put }) }
+    },
+  },
+  // A snapshot of a lean folder only refers to the user's files.
+  'snapshots-no-content': {
+    folder({ replication }) {
+      replication.secureContent = async () => {}
+    },
+  },
+  // A holder does not tell a kit what is in its trash.
+  'hides-the-trash': {
+    components: (real) => ({
+      ...real,
+      vault() {
+        const pool = real.vault()?.pins.pool
+        const survey = pool && !Object.hasOwn(pool, 'survey') && pool.survey.bind(pool)
+        if (survey) pool.survey = async (...given) => ({ ...(await survey(...given)), hasTrash: false })
+        return real.vault()
+      },
+    }),
+  },
+} satisfies Record<string, Partial<Bug>>
+
+export const claimBugs = Object.keys(ofClaims) as BugName[]
+export type BugName =
+  | keyof typeof ofClaims
+  | keyof typeof ofFolders
+  | keyof typeof ofPins
+  | keyof typeof ofWholePins
+  | keyof typeof ofRights
+  | keyof typeof ofCommits
+export const pinBugs = Object.keys(ofWholePins) as BugName[]
+export const poolBugs = Object.keys(ofPins) as BugName[]
+export const rightsBugs = Object.keys(ofRights) as BugName[]
+export const historyBugs = Object.keys(ofFolders) as BugName[]
+export const bugNames = [...poolBugs, ...rightsBugs, ...historyBugs, ...Object.keys(ofCommits)] as BugName[]
+
+export function bugNamed(name: BugName): Bug {
+  const [spoils, tampers]: [Record<string, Spoil>, Record<string, Tamper>] = [
+    { ...ofPins, ...ofWholePins },
+    { ...ofRights, ...ofCommits },
+  ]
+  const folder = (ofFolders as Record<string, Bug['folder']>)[name]
+  return { pins: spoils[name], components: tampers[name], folder, ...(ofClaims as Record<string, Partial<Bug>>)[name] }
+}
+
+function withWriters(state: State): State {
+  const folders = Array.from(state.folders, ([id, folder]) => {
+    const readers = new Map(folder.readers)
+    for (const [peer, access] of readers) if (access.level === 'read') readers.set(peer, { ...access, level: 'write' })
+    return [id, { ...folder, readers }] as const
+  })
+  return { ...state, folders: new Map(folders) }
+}
+
+function withSessions(real: Deps, spoil: (session: FetchSession) => Partial<FetchSession>): Deps {
+  const session: Deps['fetcher']['session'] = (...given) => {
+    const opened = real.fetcher.session(...given)
+    return overriding(opened, spoil(opened))
+  }
+  return { ...real, fetcher: { session } }
+}
+
+function withEdits(real: Deps, spoil: (edit: RootEdit) => RootEdit | []): Deps {
+  const pins = new RootsView(real.store.pins, {})
+  pins.change = (change) => real.store.pins.change({ ...change, edits: change.edits.flatMap(spoil) })
+  pins.guard = (guard) => real.store.pins.guard(guard)
+  return { ...real, store: overriding(real.store, { pins }) }
+}

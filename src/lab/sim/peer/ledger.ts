@@ -1,0 +1,138 @@
+// The true copies of each block, and every copy that a fault has destroyed. A copy is a block in a member's store that is
+// durable and matches its hash. Bytes that are only in a user's file are never a copy.
+import type { CID } from 'multiformats/cid'
+import { keyOfBlock } from '../../../core/block.ts'
+import { times } from '../../../core/times.ts'
+import type { BlockDisk } from '../block-disk.ts'
+import type { Cluster } from '../cluster.ts'
+import type { Faults } from '../faults.ts'
+import type { Peer, PeerProgram } from './program.ts'
+
+/** A driver asks each holder again after this time, so a loss that can be noticed must be known by then. */
+const noticeMs = times.pinsConfirmedMs
+/** Skipped time lets nobody work, so they get this much running time on top. */
+const catchUpMs = 60_000
+
+interface Loss {
+  peer: Peer
+  /** `left`: the member took its disk away, or gave up its copy, in good order. */
+  kind: 'destroyed' | 'left'
+  /** Cluster time from which it can be noticed; undefined for rot that no scrub has read yet. */
+  sinceMs: number | undefined
+  /** Simulated time until which a status may count the copy. */
+  untilMs: number
+}
+
+interface LedgerDeps {
+  cluster: Cluster<PeerProgram>
+  faults: Faults<PeerProgram>
+  storage: { has(peer: Peer): boolean }
+}
+
+export class Ledger {
+  readonly #cluster: Cluster<PeerProgram>
+  readonly #deps: LedgerDeps
+  /** The disk that each member was last seen with. */
+  readonly #disks = new Map<Peer, BlockDisk>()
+  readonly #losses: Loss[] = []
+  readonly #byBlock = new Map<string, Loss[]>()
+
+  constructor(deps: LedgerDeps) {
+    this.#cluster = deps.cluster
+    this.#deps = deps
+  }
+
+  /** Those that may hold plain content, running or not. */
+  members(): Peer[] {
+    const { faults, storage } = this.#deps
+    return this.#cluster.peers.filter((peer) => !faults.gone.has(peer) && !storage.has(peer))
+  }
+
+  holdersOf(cid: CID): Peer[] {
+    return this.members().filter(({ disk }) => disk.blocks.holds(cid))
+  }
+
+  /** Members whose copy is gone, and which a status may still count. */
+  excusedFor(cid: CID): Peer[] {
+    return this.#lossesOf(cid).flatMap(({ peer, untilMs }) => (this.#cluster.time.nowMs < untilMs ? [peer] : []))
+  }
+
+  /** Machines that have lost a copy of the block at some time. */
+  losersOf(cid: CID): Peer[] {
+    return this.#lossesOf(cid).map(({ peer }) => peer)
+  }
+
+  /** How many copies of a block have been taken away since the run began. */
+  count(cid: CID, kind?: Loss['kind']): number {
+    return this.#lossesOf(cid).filter((loss) => kind === undefined || loss.kind === kind).length
+  }
+
+  /** True when no loss is excused any more. */
+  get isAllNoticeable(): boolean {
+    return this.#losses.every(({ untilMs }) => untilMs <= this.#cluster.time.nowMs)
+  }
+
+  /** Corrupts those of the blocks that the member holds, and returns them. */
+  rot(peer: Peer, cids: readonly CID[]): CID[] {
+    this.update()
+    const held = cids.filter((cid) => peer.disk.blocks.holds(cid))
+    peer.disk.blocks.lose(held)
+    this.#add(held, { peer, kind: 'destroyed', sinceMs: undefined })
+    return held
+  }
+
+  /** Records the copies that a fault takes which the machine can notice at once, and returns them. */
+  destroy(peer: Peer, fault: () => void): CID[] {
+    this.update()
+    const before = peer.disk.blocks.held()
+    fault()
+    const lost = before.filter((cid) => !peer.disk.blocks.holds(cid))
+    this.#add(lost, { peer, kind: 'destroyed', sinceMs: this.#nowMs })
+    return lost
+  }
+
+  /** A machine that becomes lean or partial gives up its copies of the folder, as one that leaves does. */
+  giveUp(peer: Peer, cids: readonly CID[]): void {
+    const held = cids.filter((cid) => peer.disk.blocks.holds(cid))
+    this.#add(held, { peer, kind: 'left', sinceMs: this.#nowMs }, this.#cluster.time.nowMs)
+  }
+
+  /** Runs a scrub. Rot from before its start can be noticed from its end. */
+  async scrub(peer: Peer, program: PeerProgram): Promise<void> {
+    const unread = this.#losses.filter((loss) => loss.peer === peer && loss.sinceMs === undefined)
+    await program.peer.verify()
+    for (const loss of unread) loss.sinceMs ??= this.#nowMs
+  }
+
+  /** Records disks that were wiped or taken away since the last call, and ends excuses that have run out. */
+  update(): void {
+    const { gone, wiped } = this.#deps.faults
+    for (const peer of this.#cluster.peers) {
+      const [before, now] = [this.#disks.get(peer), gone.has(peer) ? undefined : peer.disk.blocks]
+      if (before === now) continue
+      if (now) this.#disks.set(peer, now)
+      else this.#disks.delete(peer)
+      if (!before) continue
+      for (const loss of this.#losses) if (loss.peer === peer) loss.sinceMs ??= this.#nowMs
+      this.#add(before.held(), { peer, kind: wiped.has(peer.name) ? 'destroyed' : 'left', sinceMs: this.#nowMs })
+    }
+    for (const loss of this.#losses)
+      if (loss.sinceMs !== undefined && this.#nowMs - loss.sinceMs >= noticeMs)
+        loss.untilMs = Math.min(loss.untilMs, this.#cluster.time.nowMs + catchUpMs)
+  }
+
+  get #nowMs(): number {
+    return this.#cluster.time.nowMs + this.#cluster.skippedMs
+  }
+
+  #lossesOf(cid: CID): readonly Loss[] {
+    return this.#byBlock.get(keyOfBlock(cid)) ?? []
+  }
+
+  #add(cids: readonly CID[], what: Omit<Loss, 'untilMs'>, untilMs = Number.POSITIVE_INFINITY): void {
+    if (cids.length === 0) return
+    const loss = { ...what, untilMs }
+    this.#losses.push(loss)
+    for (const cid of cids) this.#byBlock.set(keyOfBlock(cid), [...this.#lossesOf(cid), loss])
+  }
+}

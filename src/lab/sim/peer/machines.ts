@@ -1,0 +1,77 @@
+// How each machine uses one folder: its role, and its user's files. Both outlive crashes. The user's files are lost together with
+// the store's disk, half of the time.
+import type { Random } from '../../../base/random.ts'
+import type { BlockDisk } from '../block-disk.ts'
+import type { MachinePorts } from '../cluster.ts'
+import { UserDisk, type Writings } from '../folders/user-disk.ts'
+import { pick } from '../random.ts'
+import { type FolderSpec, type Peer, type PeerProgram, programOf, type Role } from './program.ts'
+
+export interface Machine {
+  role: Role
+  disk: UserDisk
+  /** It has been lean or partial, so an edit may have destroyed content that no store had yet. */
+  wasLean: boolean
+  /** CIDs of the files and blocks that its user has added. */
+  readonly added: Set<string>
+}
+
+export interface MachinesOptions {
+  folder: FolderSpec
+  roles: readonly Role[]
+  /** The disks have the quirks of several file systems. */
+  hasQuirks?: boolean
+}
+
+export const hasDirectory = (role: Role): boolean => role !== 'bare' && role !== 'holder'
+export const isLean = (role: Role): boolean => role === 'lean' || role === 'partial'
+
+export class Machines {
+  readonly folder: FolderSpec
+  readonly #all = new Map<string, Machine & { blocks: BlockDisk }>()
+  readonly #writings: Writings = new Map()
+  readonly #opening = new Set<PeerProgram>()
+  readonly #random: Random
+  readonly #options: MachinesOptions
+
+  constructor(random: Random, options: MachinesOptions) {
+    this.folder = options.folder
+    this.#random = random
+    this.#options = options
+  }
+
+  get(name: string): Machine {
+    return this.#all.get(name)!
+  }
+
+  /** Called at each start of a machine; `blocks` is the disk of its store. */
+  start(ports: MachinePorts, blocks: BlockDisk, { isStorage }: { isStorage: boolean }): Machine {
+    const { folder, roles, hasQuirks } = this.#options
+    const newDisk = (): UserDisk => new UserDisk(ports, this.#writings, { isPlain: !hasQuirks, root: folder.root })
+    let machine = this.#all.get(ports.name)
+    if (!machine) {
+      // The first machine shares the folder.
+      const possible = roles.filter((role) => this.#all.size > 0 || role !== 'holder' || roles.length === 1)
+      const role = isStorage ? 'holder' : pick(this.#random, possible)
+      machine = { role, disk: newDisk(), wasLean: isLean(role), added: new Set(), blocks }
+      this.#all.set(ports.name, machine)
+    }
+    if (machine.blocks !== blocks && this.#random.unit() < 0.5) machine.disk = newDisk()
+    machine.blocks = blocks
+    machine.disk.attach(ports)
+    return machine
+  }
+
+  /** Those that use the folder and have not opened it yet do so. */
+  open(peers: readonly Peer[]): void {
+    for (const peer of peers) {
+      const [program, { role }] = [programOf(peer), this.get(peer.name)]
+      if (role === 'holder' || program.folderOf(this.folder) || this.#opening.has(program)) continue
+      this.#opening.add(program)
+      void program
+        .open(this.folder, role)
+        .catch(() => {})
+        .finally(() => this.#opening.delete(program))
+    }
+  }
+}

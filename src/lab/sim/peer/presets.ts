@@ -1,0 +1,171 @@
+// The simulations that `potluck sim` offers on the whole peer. Each draws the shape of a run from its seed.
+import type { Random } from '../../../base/random.ts'
+import { drawFeatures } from '../claims/features.ts'
+import { pick } from '../random.ts'
+import type { FaultName } from './faults.ts'
+import { type BugName, bugNames, claimBugs, historyBugs, pinBugs, poolBugs, rightsBugs } from './injected-bugs.ts'
+import type { Role } from './program.ts'
+import { dayMs, type Shape } from './stage.ts'
+
+export interface Preset {
+  /** Defaults. */
+  peers: number
+  steps: number
+  peersMin: number
+  bugs: readonly BugName[]
+  /** Each fault is as likely as each of those that any cluster has, so a name may be repeated. */
+  shapeOf(random: Random): Shape & { faults: readonly FaultName[] }
+}
+
+export type PresetName = keyof typeof presets
+
+const poolRoles: Role[][] = [
+  ['whole', 'lean', 'partial', 'bare', 'holder'],
+  ['whole', 'whole', 'lean', 'holder'],
+  ['bare', 'bare', 'lean', 'partial', 'holder', 'holder'],
+  ['bare', 'holder'],
+]
+const poolFaults: FaultName[] = [
+  ...(['rotFew', 'rotAll', 'rotContent', 'rotContent', 'rotEverywhere', 'rotEverywhere'] as const),
+  ...(['passDays', 'passDays', 'cutPowerInWrite'] as const),
+]
+
+const bursts = Array<FaultName>(6).fill('burstOfPins')
+
+const diskFaults: FaultName[] = ['addDisks', 'addDisks', 'loseDisk', 'loseDisk', 'unplugDisk', 'removeDisk']
+
+const paceOf = (random: Random): Pick<Shape, 'zones' | 'stepMs' | 'faultEverySteps'> => ({
+  zones: pick(random, [1, 2, 3]),
+  stepMs: pick(random, [400, 1_000, 2_000]),
+  faultEverySteps: 9,
+})
+
+const poolOf = (random: Random, longAbsences: number): NonNullable<Shape['pool']> => ({
+  roles: pick(random, poolRoles),
+  keepMs: pick(random, [1, 1, 30]) * dayMs,
+  hasLongAbsence: random.unit() < longAbsences,
+})
+
+const historyFaults: FaultName[] = [
+  ...(['snapshot', 'snapshot', 'snapshot', 'rollBackMachine', 'rollBackMachine', 'rollBackMachine'] as const),
+  ...(['rollBackHome', 'rollBackFiles', 'rollBackFiles', 'jumpYears', 'jumpYears', 'fillDisks', 'passDays'] as const),
+]
+
+function historyOf(random: Random): ReturnType<Preset['shapeOf']> {
+  return {
+    ...{ ...paceOf(random), trouble: 'still', faultEverySteps: 3 },
+    history: { keepMs: pick(random, [2, 30, 30]) * dayMs, isPrivate: random.unit() < 0.25 },
+    faults: [...historyFaults, ...Array<FaultName>(random.unit() < 0.25 ? 6 : 0).fill('saveOften')],
+  }
+}
+
+function claimsOf(random: Random): ReturnType<Preset['shapeOf']> {
+  return { ...paceOf(random), zones: 1, trouble: 'still', claims: drawFeatures(random), faults: ['cutPowerInWrite'] }
+}
+
+export const presets = {
+  claims: { peers: 3, steps: 24, peersMin: 3, bugs: claimBugs, shapeOf: claimsOf },
+  // Admissions are not simulated, so the members of a cluster with roles neither come nor go.
+  peer: {
+    ...{ peers: 4, steps: 30, peersMin: 4, bugs: [...bugNames, ...claimBugs] },
+    shapeOf(random) {
+      const common = { ...paceOf(random), faultEverySteps: 7, bucket: true, lossesMost: 1 } as const
+      const kind = random.unit()
+      if (kind >= 0.5 && kind < 0.8) return historyOf(random)
+      if (kind < 0.3)
+        return {
+          ...common,
+          trouble: 'all',
+          isTight: random.unit() < 0.3,
+          pool: poolOf(random, 0.1),
+          faults: [...poolFaults, ...bursts],
+        }
+      // An admin that is interrupted after a purge leaves its content in custody for the retention period, which a run must outlast.
+      const pool = { ...poolOf(random, 0), keepMs: dayMs }
+      return {
+        ...{ ...common, trouble: 'still', pool, rights: { storageMachines: 1, expels: false } },
+        disks: random.unit() < 0.3 || undefined,
+        faults: [...poolFaults, ...bursts, 'wipeStorage'],
+      }
+    },
+  },
+  history: { peers: 4, steps: 30, peersMin: 2, bugs: historyBugs, shapeOf: historyOf },
+  household: {
+    ...{ peers: 4, steps: 6, peersMin: 3, bugs: [] },
+    shapeOf: (random) => ({
+      ...{ ...paceOf(random), zones: 1, trouble: 'still', faults: [] },
+      household: { copies: pick(random, [2, 3]) },
+    }),
+  },
+  folders: {
+    ...{ peers: 5, steps: 200, peersMin: 1, bugs: [] },
+    shapeOf: (random) => ({
+      ...{ zones: 2, trouble: 'still', faultEverySteps: 14, disks: true, faults: [] },
+      stepMs: pick(random, [200, 500, 1_000]),
+    }),
+  },
+  pool: {
+    ...{ peers: 5, steps: 60, peersMin: 1, bugs: poolBugs },
+    shapeOf: (random) => ({
+      ...{ ...paceOf(random), pool: poolOf(random, 0.3), rotsAnything: true, faults: poolFaults },
+      trouble: pick(random, ['still', 'all', 'all'] as const),
+      isTight: random.unit() < 0.5,
+    }),
+  },
+  pins: {
+    ...{ peers: 5, steps: 200, peersMin: 1, bugs: pinBugs },
+    shapeOf(random) {
+      const isUnread = random.unit() < 0.4
+      return {
+        ...{ zones: pick(random, [1, 2, 3, 4]), stepMs: 1_500, faultEverySteps: 14, isTight: random.unit() < 0.25 },
+        ...{ pins: { isUnread }, pool: { roles: ['holder'], keepMs: 0, hasLongAbsence: false } },
+        loss: random.unit() < 0.33 ? 0.05 * random.unit() : 0,
+        trouble: pick(random, ['still', 'all', 'churn'] as const),
+        faults: [isUnread ? 'loseAllBlocks' : 'rotFew', 'loseAllBlocks', 'isolate', 'switchOff', 'cutPowerInWrite'],
+      }
+    },
+  },
+  disks: {
+    ...{ peers: 3, steps: 60, peersMin: 1, bugs: [] },
+    shapeOf: (random) => ({
+      ...{ ...paceOf(random), faultEverySteps: 2, trouble: 'still', pool: poolOf(random, 0) },
+      faults: [...diskFaults, ...diskFaults, 'rotContent', 'passDays', 'cutPowerInWrite'],
+    }),
+  },
+  conversion: {
+    ...{ peers: 4, steps: 30, peersMin: 3, bugs: [] },
+    shapeOf: (random) => ({
+      ...{
+        ...paceOf(random),
+        zones: 1,
+        faultEverySteps: 4,
+        trouble: 'still',
+        faults: Array<FaultName>(5).fill('convert'),
+      },
+      conversion: { roles: ['whole', 'whole', 'lean', 'bare', 'holder'], storageMachines: pick(random, [0, 1, 1]) },
+    }),
+  },
+  locks: {
+    ...{ peers: 3, steps: 12, peersMin: 3, bugs: [] },
+    shapeOf: (random) => ({
+      ...{ ...paceOf(random), trouble: 'still', faultEverySteps: 4 },
+      locks: { kind: pick(random, ['bucket', 'bucket', 'plain', 'private'] as const), hasRoles: random.unit() < 0.3 },
+      faults: ['jumpYears', 'jumpYears', 'jumpYears', 'jumpYears', 'passDays', 'passDays', 'cutPowerInWrite'],
+    }),
+  },
+  // Two admins and a member, besides the storage machines.
+  rights: {
+    ...{ peers: 6, steps: 40, peersMin: 5, bugs: rightsBugs },
+    shapeOf: (random) => ({
+      ...{ ...paceOf(random), trouble: 'still', rights: { storageMachines: 2, expels: true } },
+      faults: ['rotSome', 'rotAll', 'wipeStorage', 'cutPowerInWrite'],
+    }),
+  },
+  kits: {
+    ...{ peers: 4, steps: 16, peersMin: 4, bugs: rightsBugs },
+    shapeOf: (random) => ({
+      ...{ ...paceOf(random), trouble: 'still', kits: true, faults: ['rotSome', 'cutPowerInWrite'] },
+      rights: { storageMachines: pick(random, [1, 1, 2]), expels: true },
+    }),
+  },
+} satisfies Record<string, Preset>

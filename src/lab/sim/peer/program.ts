@@ -1,0 +1,245 @@
+// The program of a simulated machine: a LocalPeer, and the steps of users that take more than one call. Checkers may also look at
+// its components. The few steps that bypass the operations say why.
+
+import type { CID } from 'multiformats/cid'
+import { withDeadline } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { assemble, type Components } from '../../../peer/node/assemble.ts'
+import { leaveCluster } from '../../../peer/node/membership.ts'
+import type { Online } from '../../../peer/node/online.ts'
+import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
+import { OffloadingWriter } from '../../../peer/operations/offloading.ts'
+import { type PinningDeps, pinContent, waitForCopies } from '../../../peer/operations/pins.ts'
+import { groupPrefix } from '../../../content/pins/group-keys.ts'
+import { pinPrefix } from '../../../content/pins/pin.ts'
+import { levelIn } from '../../../network/rights/state.ts'
+import type { Store } from '../../../content/store/open.ts'
+import type { MachinePorts, SimulatedPeer } from '../cluster.ts'
+import type { Leaving } from '../faults.ts'
+import type { Dag } from '../pins/content.ts'
+import { leafMostBytes } from '../pins/content.ts'
+import { type LocalPeerOptions, type Started, startLocalPeer } from './environment.ts'
+import type { Bug } from './injected-bugs.ts'
+
+export type Peer = SimulatedPeer<PeerProgram>
+export type Level = ReturnType<typeof levelIn>
+
+/** How a machine uses a folder. `bare`: without a directory. `holder`: it never opens the folder. */
+export type Role = 'whole' | 'lean' | 'partial' | 'bare' | 'holder'
+
+export interface FolderSpec {
+  name: string
+  /** Its directory on every machine. */
+  root: string
+  isPrivate?: boolean
+}
+
+export interface ProgramOptions extends Pick<LocalPeerOptions, 'disks' | 'ticket' | 'doors' | 'onAlert'> {
+  copies?: number
+  /** Larger content is divided into groups. */
+  groupBytes?: number | undefined
+  /** Observes the ports of the pins. */
+  watch?: Bug['pins']
+  /** In place of the simulator's, whose periods are short. */
+  settings?: LocalPeerOptions['settings'] | undefined
+  bug?: Bug | undefined
+  /** Called at each start, before the folders are opened. */
+  onComponents?: (components: Components) => void
+}
+
+/** The directory that a partial machine selects. */
+export const selected = 'd'
+/** A group holds at least the largest block. */
+export const groupBytes = leafMostBytes
+/** A holder that is away for longer is replaced. */
+export const graceMs = 40_000
+/** Short enough to outlast skipped time. */
+const deadlineMs = 44_000
+
+export const programOf = ({ run }: Peer): PeerProgram => run!.program!
+
+export async function* streamOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+  yield bytes
+}
+
+export class PeerProgram implements Leaving {
+  readonly peer: LocalPeer
+  readonly online: Online
+  /** As they are without an injected bug. */
+  readonly components: Components
+  readonly store: Store
+  readonly #clock: Clock
+  #bug: Bug | undefined
+
+  private constructor({ peer, online, store }: Started, components: Components, clock: Clock) {
+    this.peer = peer
+    this.online = online
+    this.components = components
+    this.store = store
+    this.#clock = clock
+  }
+
+  static async start(
+    ports: MachinePorts,
+    { copies = 3, groupBytes: mostBytes = groupBytes, bug, watch, onComponents, ...options }: ProgramOptions,
+  ): Promise<PeerProgram> {
+    let components: Components | undefined
+    const started = await startLocalPeer(ports, {
+      ...options,
+      settings: options.settings ?? { copies, 'repair.grace': graceMs, 'repair.concurrency': 4 },
+      async assemble(real, settings) {
+        const spoil: Bug['pins'] = (deps) => [watch, bug?.pins].reduce((given, one) => one?.(given) ?? given, deps)
+        components = await assemble({ ...real, spoil }, { ...settings, groupBytes: mostBytes, trashMs: 60_000 })
+        onComponents?.(components)
+        return bug?.components?.(components) ?? components
+      },
+    })
+    const program = new PeerProgram(started, components!, ports.clock)
+    program.#bug = bug
+    program.#spoilFolders()
+    return program
+  }
+
+  get epoch(): string {
+    return this.components.members.view().epoch
+  }
+
+  get isLeaving(): boolean {
+    const { members } = this.components
+    return members.member(members.self)?.state === 'leaving'
+  }
+
+  /** The key and version of each record of a pin or group, plain or private. */
+  get recordVersions(): string[] {
+    const { records, vault } = this.components
+    return [...records.local(), ...(vault()?.records.local() ?? [])].flatMap(({ key, context }) =>
+      key.startsWith(groupPrefix) || key.startsWith(pinPrefix) ? [`${key} at ${context}`] : [],
+    )
+  }
+
+  folderOf({ name }: Pick<FolderSpec, 'name'>): OpenFolder | undefined {
+    return this.online.folders?.get(name)
+  }
+
+  /** What this machine's ledger says about a machine's access to the private folder. */
+  levelOf(peer: PeerId = this.components.members.self): Level {
+    const { state } = this.components.ledger
+    const [id] = state.folders.keys()
+    return id === undefined ? 'none' : levelIn(state, id, peer)
+  }
+
+  /** Runs operations under a deadline, as `--timeout` does. */
+  call<T>(work: (peer: LocalPeer, options: { signal: AbortSignal }) => Promise<T>): Promise<T> {
+    return withDeadline(this.#clock, deadlineMs, 'an operation', (signal) => work(this.peer, { signal }))
+  }
+
+  async share({ name, root, isPrivate }: FolderSpec, role: Role, keepMs: number): Promise<void> {
+    const { folders } = this.peer
+    const options = { keepMs, private: isPrivate }
+    if (role === 'bare') return void (await folders.create(name, options))
+    await folders.share(root, { ...options, name, lean: role === 'lean' })
+    this.#spoilFolders()
+    if (role === 'partial') await folders.select(name, { only: [selected] })
+  }
+
+  async open({ name, root }: FolderSpec, role: Role): Promise<void> {
+    const local = { lean: role === 'lean', only: role === 'partial' ? [selected] : undefined }
+    // Operations open a folder without a directory only as a side effect of a write.
+    await this.call<unknown>(({ folders }, options) =>
+      role === 'bare'
+        ? this.online.folders!.join({ ...options, name, path: undefined, mode: 'both' })
+        : folders.open(name, root, { ...options, ...local }),
+    )
+    this.#spoilFolders()
+  }
+
+  /** The order keeps a machine from being whole in between. */
+  async configure({ name }: FolderSpec, role: Role): Promise<void> {
+    const { folders } = this.peer
+    if (role === 'lean') await folders.set(name, { lean: true })
+    await folders.select(name, { only: [role === 'partial' ? selected : '.'] })
+    if (role !== 'lean') await folders.set(name, { lean: false })
+  }
+
+  async put({ name }: Pick<FolderSpec, 'name'>, path: string, bytes: Uint8Array): Promise<void> {
+    await this.call(({ folders }, options) => folders.put(name, path, streamOf(bytes), options))
+  }
+
+  /** Reads versions of files. Returns why one of them cannot be read. */
+  readAll({ name }: FolderSpec, files: readonly { path: string; cid: CID }[]): Promise<string | undefined> {
+    return this.call(({ folders }, options) =>
+      Promise.all(
+        files.map(({ path, cid }) => Array.fromAsync(folders.read(name, path, { ...options, cid: `${cid}` }))),
+      ),
+    ).then(() => undefined, sentenceOf)
+  }
+
+  /** `add` makes blocks of 256 KiB or more, so the small blocks of a simulation are stored first, and then pinned. */
+  async pin(
+    { root, blocks, sizeBytes }: Dag,
+    wish: { copies: number; offload: boolean; expiresMs?: number },
+  ): Promise<void> {
+    using lease = this.store.lease('add')
+    await using writer = this.store.writer(lease)
+    for (const block of blocks) await writer.put(block)
+    await writer.flush()
+    if (wish.offload) await pinContent(this.#pinning, root, wish, { dagBytes: sizeBytes })
+    else await this.peer.pinAdd(`${root}`, wish)
+  }
+
+  /** As `add` stores small content: its blocks share the transaction of its root. */
+  async add({ root, blocks, sizeBytes: dagBytes }: Dag, copies: number): Promise<void> {
+    using lease = this.store.lease('add')
+    await using writer = this.store.writer(lease)
+    for (const block of blocks) await writer.put(block)
+    await pinContent(this.#pinning, root, { copies }, { dagBytes, writer })
+  }
+
+  /** The first half of `add --offload`: publishes each group as soon as it is full, and keeps no copy. */
+  async stream({ root, blocks, sizeBytes: dagBytes }: Dag, copies: number): Promise<void> {
+    const builder = this.components.pins.pool.builder({ copies, offload: true, setBytes: () => dagBytes })
+    const writer = new OffloadingWriter({ ...this.#pinning, builder, collect: () => this.peer.gc() })
+    try {
+      for (const block of blocks) await writer.put(block)
+      await writer.flush()
+      await writer.finish()
+      const streamed = writer.isStreaming ? builder : undefined
+      await pinContent(this.#pinning, root, { copies, offload: true }, { dagBytes, streamed })
+    } catch (error) {
+      await builder.abandon()
+      throw error
+    } finally {
+      await writer.close()
+    }
+  }
+
+  /** The second half: drops this machine's copy once others have theirs. */
+  async offload(root: CID, copies: number): Promise<void> {
+    await this.call((_, options) => waitForCopies(this.#pinning, root, { copies, offload: true }, options))
+  }
+
+  /** The operation would go on to found a new cluster, whereas a simulated machine may come back. */
+  leave(): Promise<void> {
+    return leaveCluster(this.components, this.#clock, {})
+  }
+
+  /** The operation refuses a machine that seems alive, which is the harder case. */
+  forget(peer: PeerId): Promise<void> {
+    return this.components.members.forget(peer)
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.peer[Symbol.asyncDispose]()
+  }
+
+  #spoilFolders(): void {
+    for (const open of this.online.folders?.all() ?? []) this.#bug?.folder?.(open)
+  }
+
+  get #pinning(): PinningDeps & { store: Store } {
+    return { store: this.store, components: this.components, clock: this.#clock, copies: this.peer.settings.copies }
+  }
+}

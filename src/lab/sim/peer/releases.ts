@@ -1,0 +1,151 @@
+// Compares every release of a root with the disks. Whatever its reason, it must not leave the only copy of a needed block without a
+// root. A release as `proven` or `ended` must also be true at the moment at which the root goes.
+import type { CID } from 'multiformats/cid'
+import { Block, codecs, keyOfBlock } from '../../../core/block.ts'
+import type { Guard, Reason } from '../../../core/roots.ts'
+import { includes } from '../../../folders/map/join.ts'
+import type { State } from '../../../folders/map/types.ts'
+import { vaultPrefix } from '../../../peer/home/tables.ts'
+import { groupPrefix } from '../../../content/pins/group-keys.ts'
+import { readManifest } from '../../../content/pins/groups/manifest.ts'
+import { seconds } from '../history.ts'
+import type { Pinned } from '../pool/workload.ts'
+import { Dags } from './dags.ts'
+import { type Peer, programOf } from './program.ts'
+import type { World } from './world.ts'
+
+type Proven = Reason & { kind: 'proven' }
+type OnlyCopy = { cid: CID; release: string }
+
+const checkers = {
+  needed: 'no release gives up the only copy of what is needed',
+  proven: 'what is released as proven is on another disk',
+  ended: 'what is released as ended was removed',
+}
+
+const mayHaveEnded = ({ requests, removals }: Pinned): boolean =>
+  removals.length > 0 || requests.some(({ expires, isDone }) => expires || !isDone)
+
+export class ReleaseWatch {
+  readonly #world: World
+  readonly #dags: Dags
+  /** By machine and block, the last release of a root above a block that no other machine had. */
+  readonly #onlyCopies = new Map<Peer, Map<string, OnlyCopy>>()
+  /** By ID, the state of each plain folder as it was last seen on each machine. */
+  readonly #states = new Map<string, Map<Peer, State>>()
+  /** Folders that were removed or made private. A conversion has checks of its own. */
+  readonly #ended = new Set<string>()
+
+  constructor(world: World) {
+    this.#world = world
+    this.#dags = world.pool?.dags ?? Dags.onDisks(world.cluster.peers)
+  }
+
+  /** For one run of a machine's program. */
+  guardOf(peer: Peer): Guard {
+    const [{ judged, pool, cluster }, watched] = [this.#world, new Map<string, OnlyCopy>()]
+    this.#onlyCopies.set(peer, watched)
+    return (name, root, reason) => {
+      const release = `at ${seconds(cluster.time.nowMs)}, ${peer.name} releases ${name} as '${reason.kind}'`
+      const here = this.#dags.blocksOf(root).filter((cid) => !this.#isExcused(peer, cid) && peer.disk.blocks.holds(cid))
+      const rooted = new Set(here.length > 0 ? this.#rootedOn(peer) : [])
+      for (const cid of here) if (rooted.has(keyOfBlock(cid))) watched.set(keyOfBlock(cid), { cid, release })
+      judged.add(checkers.needed)
+      const dag =
+        reason.kind === 'ended' && typeof name !== 'string' && pool?.pinned.find((one) => one.root.equals(root))
+      if (dag) judged.check(checkers.ended, mayHaveEnded(dag), `${release}, and nobody has removed ${dag.name}`)
+      // It fails only if the manifest is lost.
+      if (reason.kind === 'proven') void this.#checkProven(peer, `${name}`, reason, release).catch(() => {})
+      return undefined
+    }
+  }
+
+  /** Other roots may take over the blocks in the same transaction, so the result of a release is judged after the step. */
+  look(running: readonly Peer[]): void {
+    for (const peer of running) this.#noteStates(peer)
+    for (const peer of running) {
+      // During its transaction a new root is visible already, and the folder still has the old state. The next look judges it.
+      if (
+        programOf(peer)
+          .online.folders?.plain.all()
+          .some(({ state }) => state.roots.state?.equals(state.cid) === false)
+      )
+        continue
+      const watched = this.#onlyCopies.get(peer)!
+      for (const [key, { cid }] of watched) if (this.#isExcused(peer, cid)) watched.delete(key)
+      const rooted = new Set(watched.size > 0 ? this.#rootedOn(peer) : [])
+      const dropped = [...watched].filter(([key]) => !rooted.has(key) && watched.delete(key))
+      const needed = new Set(dropped.length > 0 ? this.#needed() : [])
+      for (const [key, { cid, release }] of dropped)
+        this.#world.judged.check(
+          checkers.needed,
+          !needed.has(key),
+          `${release}, and only it has ${this.#dags.nameOf(cid)}`,
+        )
+    }
+  }
+
+  #noteStates(peer: Peer): void {
+    const open = programOf(peer).online.folders?.plain.all() ?? []
+    for (const { options, state } of open)
+      this.#states.set(options.id, (this.#states.get(options.id) ?? new Map()).set(peer, state.state))
+    for (const [id, byPeer] of this.#states) {
+      const isClosed = !open.some(({ options }) => options.id === id) && byPeer.delete(peer)
+      if (isClosed && !this.#world.faults.wiped.has(peer.name)) this.#ended.add(id)
+    }
+  }
+
+  /** True if another machine has the block, also in a lean directory, or a fault has destroyed a copy: an audit may miss that. */
+  #isExcused(peer: Peer, cid: CID): boolean {
+    const { cluster, ledger, pool } = this.#world
+    if (cluster.peers.some((one) => one !== peer && one.disk.blocks.holds(cid)) || ledger.count(cid) > 0) return true
+    const machines = cluster.peers.flatMap(({ name }) => pool?.machines.get(name) ?? [])
+    return machines.some(({ wasLean, added }) => wasLean && added.has(keyOfBlock(cid)))
+  }
+
+  /** The keys of the blocks that a collection would keep. */
+  #rootedOn(peer: Peer): string[] {
+    const roots = [...(peer.run?.program?.store.pins.all() ?? [])]
+    const below = (isPartial: boolean): CID[] =>
+      this.#dags.blocksOf(...roots.flatMap(({ cid, metadataOnly = false }) => (metadataOnly === isPartial ? cid : [])))
+    return [...below(false), ...below(true).filter(({ code }) => code !== codecs.raw)].map(keyOfBlock)
+  }
+
+  /** The keys of the blocks of pins that stand, and of the current files. Of concurrent states, only what all have counts. */
+  #needed(): string[] {
+    const keysOf = (roots: CID[]): string[] => this.#dags.blocksOf(...roots).map(keyOfBlock)
+    const current = this.#states.entries().flatMap(([id, byPeer]) => {
+      if (this.#ended.has(id) || byPeer.size === 0) return []
+      const states = [...byPeer.values()]
+      const latest = states.find((one) => states.every((other) => includes(one, other)))
+      const files = (latest ? [latest] : states).map(({ top }) => new Set(keysOf(top ? [top.picture] : [])))
+      return files.reduce((a, b) => a.intersection(b))
+    })
+    return [...keysOf(this.#world.pool?.pinned.flatMap((dag) => (mayHaveEnded(dag) ? [] : dag.root)) ?? []), ...current]
+  }
+
+  async #checkProven(peer: Peer, name: string, { root, provers }: Proven, release: string): Promise<void> {
+    const { cluster, ledger, judged, faults } = this.#world
+    const proving = cluster.peers.filter((one) => provers.includes(one.peer))
+    // Readers store the blocks of a private folder under other names, so the catalogs of the provers are asked.
+    if (name.startsWith(vaultPrefix)) {
+      const { live } = await readManifest(programOf(peer).components.sealed.store, root)
+      if (proving.some((one) => !one.run?.program || faults.wiped.has(one.name) || programOf(one).store.hasLosses))
+        return
+      const last = live.find(({ cid }) => !proving.some((one) => programOf(one).components.sealed.store.has(cid)))
+      return void judged.check(checkers.proven, !last, `${release}, and none of its provers has ${last?.cid}`)
+    }
+    const get = async (cid: CID): Promise<Block> =>
+      Block.known(cid, cluster.peers.find(({ disk }) => disk.blocks.holds(cid))!.disk.blocks.read(cid)!)
+    const manifest = name.includes(groupPrefix) ? await readManifest({ get }, root) : undefined
+    // The writer of a group may be one of its holders.
+    const staying = cluster.peers.filter(
+      (one) => one !== peer || (name.startsWith('manifest/') && proving.includes(one)),
+    )
+    const isLast = (cid: CID): boolean =>
+      peer.disk.blocks.holds(cid) && ledger.count(cid) === 0 && !staying.some(({ disk }) => disk.blocks.holds(cid))
+    ledger.update()
+    const last = (manifest?.live.map(({ cid }) => cid) ?? this.#dags.blocksOf(root)).find(isLast)
+    judged.check(checkers.proven, !last, () => `${release} with the only copy of ${this.#dags.nameOf(last!)}`)
+  }
+}

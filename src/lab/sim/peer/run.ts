@@ -1,0 +1,282 @@
+// The simulator of the whole peer. Machines run the real assembly, and users call its operations while faults strike. Then all is
+// healed, the cluster must come to rest, and the checks compare what it says with its disks.
+import { type Random, seededRandom } from '../../../base/random.ts'
+import { limits } from '../../../core/limits.ts'
+import { times } from '../../../core/times.ts'
+import { custodyTimes } from '../../../content/pins/custody/limits.ts'
+import { ClaimsRun } from '../claims/run.ts'
+import type { MachinePorts } from '../cluster.ts'
+import { Faults } from '../faults.ts'
+import { type Finding, storyOf } from '../history.ts'
+import { Year } from '../household/year.ts'
+import { Judged } from '../judged.ts'
+import { pinCheckers } from '../pins/ending.ts'
+import type { Moved } from '../pins/moves.ts'
+import { fork, pick } from '../random.ts'
+import { Model, type ModelDeps, type RunOptions, type RunResult, runModel } from '../run.ts'
+import { checks } from './checks.ts'
+import { faultTable } from './faults.ts'
+import { type BugName, bugNamed } from './injected-bugs.ts'
+import { Ledger } from './ledger.ts'
+import { type Preset, type PresetName, presets } from './presets.ts'
+import { type Peer, PeerProgram, programOf } from './program.ts'
+import { ReleaseWatch } from './releases.ts'
+import { dayMs, type Shape } from './stage.ts'
+import { lineOf, type Operation, PeerHistory, Users } from './users.ts'
+import { type World, worldOf } from './world.ts'
+
+export type PeerResult = RunResult<PeerHistory> & { moved?: Moved }
+
+const tightBytes = 250_000
+const wholePinBytes = 10_000_000
+const callLimitMs = 600_000
+/** While the cluster settles, each round skips long enough for all hourly work to become due, and then runs. */
+const round = { skipMs: 65 * 60_000, runMs: 22_000, most: 14, long: [7, 11] }
+/** Shorter than the absence after which a member distrusts its records, so only the writer that is cut off is absent. */
+const monthMs = 27 * dayMs
+/** A machine at rest causes fewer than a tenth of this. */
+const eventsPerSecondMax = 200
+const atRest = 'the cluster comes to rest'
+
+type PeerOptions = RunOptions & { bug?: BugName | undefined }
+
+/** A seed of `peer` also draws a household and tests its claims. That destroys machines, so it gets a cluster of its own. */
+export async function runSeed(preset: PresetName, options: PeerOptions): Promise<PeerResult> {
+  const first = await runPeers(preset, options)
+  if (preset !== 'peer' || first.findings.length > 0) return first
+  const second = await runPeers('claims', { ...options, peers: presets.claims.peers, steps: presets.claims.steps })
+  if (second.findings.length > 0) return second
+  for (const [checker, cases] of Object.entries(second.judged))
+    first.judged[checker] = (first.judged[checker] ?? 0) + cases
+  first.history.operations.push(...second.history.operations)
+  first.history.events.push(...second.history.events)
+  return { ...first, events: first.events + second.events, simulatedMs: first.simulatedMs + second.simulatedMs }
+}
+
+export async function runPeers(preset: PresetName, { bug, peers, ...options }: PeerOptions): Promise<PeerResult> {
+  const random = seededRandom(options.seed ^ 0x9001)
+  const shape: ReturnType<Preset['shapeOf']> = presets[preset].shapeOf(random)
+  let model!: PeerModel
+  const result = await runModel(
+    {
+      start: (ports) => model.start(ports, bug),
+      cluster: { zones: shape.zones, loss: shape.loss ?? 0, capacityOf: () => capacityOf(shape, random) },
+      history: (nowMs) => new PeerHistory(nowMs),
+      model: (deps) => {
+        model = new PeerModel(deps, shape)
+        return model
+      },
+    },
+    { ...options, peers: peers - (shape.claims ? 1 : ((shape.rights ?? shape.conversion)?.storageMachines ?? 0)) },
+  )
+  if (!model.pins) return result
+  const named = (checker: string): string => pinCheckers[checker] ?? checker
+  const judged = Object.fromEntries(Object.entries(result.judged).map(([checker, cases]) => [named(checker), cases]))
+  const findings = result.findings.map((finding) => ({ ...finding, checker: named(finding.checker) }))
+  return { ...result, judged, findings, moved: model.pins.moved }
+}
+
+/** Only the pool's checks allow for members without room. */
+function capacityOf({ pool, rights, isTight }: Shape, random: Random): number {
+  if (pool && !rights && random.unit() < 0.05) return 0
+  return isTight && random.unit() < 0.85 ? Math.round(tightBytes * (0.4 + 1.2 * random.unit())) : 100e9
+}
+
+class PeerModel extends Model<PeerProgram, Operation> {
+  readonly stepMs: number
+  readonly clients: Users
+  readonly faults: Faults<PeerProgram>
+  protected override readonly faultEverySteps: number
+  readonly #world: World
+  readonly #releases: ReleaseWatch
+
+  constructor(deps: ModelDeps<PeerProgram, PeerHistory>, shape: ReturnType<Preset['shapeOf']>) {
+    super(deps)
+    const { cluster, random } = deps
+    this.stepMs = shape.stepMs
+    this.faultEverySteps = shape.faultEverySteps
+    this.clients = new Users({ ...deps, random: fork(random) })
+    const more = shape.faults.map((name) => (peer: Peer) => faultTable[name](this.#world, peer))
+    this.faults = new Faults({ ...deps, random: fork(random), clients: this.clients }, { ...shape, more })
+    const storage: World['storage'] = new Map()
+    const ledger = new Ledger({ cluster, storage, faults: this.faults })
+    this.#world = worldOf({ ...deps, shape, ledger, storage, users: this.clients, judged: this.judged }, this.faults)
+    this.#releases = new ReleaseWatch(this.#world)
+  }
+
+  get pins(): World['pins'] {
+    return this.#world.pins
+  }
+
+  async start(ports: MachinePorts, bug: BugName | undefined): Promise<PeerProgram> {
+    const peer = this.cluster.byName(ports.name)!
+    const [{ workloads }, ticket] = [this.clients, this.#world.storage.get(peer)]
+    const { household, claims } = this.#world
+    const how = { isStorage: ticket !== undefined }
+    const program = await PeerProgram.start(ports, {
+      ...(this.pins && { watch: this.pins.spoil, groupBytes: wholePinBytes }),
+      ...{
+        ticket: claims?.second?.peer === peer ? claims.second.ticket : ticket,
+        ...(this.#world.locks && { copies: limits.copiesMax }),
+        bug: bug && bugNamed(bug),
+        settings: (household ?? claims)?.settingsOf(peer),
+      },
+      doors: (this.#world.kits ?? claims)?.doors,
+      onAlert: household && ((alert) => household.alerts.receive(peer, alert)),
+      disks: workloads.flatMap(({ machines }) => machines?.start(ports, peer.disk.blocks, how).disk ?? []),
+      onComponents(components) {
+        for (const workload of workloads) workload.started?.(peer, components)
+      },
+    })
+    program.store.pins.guard(this.#releases.guardOf(peer))
+    return program
+  }
+
+  viewOf(program: PeerProgram): string {
+    return program.epoch
+  }
+
+  findingOf(hanging: Operation): Finding {
+    return { checker: 'every call ends', sentence: lineOf(hanging) }
+  }
+
+  override async prepare(): Promise<void> {
+    const { time, peers } = this.cluster
+    const { workloads } = this.clients
+    for (const workload of workloads) if (workload.prepare) await time.until(workload.prepare(peers[0]!), callLimitMs)
+    for (const { name, machine, capacity, peer } of peers) {
+      const uses = workloads.flatMap(({ machines }) => {
+        const { role, disk } = machines?.get(name) ?? {}
+        return machines ? [`${machines.folder.name}: ${role} on ${disk?.description}`] : []
+      })
+      this.#world.history.event(
+        `${name} (${peer}) is in ${machine.zone} and gives ${capacity} bytes; ${uses.join('; ')}`,
+      )
+    }
+  }
+
+  look(): void {
+    this.#world.ledger.update()
+    for (const workload of this.clients.workloads) workload.look?.(this.members())
+    this.pins?.look(this.members())
+    this.#releases.look(this.members())
+  }
+
+  override async work(steps: number): Promise<void> {
+    const { pool, shape, history, versions, household, claims } = this.#world
+    if (claims) return await new ClaimsRun(this.#world, claims, (some) => super.work(some)).live(steps)
+    if (household) return await new Year(this.#world, household).live(steps)
+    if (versions) {
+      await super.work(steps)
+      while (versions.isBusy) await this.cluster.time.run(shape.stepMs).then(() => this.look())
+      return
+    }
+    if (!pool || !shape.pool?.hasLongAbsence) return await super.work(steps)
+    const { fabric, time } = this.cluster
+    const third = Math.ceil(steps / 3)
+    await super.work(third)
+    const writers = this.members().filter((peer) => programOf(peer).folderOf(pool.machines.folder))
+    if (writers.length > 0) {
+      const writer = pick(this.random, writers)
+      history.event(`${writer.name} is cut off for a year`)
+      fabric.unplugged.add(writer.machine)
+      fabric.changed()
+      const months = Math.ceil((365 * dayMs) / monthMs)
+      for (let month = 0; month < months; month++) {
+        if (this.members().includes(writer) && this.random.unit() < 0.6) pool.edit(writer)
+        await super.work(Math.floor((third * (month + 1)) / months) - Math.floor((third * month) / months))
+        // The others need a while to notice that it is gone.
+        await time.run(month === 0 ? round.runMs : 1_500)
+        this.cluster.skip(monthMs)
+      }
+      await time.run(round.runMs)
+      history.event(`${writer.name} is back after a year`)
+      fabric.unplugged.clear()
+      fabric.changed()
+      this.judged.add('years of absence')
+    }
+    await super.work(Math.max(0, steps - 2 * third))
+  }
+
+  async judge(): Promise<Finding[]> {
+    const { history, ledger, pool, shape } = this.#world
+    this.clients.isWorking = false
+    if (shape.claims) return this.judged.findings
+    // Skipped time would end the calls that are under way.
+    await this.cluster.time.run(round.runMs, () => this.clients.isIdle)
+    await this.#check('healed', this.judged)
+    if (this.judged.findings.length > 0) return this.judged.findings
+    await this.cluster.time.run(callLimitMs, () => this.faults.areAllUp)
+    this.look()
+    await this.#check('running', this.judged)
+    if (this.judged.findings.length > 0) return this.judged.findings
+    let ending = new Judged()
+    let restless: string[] = []
+    for (let count = 1; count <= round.most; count++) {
+      // Groups of an interrupted add or a lost writer are given up after days. Versions expire too, so most runs end earlier,
+      // and with roles what has expired stays in custody for another period.
+      const longMs = times.folderAwayMs + dayMs + (count === round.long.at(-1) ? this.#defaultCustodyMs() : 0)
+      restless = await this.#round(round.long.includes(count) ? longMs : round.skipMs)
+      const isCalm = restless.length === 0 && this.clients.isIdle && (shape.rights?.expels || this.agree())
+      if (!this.faults.areAllUp || (count < round.most && !(isCalm && (!pool || ledger.isAllNoticeable)))) continue
+      ending = await this.#check('atRest', new Judged())
+      if (ending.findings.length === 0) break
+    }
+    history.event('the run is judged')
+    for (const [checker, cases] of Object.entries(ending.counts)) this.judged.add(checker, cases)
+    this.judged.add(atRest)
+    const unfinished = this.unfinished({ mayStay: true })
+    if (this.faults.areAllUp) await this.#check('last', this.judged)
+    const changing = restless.map((sentence) => ({ checker: atRest, sentence }))
+    return [...this.judged.findings, ...ending.findings, ...unfinished, ...changing]
+  }
+
+  /** Holders disregard the retention period of an admin that has lost its role, and keep what has expired for their default period. */
+  #defaultCustodyMs(): number {
+    const founder = this.cluster.peers[0]!.peer
+    const isDemoted = this.members().some((peer) => programOf(peer).components.ledger.roleOf(founder) !== 'admin')
+    return isDemoted ? custodyTimes.folderMs : 0
+  }
+
+  async #check(moment: keyof typeof checks, judged: Judged): Promise<Judged> {
+    for (const check of Object.values(checks[moment])) {
+      await this.cluster.time.until(Promise.resolve(check(this.#world, judged)), callLimitMs)
+      if (judged.findings.length > 0) break
+    }
+    return judged
+  }
+
+  /** Verifies, skips time, runs and collects. Returns what has changed meanwhile, or has been too busy. */
+  async #round(skipMs: number): Promise<string[]> {
+    const { time, peers } = this.cluster
+    const before = new Map(this.members().map((peer) => [peer, this.#stateOf(peer)]))
+    const { shape, ledger } = this.#world
+    if (!shape.pins?.isUnread || ledger.isAllNoticeable)
+      await this.onAll((peer, program) => ledger.scrub(peer, program), round.runMs)
+    this.cluster.skip(skipMs)
+    this.look()
+    const { fired } = time
+    await time.run(round.runMs)
+    const rate = Math.round((time.fired - fired) / (round.runMs / 1000) / peers.length)
+    await this.onAll((_, { peer }) => peer.gc(), round.runMs)
+    const changes = this.members().flatMap((peer) => {
+      const [changed] = this.#stateOf(peer).symmetricDifference(before.get(peer) ?? new Set())
+      return changed === undefined ? [] : [`${peer.name} still changes ${changed}`]
+    })
+    return rate > eventsPerSecondMax ? [...changes, `a worker spins: ${rate} events per second and machine`] : changes
+  }
+
+  /** What must not change at rest. A full member that is asked again fetches manifests and nodes to size them, so only leaves count. */
+  #stateOf(peer: Peer): Set<string> {
+    const { components, online, recordVersions } = programOf(peer)
+    const dags = this.#world.pool?.dags
+    const leaves = dags ? peer.disk.blocks.held().flatMap((cid) => (dags.isLeaf(cid) ? [dags.nameOf(cid)] : [])) : []
+    const folders = online.folders?.all().map(({ options, state }) => `${options.name} at ${state.root}`) ?? []
+    return new Set([...leaves, ...folders, ...recordVersions, `the ledger at ${components.ledger.heads()}`])
+  }
+}
+
+export function peerStoryOf({ findings, history }: PeerResult): string[] {
+  const lines = history.operations.map((operation) => ({ atMs: operation.startMs, line: lineOf(operation) }))
+  return storyOf(findings, history.events, lines)
+}

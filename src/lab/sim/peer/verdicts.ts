@@ -1,0 +1,123 @@
+// Compares the verdict of `status` with the disks of a cluster at rest. It may say "safe" only if the current files of its
+// folders and all pins survive the loss of any one machine, or have the one copy that was asked for. It must say so if nothing lacks
+// a copy, or one in a second zone. The ending of rights does the same for its private folder.
+import type { CID } from 'multiformats/cid'
+import { Breaks } from '../../../base/breaks.ts'
+import { keptIn } from '../../../folders/map/contents.ts'
+import { converted } from '../conversion/workload.ts'
+import type { Judged } from '../judged.ts'
+import { copiesClaimOf } from './copies-claim.ts'
+import { Dags } from './dags.ts'
+import { isLean } from './machines.ts'
+import { type Peer, programOf } from './program.ts'
+import { checkWaitEnds } from './waiting.ts'
+import type { World } from './world.ts'
+
+interface Content {
+  name: string
+  wanted: number
+  /** Copies of the least-replicated block: of its current files, and with its history. */
+  current: number
+  all: number
+  /** Some block is in one zone only, although the cluster has another. */
+  isInOneZone?: boolean
+}
+
+const zonesOf = (peers: readonly Peer[]): number => new Set(peers.map(({ machine }) => machine.zone)).size
+
+export async function checkVerdicts(world: World, judged: Judged): Promise<void> {
+  const { ledger, shape, rights } = world
+  // The verdict of an expelled member is about its role, and its folders have stopped.
+  if (shape.rights?.expels) return
+  const contents = await Promise.all(ledger.members().map((peer) => contentsOf(world, peer)))
+  const isReplicated = contents.flat().every(({ all, wanted, isInOneZone }) => all >= wanted && !isInOneZone)
+  // The private folder has no copy in a zone whose machines are all lean.
+  const able = ledger.members().filter(({ name }) => !rights || !isLean(rights.machines.get(name).role))
+  const lacksZone = zonesOf([...able, ...world.storage.keys()]) < Math.min(2, zonesOf(ledger.members()))
+  const check = async (peer: Peer, at: number): Promise<void> => {
+    const { isSafe, message } = copiesClaimOf(await programOf(peer).peer.status())
+    const exposed = contents[at]!.find(({ current, wanted }) => current < Math.min(2, wanted))
+    const said = `${peer.name} says '${message}'`
+    if (isSafe)
+      judged.check(
+        'what status calls safe is safe',
+        !exposed,
+        `${said}, and ${exposed?.name} has ${exposed?.current} copies`,
+      )
+    if (!isReplicated || lacksZone || shape.isTight) return
+    judged.check('status calls safe what is safe', isSafe, said)
+    await checkWaitEnds(world, peer, judged)
+  }
+  await Promise.all(ledger.members().map(check))
+}
+
+/** The private folder of the history workload, of which only a loss is judged: no reader has a file. */
+async function privateContentOf({ versions, ledger }: World, peer: Peer): Promise<Content[]> {
+  const folder = versions?.machines.folder.isPrivate ? versions.folderAt(peer) : undefined
+  if (!versions || !folder) return []
+  const { nodes, state } = folder.state
+  const content = { name: folder.options.name, wanted: programOf(peer).peer.settings.copies }
+  let [current, all] = [content.wanted, content.wanted]
+  for await (const { cid, isCurrent } of keptIn(nodes, state, new Breaks(peer.run!.clock), {})) {
+    const copies = ledger.members().some((one) => versions.folderAt(one)?.store.has(cid)) ? content.wanted : 0
+    all = Math.min(all, copies)
+    if (isCurrent) current = Math.min(current, copies)
+  }
+  return [{ ...content, current, all }]
+}
+
+/** A folder that was made private. Its blocks count under any name, but not on a lean machine, where they only pass through. */
+async function convertedContentOf({ conversion, ledger }: World, peer: Peer): Promise<Content[]> {
+  const folder = conversion && programOf(peer).folderOf(converted)
+  if (!conversion || !folder?.isPrivate || !folder.state.cid) return []
+  const { disks, machines } = conversion
+  disks.update()
+  const dags = new Dags((cid) => disks.get(cid)?.bytes)
+  const able = [...ledger.members(), ...conversion.stage.storage.keys()].filter(
+    ({ name }) => !isLean(machines.get(name).role),
+  )
+  const copiesOf = (roots: readonly CID[]): number =>
+    Math.min(
+      ...roots
+        .flatMap((root) => dags.blocksOf(root))
+        .map((cid) => able.filter((one) => disks.namesOn(one, cid).length > 0).length),
+    )
+  const current = (await dags.filesOf(folder.state.state.top)).flatMap(({ cid, isCurrent }) => (isCurrent ? [cid] : []))
+  const wanted = programOf(peer).peer.settings.copies
+  return [{ name: converted.name, wanted, current: copiesOf(current), all: copiesOf([folder.state.cid]) }]
+}
+
+async function contentsOf(world: World, peer: Peer): Promise<Content[]> {
+  const { ledger, cluster, pool } = world
+  const dags = pool?.dags ?? Dags.onDisks(cluster.peers)
+  const copiesOf = (roots: readonly CID[]): number =>
+    Math.min(...roots.flatMap((root) => dags.blocksOf(root)).map((cid) => ledger.holdersOf(cid).length))
+  const hasZones = zonesOf(ledger.members().filter(({ capacity }) => capacity > 0)) > 1
+  const isInOneZone = (root: CID, wanted: number): boolean =>
+    hasZones && wanted > 1 && dags.blocksOf(root).some((cid) => zonesOf(ledger.holdersOf(cid)) < 2)
+  const { online, peer: local } = programOf(peer)
+  const folders = online.folders!.plain.all().map(async ({ options: { name }, state }): Promise<Content> => {
+    const current = (await dags.filesOf(state.state.top)).flatMap(({ cid, isCurrent }) => (isCurrent ? [cid] : []))
+    return {
+      name,
+      wanted: local.settings.copies,
+      current: copiesOf(current),
+      all: copiesOf(state.cid ? [state.cid] : []),
+      isInOneZone: state.cid !== undefined && isInOneZone(state.cid, local.settings.copies),
+    }
+  })
+  const pins = (pool?.kept ?? []).map(({ dag: { name, root, offloaders }, wanted }) => ({
+    name,
+    wanted,
+    current: copiesOf([root]),
+    // What an unfinished offload has left behind is never audited, so status does not count it.
+    all: Math.min(copiesOf([root]), ledger.members().filter((one) => !offloaders.has(one.name)).length),
+    isInOneZone: isInOneZone(root, wanted),
+  }))
+  return [
+    ...(await Promise.all(folders)),
+    ...pins,
+    ...(await privateContentOf(world, peer)),
+    ...(await convertedContentOf(world, peer)),
+  ]
+}

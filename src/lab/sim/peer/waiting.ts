@@ -1,0 +1,91 @@
+// Calls `wait` on every machine right after the last edits, and checks each at the moment at which its call returns: its user's
+// files are shared, its directories have the state that it names, and the copies that it counts are on the disks.
+import type { Settled } from '../../../api/wait.ts'
+import { contentsSince } from '../../../folders/map/contents.ts'
+import type { UnsettledError } from '../../../peer/home/errors.ts'
+import { differencesOf } from '../folders/ending.ts'
+import type { Judged } from '../judged.ts'
+import { pick } from '../random.ts'
+import type { Machines } from './machines.ts'
+import { type Peer, programOf } from './program.ts'
+import type { World } from './world.ts'
+
+const checker = 'wait returns only when the work is done'
+const timeoutMs = 60_000
+
+/** In a cluster that has all its copies, only files that the user must deal with may keep `wait` from returning. */
+export async function checkWaitEnds({ shape, faults }: World, peer: Peer, judged: Judged): Promise<void> {
+  const failure = await programOf(peer)
+    .peer.wait({ timeoutMs })
+    .then(
+      () => undefined,
+      (error: UnsettledError) => error,
+    )
+  const kinds = failure?.reasons?.map(({ kind }) => kind)
+  // Its user may have written a file before the selection left it out.
+  const isPartial = programOf(peer)
+    .online.folders!.all()
+    .some(({ options }) => options.only)
+  // A machine that has lost its home opens the folder over its files, and holds those that the folder has replaced or deleted.
+  const holds = programOf(peer)
+    .online.folders!.all()
+    .flatMap(({ disk }) => disk.status().held?.reasons ?? [])
+  const isReopened =
+    faults.wiped.has(peer.name) && holds.every(({ reason }) => ['outdated', 'deleted'].includes(reason))
+  const isExcused = (kind: string): boolean =>
+    kind === 'localChanges' ||
+    kind === 'revoked' ||
+    (kind === 'held' && isReopened) ||
+    (kind === 'unshareable' && isPartial) ||
+    (kind === 'unwritten' && (shape.disks || kinds!.includes('localChanges')))
+  judged.check(
+    'wait returns in a healthy cluster',
+    !failure || kinds?.every(isExcused) === true,
+    `${peer.name}: ${failure?.message}`,
+  )
+}
+
+export async function checkWait(world: World, judged: Judged): Promise<void> {
+  // One that leaves may be switched off during its call.
+  const staying = world.cluster
+    .running()
+    .filter((peer) => !world.faults.gone.has(peer) && !world.faults.leaving.has(peer))
+  const editors = staying.filter((peer) => !world.storage.has(peer))
+  for (const workload of world.users.workloads) workload.edit?.(pick(world.random, editors))
+  await Promise.all(staying.map((peer) => checkReturn(world, peer, judged)))
+}
+
+async function checkReturn({ pool, users }: World, peer: Peer, judged: Judged): Promise<void> {
+  // It may be blocked by lost content or full members.
+  const waiting = programOf(peer)
+    .peer.wait({ timeoutMs })
+    .catch(() => undefined)
+  const folder = pool && programOf(peer).folderOf(pool.machines.folder)
+  const copiesIn = ({ folders }: Settled): number =>
+    folders.find(({ name }) => name === folder!.options.name)?.copies ?? 0
+  const claiming =
+    folder &&
+    pool.claims.ofCurrent(peer, folder, async () => {
+      const settled = await waiting
+      return { said: 'wait', copies: settled ? copiesIn(settled) : 0 }
+    })
+  const settled = await waiting
+  const checking = users.workloads.map(
+    ({ machines }) => settled && machines && checkDirectory(peer, machines, settled, judged),
+  )
+  await Promise.all([claiming, ...checking])
+}
+
+async function checkDirectory(peer: Peer, machines: Machines, settled: Settled, judged: Judged): Promise<void> {
+  const folder = programOf(peer).folderOf(machines.folder)
+  const named = settled.folders.find(({ name }) => name === machines.folder.name)
+  if (!named || folder?.options.path === undefined || folder.options.only || folder.access !== 'write') return
+  const [{ disk }, { top }] = [machines.get(peer.name), folder.state.state]
+  const unshared = disk.unreported
+  // Another machine's change may have arrived since this folder was done.
+  const differences = named.cid === `${top?.picture}` ? await differencesOf(folder, disk) : []
+  for await (const cid of contentsSince(folder.state.nodes, undefined, { ...folder.state.state, top }))
+    unshared.delete(`${cid}`)
+  const [wrong] = [...differences, ...unshared.values().map((path) => `has not shared ${path}`)]
+  judged.check(checker, wrong === undefined, `after wait, ${peer.name} ${wrong} in ${named.name}`)
+}

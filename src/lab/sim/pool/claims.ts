@@ -1,0 +1,175 @@
+// Asks for the status of the folder or of a pin and compares the copies that it claims with the disks. A claim that holds
+// becomes a promise: its blocks may disappear only if faults destroy that many copies.
+
+import type { CID } from 'multiformats/cid'
+import type { PinInfo, Replication } from '../../../api/pins.ts'
+import { codeOf } from '../../../base/errors.ts'
+import { keyOfBlock } from '../../../core/block.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { seconds } from '../history.ts'
+import { copiesClaimOf } from '../peer/copies-claim.ts'
+import type { Dags, FileEntry } from '../peer/dags.ts'
+import { type Peer, programOf } from '../peer/program.ts'
+import type { Stage } from '../peer/stage.ts'
+import type { Dag } from '../pins/content.ts'
+
+type ClaimsDeps = Stage & { dags: Dags }
+
+/** What an answer says about the copies of the folder. */
+type Said = { state: string; copies: number; wanted: number; lost?: { versions: number } | undefined }
+
+/** A block may be gone once the ledger counts `losses` for it. */
+export interface Promised {
+  losses: number
+  claim: string
+}
+
+interface Claim {
+  sentence: string
+  copies: number
+  wanted: number
+  /** The holders of each block when the call began. */
+  before: Map<string, Peer[]>
+}
+
+const checker = 'claimed copies exist'
+const afterDamage = `${checker}, after damage that had to be noticed`
+const ofVerdicts = `${checker}, when status says that all is safe`
+
+export const ownerOf = ({ dot }: FileEntry): string => `${dot.writer} ${dot.count}`
+
+export class Claims {
+  /** The states of the folder that had proven copies, by CID. */
+  readonly states = new Map<string, CID>()
+  readonly #deps: ClaimsDeps
+  /** By the pin, write or state that needs them, then by block. */
+  readonly #promises = new Map<string, Map<string, Promised>>()
+
+  constructor(deps: ClaimsDeps) {
+    this.#deps = deps
+    for (const name of [checker, afterDamage, ofVerdicts]) deps.judged.add(name, 0)
+  }
+
+  promised(owner: string, cid: CID): Promised | undefined {
+    return this.#promises.get(owner)?.get(keyOfBlock(cid))
+  }
+
+  /** The trash gives way to other content, so nothing is promised for a pin that was removed. */
+  withdraw({ name }: Dag): void {
+    this.#promises.delete(name)
+  }
+
+  async ofPin(peer: Peer, { name, root, blocks }: Dag): Promise<PinInfo | undefined> {
+    const cids = blocks.map(({ cid }) => cid)
+    const before = this.#holders(cids)
+    const asking = programOf(peer).peer.status(`${root}`)
+    const info = await asking.catch((error: unknown) =>
+      codeOf(error) === 'NOT_PINNED' ? undefined : Promise.reject(error),
+    )
+    // Without a size it is no pin of the cluster.
+    if (!info?.held || info.size === null) return info?.size === null ? undefined : info
+    const sentence = `${peer.name} claims ${info.held} copies of ${name} at ${seconds(this.#deps.history.nowMs)}`
+    const claim = { sentence, copies: info.held, wanted: info.copies, before }
+    this.#deps.ledger.update()
+    if (this.#judge(claim, [cids])) this.#promise(name, cids, claim)
+    return info
+  }
+
+  ofFolder(peer: Peer, folder: OpenFolder): Promise<Replication> {
+    return this.#of(peer, folder, async () => {
+      const [status] = await Array.fromAsync(programOf(peer).peer.folders.status(folder.options.name))
+      return status!.replication!
+    })
+  }
+
+  /** A good verdict claims two copies. */
+  ofVerdict(peer: Peer, folder: OpenFolder): Promise<void> {
+    const program = programOf(peer)
+    return this.ofCurrent(peer, folder, async () => {
+      const { isSafe: isClaimed, message } = copiesClaimOf(await program.peer.status())
+      const isSafe = isClaimed && program.folderOf(folder.options) === folder
+      this.#deps.judged.add(ofVerdicts, Number(isSafe))
+      return { said: `status: ${message}`, copies: isSafe ? 2 : 0 }
+    })
+  }
+
+  /** For an answer that does not say how many earlier versions are lost, and so is only about the current files. */
+  async ofCurrent(peer: Peer, folder: OpenFolder, ask: () => Promise<{ said: string; copies: number }>): Promise<void> {
+    const about = { wanted: programOf(peer).peer.settings.copies, lost: { versions: Number.POSITIVE_INFINITY } }
+    await this.#of(peer, folder, () => ask().then(({ said, copies }) => ({ ...about, state: said, copies })))
+  }
+
+  async #of<T extends Said>(peer: Peer, { state }: OpenFolder, ask: () => Promise<T>): Promise<T> {
+    const { dags, history, ledger } = this.#deps
+    const first = state.cid
+    const before = this.#holders(first ? dags.blocksOf(first) : [])
+    // The answer may be about any state that the folder had during the call.
+    const roots = first ? [first] : []
+    const stop = state.onChange(() => state.cid && roots.push(state.cid))
+    const status = await ask().finally(stop)
+    const copies = Math.max(status.copies, status.state === 'safe' ? Math.min(2, status.wanted) : 0)
+    if (!first || copies === 0) return status
+    const sentence = `${peer.name} claims ${copies} copies of the folder (${status.state}) at ${seconds(history.nowMs)}`
+    const claim = { sentence, copies, wanted: status.wanted, before }
+    ledger.update()
+    const candidates = await Promise.all(roots.map((root) => this.#claimedIn(root, claim, status.lost?.versions ?? 0)))
+    if (
+      !this.#judge(
+        claim,
+        candidates.map(({ blocks }) => blocks),
+      )
+    )
+      return status
+    this.states.set(first.toString(), first)
+    this.#promise(first.toString(), [first], claim)
+    // A file that lacked its copies shows that the answer was about a later state, which has replaced it.
+    const files = candidates[0]!.files.filter(({ cid }) => this.#counted(cid, claim).size >= copies)
+    for (const file of files) this.#promise(ownerOf(file), dags.blocksOf(file.cid), claim)
+    return status
+  }
+
+  /** A claim does not cover earlier versions that the same status reports as lost. */
+  async #claimedIn(root: CID, claim: Claim, lostVersions: number): Promise<{ blocks: CID[]; files: FileEntry[] }> {
+    const { dags } = this.#deps
+    const [blocks, files] = [dags.blocksOf(root), await dags.filesOf(dags.stateAt(root)?.top).catch(() => [])]
+    const short = files.filter(({ cid }) => this.#counted(cid, claim).size < claim.copies)
+    if (short.length > lostVersions || short.some(({ isCurrent }) => isCurrent)) return { blocks, files }
+    // A version that is reported as lost may also be one whose loss is excused, so no version is promised then.
+    return {
+      blocks: blocks.filter((cid) => !short.some((file) => file.cid.equals(cid))),
+      files: files.filter(({ isCurrent }) => isCurrent || lostVersions === 0),
+    }
+  }
+
+  #holders(cids: readonly CID[]): Map<string, Peer[]> {
+    return new Map(cids.map((cid) => [keyOfBlock(cid), this.#deps.ledger.holdersOf(cid)]))
+  }
+
+  /** Members that had the block at the start or the end of the call, or whose loss is excused. */
+  #counted(cid: CID, { before }: Claim): Set<Peer> {
+    const { ledger } = this.#deps
+    return new Set([...ledger.holdersOf(cid), ...(before.get(keyOfBlock(cid)) ?? []), ...ledger.excusedFor(cid)])
+  }
+
+  /** True if all blocks of one of the candidates have the claimed copies. */
+  #judge(claim: Claim, candidates: CID[][]): boolean {
+    const { ledger, dags, judged } = this.#deps
+    const short = candidates.map((cids) => cids.find((cid) => this.#counted(cid, claim).size < claim.copies))
+    if (candidates[0]!.some((cid) => ledger.count(cid) > ledger.excusedFor(cid).length)) judged.add(afterDamage)
+    return judged.check(checker, short.includes(undefined), () => {
+      const where = Array.from(this.#counted(short[0]!, claim), ({ name }) => name).join(' ') || 'no machine'
+      return `${claim.sentence}, and ${dags.nameOf(short[0]!)} is on ${where}`
+    })
+  }
+
+  #promise(owner: string, cids: readonly CID[], { copies, wanted, sentence: claim }: Claim): void {
+    const { ledger } = this.#deps
+    const promises = this.#promises.get(owner) ?? new Map<string, Promised>()
+    this.#promises.set(owner, promises)
+    for (const cid of cids) {
+      // Copies that were gone unnoticed may be among the claimed ones.
+      const losses = ledger.count(cid) - ledger.excusedFor(cid).length + Math.min(copies, wanted)
+      if (losses > (promises.get(keyOfBlock(cid))?.losses ?? 0)) promises.set(keyOfBlock(cid), { losses, claim })
+    }
+  }
+}

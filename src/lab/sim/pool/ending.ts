@@ -1,0 +1,252 @@
+// Judges a healed cluster by its disks: nothing is lost without cause, what exists has its copies, the status names exactly
+// what is gone, removed content has left, and nobody holds more than its capacity. No damage is excused here.
+import { CID } from 'multiformats/cid'
+import type { Replication } from '../../../api/pins.ts'
+import { codecs, keyOfBlock } from '../../../core/block.ts'
+import { machineOf } from '../../../folders/map/entries.ts'
+import { includes } from '../../../folders/map/join.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { groupPrefix, pinSetPrefix, prefixOfSet } from '../../../content/pins/group-keys.ts'
+import type { Judged } from '../judged.ts'
+import type { FileEntry } from '../peer/dags.ts'
+import { groupBytes, type Peer, programOf } from '../peer/program.ts'
+import type { Stage } from '../peer/stage.ts'
+import { pick } from '../random.ts'
+import { ownerOf } from './claims.ts'
+import { type Pinned, type PoolWorkload, poolFolder } from './workload.ts'
+
+const checkers = {
+  same: 'all have the same state',
+  written: 'directories follow the state',
+  kept: 'nothing is lost without a fault',
+  safe: 'what was safe survives fewer faults than it had copies',
+  copies: 'what exists gets its copies',
+  lost: 'status names what is gone',
+  removed: 'removed content leaves all stores',
+  capacity: 'capacity is respected',
+} as const
+
+const folderAt = (peer: Peer): OpenFolder | undefined => programOf(peer).folderOf(poolFolder)
+
+export class PoolEnding {
+  readonly #judged: Judged
+  readonly #deps: Stage & Pick<PoolWorkload, 'machines' | 'dags' | 'claims'> & { workload: PoolWorkload }
+  readonly #members: Peer[]
+  /** Keys of the blocks that the folder needs, and that the folder or a pin needs. */
+  readonly #ofFolder = new Set<string>()
+  readonly #wanted = new Map<string, CID>()
+
+  constructor(workload: PoolWorkload, judged: Judged) {
+    const { stage, machines, dags, claims } = workload
+    this.#deps = { ...stage, machines, dags, claims, workload }
+    this.#judged = judged
+    this.#members = stage.ledger.members()
+    for (const checker of Object.values(checkers)) judged.add(checker, 0)
+  }
+
+  async judge(): Promise<void> {
+    const { workload } = this.#deps
+    Object.assign(workload, { kept: [], readable: [] })
+    const [isFolderKnown] = await Promise.all([this.#folder(), ...workload.pinned.map((dag) => this.#pin(dag))])
+    if (isFolderKnown || this.#deps.shape.pins) this.#stores()
+  }
+
+  #check(checker: keyof typeof checkers, isKept: boolean, sentence: () => string): void {
+    this.#judged.check(checkers[checker], isKept, sentence)
+  }
+
+  async #folder(): Promise<boolean> {
+    const { machines, claims, dags, ledger, workload } = this.#deps
+    const users = this.#members.filter(({ name }) => machines.get(name).role !== 'holder')
+    const folders = users.map(folderAt)
+    const roots = folders.map((folder) => folder?.state.root ?? 'not open')
+    const isSame = new Set(roots).size <= 1 && !folders.includes(undefined)
+    this.#check('same', isSame, () => users.map(({ name }, at) => `${name}: ${roots[at]!.slice(-8)}`).join(', '))
+    const { cid: root, state } = folders[0]?.state ?? {}
+    if (!isSame || !root || !state) return false
+    const [blocks, files] = [dags.blocksOf(root), await dags.filesOf(state.top)]
+    for (const cid of blocks) {
+      this.#ofFolder.add(keyOfBlock(cid))
+      this.#wanted.set(keyOfBlock(cid), cid)
+    }
+    for (const [name, cid] of claims.states) {
+      const earlier = dags.stateAt(cid)
+      if (earlier && !includes(state, earlier)) this.#loss(name, cid, { what: 'a state', wasStored: true })
+    }
+    const gone = files.filter((file) => {
+      const isBlind = file.isCopy || workload.movedBlindly.has(`${machineOf(file.dot)} ${file.path}`)
+      const wasStored = !isBlind && !machines.get(machineOf(file.dot)).wasLean
+      return !this.#exists(ownerOf(file), dags.blocksOf(file.cid), { what: file.path, wasStored })
+    })
+    workload.readable.push(...files.filter((file) => file.isCurrent && !gone.includes(file)).map(({ cid }) => cid))
+    if (!gone.some(({ isCurrent }) => isCurrent))
+      for (const [at, folder] of folders.entries()) this.#directory(users[at]!, folder!)
+    const statuses = await Promise.all(users.map((peer, at) => claims.ofFolder(peer, folders[at]!)))
+    const keeps = (peer: Peer) => folderAt(peer)?.state.roots.keeps
+    const whole = this.#members.filter((peer) => keeps(peer) === 'all' && !peer.run!.program!.isLeaving)
+    const able = this.#members.filter((peer) => keeps(peer) !== 'files' && this.#hasRoom(peer))
+    const wanted = statuses[0]!.wanted
+    this.#replicated('the folder', blocks, { wanted, able: [...whole, ...able] })
+    this.#replicated('the folder', blocks, { wanted: this.#members.length, able: whole })
+    const isComplete = blocks.every((cid) => ledger.holdersOf(cid).length > 0)
+    const isSafe = isComplete && new Set([...whole, ...able]).size >= wanted
+    for (const [at, status] of statuses.entries()) this.#status(users[at]!, status, { gone, isSafe })
+    return true
+  }
+
+  #directory({ name }: Peer, { options, state, disk }: OpenFolder): void {
+    if (options.path === undefined) return
+    const { why, missing } = disk.status()
+    const sentence = () => `${name} has not written its state, and misses ${missing.files} files: ${why ?? missing.why}`
+    this.#check('written', state.done === state.root, sentence)
+  }
+
+  #status({ name }: Peer, status: Replication, { gone, isSafe }: { gone: FileEntry[]; isSafe: boolean }): void {
+    const { state, copies, why = '', lost } = status
+    if (isSafe) this.#check('copies', state === 'safe', () => `${name} says '${state}' with ${copies} copies: ${why}`)
+    // A lean machine can serve bytes from its user's file that no store has room for.
+    const isServed = ({ cid }: FileEntry) => this.#members.some(({ run }) => run!.program!.store.readable.has(cid))
+    const { current = [], past = [] } = Object.groupBy(
+      gone.filter((file) => !isServed(file)),
+      ({ isCurrent }) => (isCurrent ? 'current' : 'past'),
+    )
+    const truth = `[${current.map(({ path }) => path).sort()}] and ${past.length} versions`
+    const said = `[${lost?.paths ?? []}] and ${lost?.versions ?? 0} versions`
+    const names = gone.map(({ cid }) => this.#deps.dags.nameOf(cid))
+    this.#check('lost', said === truth, () => `${name} names ${said} as lost ('${state}'); gone are ${truth}: ${names}`)
+    this.#judged.add(`${checkers.lost}, when something is`, Number(current.length + past.length > 0))
+  }
+
+  async #pin(dag: Pinned): Promise<void> {
+    const { claims, random, workload } = this.#deps
+    const peer = pick(random, this.#members)
+    const info = await claims.ofPin(peer, dag)
+    const cids = dag.blocks.map(({ cid }) => cid)
+    const mayExpire = dag.requests.some(({ expires }) => expires)
+    if (mayExpire) claims.withdraw(dag)
+    const wasStored = dag.requests.some(({ isDone }) => isDone) && dag.removals.length === 0 && !mayExpire
+    if (!info) return void (wasStored && this.#loss(dag.name, dag.root, { what: `the pin ${dag.name}`, wasStored }))
+    workload.kept.push({ dag, wanted: info.copies })
+    for (const cid of cids) this.#wanted.set(keyOfBlock(cid), cid)
+    const exists = this.#exists(dag.name, cids, { what: dag.name, wasStored })
+    const absent = (await (await programOf(peer).components.pins.losses(dag.root))?.absent(cids)) ?? []
+    const gone = cids.filter((cid) => this.#deps.ledger.holdersOf(cid).length === 0)
+    this.#check(
+      'lost',
+      `${absent}` === `${gone}`,
+      () => `${peer.name} finds ${absent.length} blocks of ${dag.name} lost, and ${gone.length} are`,
+    )
+    this.#judged.add(`${checkers.lost}, when something is`, Number(!exists))
+    if (!exists) return
+    workload.readable.push(dag.root)
+    const able = this.#members.filter((one) => this.#hasRoom(one, dag.sizeBytes) && !dag.offloaders.has(one.name))
+    this.#replicated(dag.name, cids, { wanted: info.copies, able })
+    if (able.length >= info.copies)
+      this.#check(
+        'copies',
+        info.state === 'held',
+        () => `${dag.name} is '${info.state}' with ${info.held} copies: ${info.why}`,
+      )
+  }
+
+  /** Judges the loss of each block that no member holds. `wasStored`: some store has had it for this owner. */
+  #exists(owner: string, cids: readonly CID[], how: { what: string; wasStored: boolean }): boolean {
+    const { ledger, claims } = this.#deps
+    const gone = cids.filter((cid) => ledger.holdersOf(cid).length === 0)
+    for (const cid of gone) this.#loss(owner, cid, how)
+    const here = cids.filter((cid) => !gone.includes(cid))
+    this.#judged.add(checkers.kept, how.wasStored ? here.length : 0)
+    this.#judged.add(checkers.safe, here.filter((cid) => claims.promised(owner, cid) && ledger.count(cid) > 0).length)
+    return gone.length === 0
+  }
+
+  #loss(owner: string, cid: CID, { what, wasStored }: { what: string; wasStored: boolean }): void {
+    const { ledger, claims, dags } = this.#deps
+    const promised = claims.promised(owner, cid)
+    const lost = `${what} (${owner}) has lost ${dags.nameOf(cid)}`
+    if (wasStored || promised)
+      this.#check('kept', ledger.count(cid, 'destroyed') > 0, () => `${lost}, and no fault hit it`)
+    if (promised)
+      this.#check(
+        'safe',
+        ledger.count(cid) >= promised.losses,
+        () => `${lost} after ${ledger.count(cid)} of ${promised.losses} losses; ${promised.claim}`,
+      )
+  }
+
+  /** Each block that exists has its copies, or is on all members that are able to take it. */
+  #replicated(what: string, cids: readonly CID[], { wanted, able }: { wanted: number; able: Peer[] }): void {
+    const { ledger, dags } = this.#deps
+    for (const cid of cids) {
+      const holders = ledger.holdersOf(cid)
+      const lacking = new Set(able).difference(new Set(holders))
+      if (holders.length > 0)
+        this.#check(
+          'copies',
+          holders.length >= wanted || lacking.size === 0,
+          () => `${dags.nameOf(cid)} of ${what} is on ${namesOf(holders)}, and not on ${namesOf(lacking)}`,
+        )
+    }
+  }
+
+  /** For any group and its manifest, or for a pin that is held whole. A member that cannot finish leaving a full cluster takes no new copies. */
+  #hasRoom({ capacity, run }: Peer, pinBytes = 0): boolean {
+    const { isLeaving, components } = run!.program!
+    return (
+      !isLeaving &&
+      capacity - components.pins.summary().heldBytes >= (this.#deps.shape.pins ? pinBytes : 1.25 * groupBytes)
+    )
+  }
+
+  /** Acts as the admin of a machine that has missed a removal, so that the next look finds the block gone. */
+  #settleOrphans(holder: Peer, removed: CID): void {
+    const { components, store, peer } = programOf(holder)
+    for (const { id, cid } of components.pins.orphansHere()) {
+      const groups = store.pins.names(prefixOfSet(id)).map((name) => store.pins.kept(name)!)
+      if (!this.#deps.dags.blocksOf(...groups, ...(cid ? [CID.parse(cid)] : [])).some((one) => one.equals(removed)))
+        continue
+      const ruling = peer.pinOrphans({ release: id }).catch(() => peer.pinOrphans({ restore: id }))
+      void this.#deps.users.run(holder, `settles the orphan ${id}`, () => ruling)
+    }
+  }
+
+  #stores(): void {
+    const { workload, ledger, dags, machines } = this.#deps
+    const all = [...workload.texts.map(({ block }) => block), ...workload.pinned.flatMap(({ blocks }) => blocks)]
+    const blocks = [...new Map(all.map((block) => [keyOfBlock(block.cid), block]))]
+    // A store that has lost a wanted node for good cannot tell what was below it, and so keeps all that it had then.
+    const manifests = this.#members.flatMap((peer) => {
+      const { pins } = programOf(peer).store
+      return pins.names(groupPrefix + pinSetPrefix).flatMap((name) => dags.blocksOf(pins.kept(name)!))
+    })
+    const lostNodes = [...this.#wanted.values(), ...manifests].filter(
+      (cid) => cid.code !== codecs.raw && ledger.holdersOf(cid).length === 0,
+    )
+    const blind = new Set(lostNodes.flatMap((cid) => ledger.losersOf(cid)))
+    for (const [key, { cid }] of blocks) {
+      const holders = ledger.holdersOf(cid).filter((peer) => !blind.has(peer))
+      if (this.#wanted.has(key)) continue
+      this.#check('removed', holders.length === 0, () => `${dags.nameOf(cid)} is still on ${namesOf(holders)}`)
+      for (const peer of holders) this.#settleOrphans(peer, cid)
+    }
+    for (const { name, capacity, disk, run } of this.#members.filter((peer) => !blind.has(peer))) {
+      const { added, role } = machines.get(name)
+      // A machine keeps the files of its directory, also those it had before it became lean, until others have them.
+      const hasFiles = role !== 'holder' && run!.program!.folderOf(poolFolder)?.state.roots.keeps !== 'nothing'
+      const isOwn = (key: string): boolean => added.has(key) || (hasFiles && this.#ofFolder.has(key))
+      const held = blocks.filter(([key, { cid }]) => !isOwn(key) && disk.blocks.holds(cid))
+      const bytes = held.reduce((sum, [, block]) => sum + block.bytes.byteLength, 0)
+      const isTight = capacity < blocks.reduce((sum, [, block]) => sum + block.bytes.byteLength, 0)
+      if (isTight)
+        this.#check(
+          'capacity',
+          bytes <= capacity,
+          () => `${name} holds ${bytes} bytes for others, and gives ${capacity}`,
+        )
+    }
+  }
+}
+
+function namesOf(peers: Iterable<Peer>): string {
+  return Array.from(peers, ({ name }) => name).join(' ')
+}

@@ -1,0 +1,292 @@
+// Users of pins and of one folder. They write, rename, delete and purge, often with content that the folder has had before,
+// so that deduplication races with compaction. They pin, offload, unpin and restore, and keep asking for the status.
+import type { CID } from 'multiformats/cid'
+import { sentenceOf } from '../../../base/errors.ts'
+import { Block, codecs, keyOfBlock } from '../../../core/block.ts'
+import { pinKey } from '../../../content/pins/pin.ts'
+import type { Judged } from '../judged.ts'
+import { Dags } from '../peer/dags.ts'
+import { hasDirectory, isLean, Machines } from '../peer/machines.ts'
+import { type Peer, type PeerProgram, programOf, selected } from '../peer/program.ts'
+import type { Shape, Stage } from '../peer/stage.ts'
+import type { Workload } from '../peer/users.ts'
+import type { Dag } from '../pins/content.ts'
+import { ContentMaker, leafMostBytes } from '../pins/content.ts'
+import { fork, pick } from '../random.ts'
+import { Claims } from './claims.ts'
+
+/** A user's call. One that has failed has no end, since it may still take effect. */
+interface Call {
+  peer: Peer
+  startMs: number
+  endMs: number
+  isDone: boolean
+}
+
+export interface Pinned extends Dag {
+  /** Pins, and restores, which ask for no copies of their own. */
+  requests: (Call & { copies: number; expires: boolean })[]
+  /** `isInformed`: all members were up, and agreed on its record. */
+  removals: (Call & { isInformed: boolean })[]
+  /** Machines that have asked for it to be kept elsewhere. */
+  offloaders: Set<string>
+}
+
+interface Text {
+  name: string
+  text: string
+  block: Block
+}
+
+export const poolFolder = { name: 'shared', root: '/shared' }
+const paths = ['a', 'b', 'c', `${selected}/a`, `${selected}/b`, `${selected}/e/a`]
+const largeLeavesMost = 36
+const burstPins = 12
+const askAfterMostMs = 4_000
+
+export class PoolWorkload implements Workload {
+  readonly stage: Stage
+  readonly machines: Machines
+  readonly dags: Dags
+  readonly claims: Claims
+  readonly pinned: Pinned[] = []
+  readonly texts: Text[] = []
+  /** As `machine path`, the targets of renames by a call. The machine did not need to have their content. */
+  readonly movedBlindly = new Set<string>()
+  /** As last judged: the pins that the cluster keeps, and the roots of the files and pins that have all their blocks. */
+  kept: { dag: Pinned; wanted: number }[] = []
+  readable: CID[] = []
+  readonly #keepMs: number
+  readonly #content: ContentMaker
+  /** What has been written to each path since it was purged, and what the last purge may have removed. */
+  readonly #written = new Map<string, Text[]>()
+  #purged: Text[] = []
+
+  constructor(stage: Stage, { roles, keepMs }: NonNullable<Shape['pool']>) {
+    this.stage = stage
+    this.machines = new Machines(fork(stage.random), { folder: poolFolder, roles })
+    this.dags = Dags.onDisks(stage.cluster.peers)
+    this.claims = new Claims({ ...stage, dags: this.dags })
+    this.#keepMs = keepMs
+    this.#content = new ContentMaker(fork(stage.random))
+  }
+
+  async prepare(first: Peer): Promise<void> {
+    if (!this.stage.shape.pins)
+      await programOf(first).share(poolFolder, this.machines.get(first.name).role, this.#keepMs)
+  }
+
+  look(members: readonly Peer[]): void {
+    this.machines.open(members)
+  }
+
+  step(all: readonly Peer[]): void {
+    const { random, ledger, storage, users, shape } = this.stage
+    const awake = all.filter((peer) => !storage.has(peer))
+    if (awake.length === 0) return
+    const [peer, roll] = [pick(random, awake), random.unit()]
+    if (shape.pins && roll < 0.4) this.#read(peer)
+    else if (roll < 0.65 && !shape.pins) this.edit(peer)
+    else if (roll < 0.85) this.#usePins(peer)
+    else if (roll < 0.88) this.#changeRole(peer)
+    else if (roll < 0.92 && !shape.pins?.isUnread)
+      void users.run(peer, 'verifies', (program) => ledger.scrub(peer, program))
+    else void users.run(peer, 'collects', (program) => program.peer.gc())
+    this.#ask(
+      pick(random, awake),
+      random.unit() < 0.5 && this.pinned.length > 0 ? pick(random, this.pinned) : undefined,
+    )
+  }
+
+  async checkReadable(judged: Judged): Promise<void> {
+    const { random, ledger } = this.stage
+    const reads = this.readable.map(async (root) => {
+      const peer = pick(random, ledger.members())
+      const reading = programOf(peer).call((local, options) => Array.fromAsync(local.exportCar(`${root}`, options)))
+      const failure = await reading.then(() => undefined, sentenceOf)
+      judged.check(
+        'what exists can be read',
+        !failure,
+        `${peer.name} cannot read ${this.dags.nameOf(root)}: ${failure}`,
+      )
+    })
+    await Promise.all(reads)
+  }
+
+  /** One change of the folder, if the machine has it. */
+  edit(peer: Peer): void {
+    const { random, users } = this.stage
+    const { role, disk } = this.machines.get(peer.name)
+    if (role === 'holder') return
+    const own = paths.filter((path) => role !== 'partial' || path.startsWith(`${selected}/`))
+    const [roll, path, to] = [random.unit(), pick(random, own), pick(random, own)]
+    const isOnDisk = hasDirectory(role) && random.unit() < 0.9
+    if (roll < 0.55) this.#write(peer, path, isOnDisk)
+    else if (roll < 0.67) {
+      if (!isOnDisk) this.movedBlindly.add(`${peer.name} ${to}`)
+      void users.call(peer, `renames ${path} to ${to}${isOnDisk ? '' : ' by a call'}`, async ({ folders }, options) =>
+        isOnDisk ? disk.rename(path, to) : folders.move(poolFolder.name, path, to, options),
+      )
+    } else if (roll < 0.8)
+      void users.call(peer, `deletes ${path}`, async ({ folders }, options) =>
+        isOnDisk ? disk.remove(path) : folders.delete(poolFolder.name, path, options),
+      )
+    else this.#purge(peer, random.unit() < 0.5 ? '' : path)
+    this.#askLater(peer, undefined)
+  }
+
+  /** Small pins at once, which are stored and replicated in batches. */
+  burst(peer: Peer): void {
+    const { random, users } = this.stage
+    const copies = pick(random, [2, 3])
+    for (let count = 0; count < burstPins; count++) {
+      const dag = this.#register(this.#content.small())
+      this.machines.get(peer.name).added.add(keyOfBlock(dag.root))
+      void this.#note(dag.requests, { peer, copies, expires: false }, () =>
+        users.run(peer, `adds ${dag.name} with ${copies} copies`, (program) => program.add(dag, copies)),
+      )
+    }
+    this.#askLater(peer, this.pinned.at(-1))
+  }
+
+  #write(peer: Peer, path: string, isOnDisk: boolean): void {
+    const { random } = this.stage
+    const { disk, added } = this.machines.get(peer.name)
+    const roll = random.unit()
+    const earlier = roll < 0.3 ? this.#purged : roll < 0.45 ? this.texts : []
+    const written = earlier.length > 0 ? pick(random, earlier) : this.#newText()
+    this.#written.set(path, [...(this.#written.get(path) ?? []), written])
+    added.add(keyOfBlock(written.block.cid))
+    void this.stage.users.run(peer, `${isOnDisk ? 'writes' : 'puts'} ${written.name} to ${path}`, async (program) =>
+      isOnDisk
+        ? disk.write(path, written.text, { isPrivate: false })
+        : program.put(poolFolder, path, Buffer.from(written.text)),
+    )
+  }
+
+  #newText(): Text {
+    const { random } = this.stage
+    const name = `t${this.texts.length + 1}`
+    // A store keeps large blocks in files, and only for those it records the user's file as a source of repairs.
+    const sizeBytes = random.unit() < 0.3 ? leafMostBytes * (1 - random.unit() / 6) : 200 * 50 ** random.unit()
+    const text = `${name} `.padEnd(Math.round(sizeBytes), '.')
+    const made = { name, text, block: Block.of(codecs.raw, Buffer.from(text)) }
+    this.dags.names.set(keyOfBlock(made.block.cid), name)
+    this.texts.push(made)
+    return made
+  }
+
+  #purge(peer: Peer, path: string): void {
+    const purged = (path === '' ? paths : [path]).flatMap(
+      (each) => this.#written.get(each)?.splice(0, this.#written.get(each)!.length - 1) ?? [],
+    )
+    if (purged.length > 0) this.#purged = purged
+    void this.stage.users.call(peer, `purges ${path || 'all versions'}`, ({ folders }, options) =>
+      folders.purge(poolFolder.name, path, options),
+    )
+  }
+
+  #changeRole(peer: Peer): void {
+    const machine = this.machines.get(peer.name)
+    if (!hasDirectory(machine.role)) return
+    const role = pick(this.stage.random, ['whole', 'lean', 'partial'] as const)
+    machine.wasLean ||= isLean(role)
+    void this.stage.users.run(peer, `becomes ${role}`, async (program) => {
+      const { cid, roots } = program.folderOf(poolFolder)?.state ?? {}
+      if (cid && roots?.keeps === 'all' && isLean(role)) this.stage.ledger.giveUp(peer, this.dags.blocksOf(cid))
+      await program.configure(poolFolder, role)
+      machine.role = role
+    })
+  }
+
+  #read(peer: Peer): void {
+    const { random, users } = this.stage
+    if (this.pinned.length === 0) return
+    const { name, root } = pick(random, this.pinned)
+    void users.call(peer, `reads ${name}`, (local, options) => Array.fromAsync(local.exportCar(`${root}`, options)))
+  }
+
+  #usePins(peer: Peer): void {
+    const { random, users, ledger } = this.stage
+    const roll = random.unit()
+    if (this.pinned.length === 0 || roll < 0.5) return void this.#pin(peer, this.#newDag())
+    const removed = this.pinned.filter(({ removals }) => removals.length > 0)
+    const dag = pick(random, roll >= 0.8 && removed.length > 0 ? removed : this.pinned)
+    if (roll < 0.6) return void this.#pin(peer, dag)
+    if (roll >= 0.8)
+      return void this.#note(dag.requests, { peer, copies: 0, expires: false }, () =>
+        users.call(peer, `restores ${dag.name}`, (local, options) => local.pinRestore(`${dag.root}`, options)),
+      )
+    const key = pinKey(dag.root)
+    const versions = ledger.members().flatMap(({ run }) => run?.program?.recordVersions ?? `${key} is unknown`)
+    const isInformed =
+      new Set(versions.filter((version) => version.startsWith(`${key} at `))).size === 1 &&
+      !versions.includes(`${key} is unknown`)
+    this.claims.withdraw(dag)
+    void this.#note(dag.removals, { peer, isInformed }, () =>
+      users.call(peer, `unpins ${dag.name}`, (local, options) =>
+        local.pinRemove(`${dag.root}`, options).finally(() => this.claims.withdraw(dag)),
+      ),
+    )
+  }
+
+  async #note<T extends Pick<Call, 'peer'>>(
+    calls: NoInfer<T & Call>[],
+    what: T,
+    work: () => Promise<boolean>,
+  ): Promise<boolean> {
+    const { time } = this.stage.cluster
+    const call = { ...what, startMs: time.nowMs, endMs: Number.POSITIVE_INFINITY, isDone: false }
+    calls.push(call)
+    call.isDone = await work()
+    if (call.isDone) call.endMs = time.nowMs
+    return call.isDone
+  }
+
+  #newDag(): Pinned {
+    const { random, shape } = this.stage
+    const isLarge = random.unit() < 0.6 && !shape.pins
+    return this.#register(this.#content.make({ isFile: true, ...(isLarge && { leavesMost: largeLeavesMost }) }))
+  }
+
+  #register(dag: Dag): Pinned {
+    const { dags } = this
+    for (const [at, { cid }] of dag.blocks.entries())
+      if (!dags.names.has(keyOfBlock(cid))) dags.names.set(keyOfBlock(cid), `block ${at} of ${dag.name}`)
+    for (const { cid } of dag.blocks) if (cid.code !== codecs.raw) dags.linking.add(keyOfBlock(cid))
+    this.pinned.push({ ...dag, requests: [], removals: [], offloaders: new Set() })
+    return this.pinned.at(-1)!
+  }
+
+  async #pin(peer: Peer, dag: Pinned): Promise<void> {
+    const { random, shape, users } = this.stage
+    const [copies, elsewhere] = [pick(random, shape.pins ? [1, 2, 3, 4] : [1, 2, 2, 3]), random.unit() < 0.4]
+    const expires = shape.pins !== undefined && random.unit() < 0.15
+    const expiry = expires && { expiresMs: Math.round(peer.run!.clock.nowMs() + 1_000 + 60_000 * random.unit()) }
+    for (const { cid } of dag.blocks) this.machines.get(peer.name).added.add(keyOfBlock(cid))
+    if (elsewhere) dag.offloaders.add(peer.name)
+    const isStreamed = elsewhere && !shape.pins && dag.sizeBytes > leafMostBytes && random.unit() < 0.5
+    const what = `${isStreamed ? 'streams' : 'pins'} ${dag.name} (${dag.sizeBytes} bytes) with ${copies} copies${expires ? ' for a minute' : ''}`
+    const add = (program: PeerProgram): Promise<void> =>
+      isStreamed ? program.stream(dag, copies) : program.pin(dag, { copies, offload: elsewhere, ...expiry })
+    const adding = (): Promise<boolean> => users.run(peer, elsewhere ? `${what} elsewhere` : what, add)
+    if (!(await this.#note(dag.requests, { peer, copies, expires }, adding))) return
+    this.#askLater(peer, dag)
+    if (elsewhere) await users.run(peer, `offloads ${dag.name}`, (program) => program.offload(dag.root, copies))
+  }
+
+  /** The first claim after a change is the likeliest to be wrong. */
+  #askLater(peer: Peer, dag: Dag | undefined): void {
+    const delayMs = askAfterMostMs * this.stage.random.unit() ** 2
+    this.stage.cluster.time.schedule(delayMs, () => this.#ask(peer, dag))
+  }
+
+  #ask(peer: Peer, dag: Dag | undefined): void {
+    const [{ ledger, random }, { claims }] = [this.stage, this]
+    const program = peer.run?.program
+    if (!program || !ledger.members().includes(peer)) return
+    const folder = program.folderOf(poolFolder)
+    if (dag) void claims.ofPin(peer, dag).catch(() => {})
+    else if (folder) void claims[random.unit() < 0.35 ? 'ofVerdict' : 'ofFolder'](peer, folder).catch(() => {})
+  }
+}

@@ -1,0 +1,215 @@
+// A simulated peer: the components of a real one, wired by the node as in production, over simulated ports. Here is the only
+// place that knows how a client's wishes become calls of the records, and what the checkers may look at.
+import { sleep } from '../../../base/clock.ts'
+import { codeOf } from '../../../base/errors.ts'
+import { Scope } from '../../../base/scope.ts'
+import { runWorkers } from '../../../base/worker.ts'
+import { partitionOf } from '../../../core/keyspace.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { type ClusterComponents, openCluster, openMembership } from '../../../peer/node/cluster.ts'
+import type { KeptSecrets } from '../../../peer/node/stored-secrets.ts'
+import { ringOf } from '../../../content/placement/ring.ts'
+import type { MachinePorts } from '../cluster.ts'
+import type { MemberProgram } from '../traffic.ts'
+import { admissionWithBug, type RecordBug, rulesWithBug } from './injected-bugs.ts'
+import type { ClientWrite, Inspected, Program, Shown, Written } from './program.ts'
+
+export interface PeerOptions {
+  copies: number
+  bug?: RecordBug | undefined
+}
+
+/** Addresses in an invite line, and how often they are tried. */
+const invitersMax = 3
+const meetEveryMs = 2_000
+/** How often a peer that leaves looks whether its records have gone. */
+const drainPollMs = 500
+
+/** Errors after which a write has not happened and never will. */
+const refusals = new Set([
+  'KEY_INVALID',
+  'LEVEL_INVALID',
+  'NOT_MEMBER',
+  'TOO_MANY_SIBLINGS',
+  'VALUE_TOO_LARGE',
+  'VERSION_INVALID',
+  'VERSION_MISMATCH',
+])
+
+type Rotations = Awaited<ReturnType<KeptSecrets['openRotations']>>
+type LocalRecord = ReturnType<ClusterComponents['records']['local']> extends Iterable<infer One> ? One : never
+
+/** Members and records, wired as in production. */
+export async function startPeer(ports: MachinePorts, options: PeerOptions): Promise<Program> {
+  const { zone, capacity } = ports
+  const rules = rulesWithBug(options.bug)
+  await using scope = new Scope()
+  const components = scope.use(
+    await openCluster(
+      { ...clusterPorts(ports), admission: admissionWithBug(options.bug, ports.admission), ...(rules && { rules }) },
+      { zone, capacity, copies: options.copies, isInvited: ports.invitedBy.length > 0 },
+    ),
+  )
+  const rotations = ports.secrets && (await startRotations(scope, ports, ports.secrets, components))
+  scope.defer(meetInviters(ports))
+  return new PeerProgram(components, ports, { rotations, copies: options.copies, opened: scope.move() })
+}
+
+async function startRotations(
+  scope: Scope,
+  ports: MachinePorts,
+  secrets: KeptSecrets,
+  { members }: ClusterComponents,
+): Promise<Rotations> {
+  const rotations = await secrets.openRotations({ ...ports, membership: members })
+  scope.use(rotations)
+  runWorkers(scope, ports, [rotations])
+  return rotations
+}
+
+/** Members alone. */
+export async function startMember(ports: MachinePorts): Promise<MemberProgram> {
+  const components = await openMembership(clusterPorts(ports), ports)
+  const stopMeeting = meetInviters(ports)
+  return {
+    epoch: () => components.members.view().epoch,
+    newsLeft: () => components.members.newsLeft,
+    notAlive: () => components.members.members().flatMap(({ peer, liveness }) => (liveness === 'alive' ? [] : [peer])),
+    livenessOf: (peer) => components.members.member(peer)?.liveness,
+    async [Symbol.asyncDispose]() {
+      stopMeeting()
+      await components[Symbol.asyncDispose]()
+    },
+  }
+}
+
+function clusterPorts(ports: MachinePorts) {
+  return { ...ports, tables: { members: ports.table('members'), records: ports.table('records') } }
+}
+
+/** Dials who invited this peer until somebody is connected, as the host does with its bootstrap addresses. */
+export function meetInviters({ network, clock, invitedBy }: MachinePorts): () => void {
+  let isStopped = false
+  const meet = async () => {
+    if (network.connected().length === 0)
+      for (const address of invitedBy.slice(0, invitersMax)) await network.connect(address).catch(() => {})
+    if (!isStopped) clock.timer(meetEveryMs, () => void meet())
+  }
+  void meet()
+  return () => {
+    isStopped = true
+  }
+}
+
+class PeerProgram implements Program {
+  readonly #components: ClusterComponents
+  readonly #ports: MachinePorts
+  readonly #rotations: Rotations | undefined
+  #copies: number
+  readonly #opened: Scope
+
+  constructor(
+    components: ClusterComponents,
+    ports: MachinePorts,
+    { rotations, copies, opened }: { rotations: Rotations | undefined; copies: number; opened: Scope },
+  ) {
+    this.#rotations = rotations
+    this.#copies = copies
+    this.#opened = opened
+    this.#components = components
+    this.#ports = ports
+  }
+
+  async get(key: string, { strict, quorum }: { strict: boolean; quorum?: boolean }): Promise<Shown> {
+    const found = await this.#components.records.get(key, strict || quorum ? { strict, r: 'quorum' } : {})
+    if (strict && found.stale) throw new StaleRead()
+    return { values: valuesOf(found.siblings), context: found.context }
+  }
+
+  async write(key: string, { value, context, strict, isConditional }: ClientWrite): Promise<Written> {
+    const { records } = this.#components
+    const seen = (context as string | undefined) ?? 'none'
+    const over = isConditional ? { ifVersion: seen } : seen === 'unread' ? {} : { context: seen }
+    const options = { ...over, ...(strict && { strict }) }
+    const written =
+      value === undefined
+        ? await records.remove(key, options)
+        : await records.put(key, new TextEncoder().encode(value), options)
+    const acknowledgedBy = [...written.from.owners, ...written.from.standIns].map((peer) => this.#ports.nameOf(peer))
+    return { acknowledgedBy, left: valuesOf(written.siblings) }
+  }
+
+  async list(): Promise<string[]> {
+    return (await this.#components.records.list('')).entries.map(({ key }) => key)
+  }
+
+  watch(listen: (key: string, values: string[]) => void): () => void {
+    return this.#components.records.watch('', ({ key, siblings }) => listen(key, valuesOf(siblings)))
+  }
+
+  isRefusal(error: unknown): boolean {
+    return refusals.has(codeOf(error) ?? '')
+  }
+
+  async leave(): Promise<void> {
+    const { members, records } = this.#components
+    await members.beginLeave()
+    while (!records.drained()) await sleep(this.#ports.clock, drainPollMs)
+    await members.finishLeave()
+  }
+
+  async forget(peer: PeerId): Promise<void> {
+    await this.#components.members.forget(peer)
+  }
+
+  async rotate(): Promise<void> {
+    await this.#rotations?.rotate({ exclude: [] })
+  }
+
+  move(to: { zone: string; capacity: number }): Promise<void> {
+    return this.#components.members.move(to)
+  }
+
+  setCopies(copies: number): void {
+    this.#copies = copies
+    this.#components.records.change({ copies })
+  }
+
+  setPolicy(prefix: string, isStrict: boolean): Promise<unknown> {
+    return this.#components.records.setPolicy(prefix, isStrict)
+  }
+
+  async recover(): Promise<boolean> {
+    return (await this.#components.records.recover({ acceptLoss: true })).recovered
+  }
+
+  inspect(): Inspected {
+    const { records, members } = this.#components
+    let all: Map<string, LocalRecord> | undefined
+    return {
+      held: (key) => {
+        all ??= new Map([...records.local()].map((record) => [record.key, record]))
+        const siblings = all.get(key)?.siblings
+        if (!siblings) return undefined
+        return { values: valuesOf(siblings), removed: siblings.some(({ value }) => value === undefined) }
+      },
+      owns: (key) => ringOf(members.view()).owners(partitionOf(key), this.#copies).includes(members.self),
+      hints: records.pendingHints(),
+      epoch: members.view().epoch,
+      secret: this.#ports.secrets?.live.current.keys.keyId,
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#opened.close()
+  }
+}
+
+/** A read that could not ask enough owners. */
+class StaleRead extends Error {
+  readonly code = 'STALE'
+}
+
+function valuesOf(siblings: readonly { value: Uint8Array | undefined }[]): string[] {
+  return siblings.flatMap(({ value }) => (value ? [new TextDecoder().decode(value)] : []))
+}

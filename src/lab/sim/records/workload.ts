@@ -1,0 +1,169 @@
+// Clients that work on a cluster while it suffers. They put, remove, read and count at random peers, on few keys that they
+// fight over and on many that they do not, and write down what they saw and what they were told. A client reads before it
+// writes, most of the time, and hands back what it has seen; what it says it saw is what the checkers judge by.
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import type { Random } from '../../../base/random.ts'
+import { Clients } from '../clients.ts'
+import type { SimulatedPeer } from '../cluster.ts'
+import { pick } from '../random.ts'
+import type { ModelDeps } from '../run.ts'
+import type { Begun, Operation, RecordHistory } from './history.ts'
+import type { Program, Shown } from './program.ts'
+
+export interface WorkloadOptions {
+  /** Keys that clients fight over; as many again are counters. */
+  hotKeys: number
+  coldKeys: number
+  /** Share of operations that count owners only. */
+  strictShare: number
+}
+
+/** A client gives up after this long, in simulated time. */
+const patienceMs = 20_000
+
+type Peer = SimulatedPeer<Program>
+
+interface Seen extends Shown {
+  /** What the values were when they were read: the context may cover more, never less. */
+  values: string[]
+}
+
+interface Wish {
+  kind: 'put' | 'remove' | 'cas'
+  key: string
+  strict: boolean
+  seen: Seen | 'unread' | undefined
+}
+
+export class Workload extends Clients<Program, Operation> {
+  readonly #history: RecordHistory
+  readonly #random: Random
+  readonly #options: WorkloadOptions
+  readonly #seen = new Map<string, Seen>()
+  #writes = 0
+
+  constructor({ cluster, history, random }: ModelDeps<Program, RecordHistory>, options: WorkloadOptions) {
+    super(cluster, { patienceMs })
+    this.#history = history
+    this.#random = random
+    this.#options = options
+  }
+
+  step(): void {
+    const awake = this.awake()
+    if (awake.length === 0) return
+    const peer = pick(this.#random, awake)
+    const strict = this.#random.unit() < this.#options.strictShare
+    const roll = this.#random.unit()
+    if (roll < 0.2) void this.#count(peer)
+    else if (roll < 0.3) void this.#overwrite(peer, strict)
+    else if (roll < 0.38) void this.#get(peer, this.#writtenKey(), false, 'quorum get')
+    else if (roll < 0.5) void this.#get(peer, this.#key(), strict)
+    else if (roll < 0.9) void this.#put(peer, this.#key(), strict)
+    else if (roll < 0.97) void this.#remove(peer, this.#key(), strict)
+    else void this.#list(peer)
+  }
+
+  protected giveUp(operation: Operation, error: string): void {
+    this.#history.end(operation, { outcome: 'unknown', error })
+  }
+
+  #key(): string {
+    const { hotKeys, coldKeys } = this.#options
+    if (this.#random.unit() < 0.6) return `hot/${Math.floor(this.#random.unit() * hotKeys)}`
+    return `cold/${Math.floor(this.#random.unit() * coldKeys)}`
+  }
+
+  #writtenKey(): string {
+    const written = this.#history.operations.filter(({ write, strict }) => write && strict)
+    return written.length > 0 ? pick(this.#random, [...new Set(written.map(({ key }) => key))]) : this.#key()
+  }
+
+  async #get(peer: Peer, key: string, strict: boolean, kind: 'get' | 'quorum get' = 'get'): Promise<Seen | undefined> {
+    const program = peer.run?.program
+    if (!program) return undefined
+    const [operation, returned] = this.#begin(peer, program, { kind, key, strict })
+    try {
+      const shown = await program.get(key, { strict, quorum: kind === 'quorum get' })
+      this.#history.end(operation, { outcome: 'done', values: shown.values })
+      this.#seen.set(`${peer.name} ${key}`, shown)
+      return shown
+    } catch (error) {
+      this.#history.end(operation, { outcome: 'failed', error: describe(error) })
+      return undefined
+    } finally {
+      returned()
+    }
+  }
+
+  async #put(peer: Peer, key: string, strict: boolean): Promise<void> {
+    const seen = await this.#context(peer, key)
+    await this.#write(peer, { kind: 'put', key, strict, seen })
+  }
+
+  async #remove(peer: Peer, key: string, strict: boolean): Promise<void> {
+    const seen = await this.#get(peer, key, strict)
+    if (seen && seen.values.length > 0) await this.#write(peer, { kind: 'remove', key, strict, seen })
+  }
+
+  /** A put as people type it: it says nothing of what it replaces. */
+  async #overwrite(peer: Peer, strict: boolean): Promise<void> {
+    const key = `plain/${Math.floor(this.#random.unit() * this.#options.hotKeys)}`
+    await this.#write(peer, { kind: 'put', key, strict, seen: 'unread' })
+  }
+
+  /** Reads and writes what must be next: strict compare-and-set. */
+  async #count(peer: Peer): Promise<void> {
+    const key = `count/${Math.floor(this.#random.unit() * this.#options.hotKeys)}`
+    // Writes in quick succession skip the prepare round.
+    do {
+      const seen = await this.#get(peer, key, true)
+      if (!seen) return
+      await this.#write(peer, { kind: 'cas', key, strict: true, seen })
+    } while (this.#random.unit() < 0.25)
+  }
+
+  async #list(peer: Peer): Promise<void> {
+    await peer.run?.program?.list().catch(() => {})
+  }
+
+  /** Something seen just now, or before, or at another peer, or nothing at all. */
+  async #context(peer: Peer, key: string): Promise<Seen | undefined> {
+    const roll = this.#random.unit()
+    if (roll < 0.15) return undefined
+    if (roll < 0.6) return await this.#get(peer, key, false)
+    const other = roll < 0.8 ? peer : pick(this.#random, this.cluster.peers)
+    return this.#seen.get(`${other.name} ${key}`)
+  }
+
+  async #write(peer: Peer, { kind, key, strict, seen }: Wish): Promise<void> {
+    const program = peer.run?.program
+    if (!program) return
+    const write = `w${++this.#writes}`
+    const isGuess = seen === 'unread'
+    const [saw, context] = isGuess ? [[], seen] : [seen?.values ?? [], seen?.context]
+    const [operation, returned] = this.#begin(peer, program, { kind, key, strict, write, saw, isGuess })
+    try {
+      const written = await program.write(key, {
+        value: kind === 'remove' ? undefined : write,
+        context,
+        strict,
+        isConditional: kind === 'cas',
+      })
+      this.#history.end(operation, { outcome: 'done', ...written })
+    } catch (error) {
+      this.#history.end(operation, { outcome: program.isRefusal(error) ? 'failed' : 'unknown', error: describe(error) })
+    } finally {
+      returned()
+    }
+  }
+
+  #begin(peer: Peer, program: Program, begun: Omit<Begun, 'peer'>): [Operation, () => void] {
+    const operation = this.#history.begin({ ...begun, peer: peer.name })
+    return [operation, this.track(operation, peer, program)]
+  }
+}
+
+function describe(error: unknown): string {
+  return codeOf(error) ?? sentenceOf(error)
+}

@@ -1,0 +1,109 @@
+// What the simulated disks hold of the private folder, as somebody sees it who has every machine's keys.
+// A block that was seen once is remembered, so garbage collection hides nothing.
+import type { CID } from 'multiformats/cid'
+import { isSealed, keyOfBlock } from '../../../core/block.ts'
+import { type FolderKey, keyIdIn, plainCid, reveal, secretIn } from '../../../core/sealed.ts'
+import { KeyRing } from '../../../network/rights/keys.ts'
+import type { Statement } from '../../../network/rights/statement.ts'
+import type { Peer } from '../peer/program.ts'
+import { simulatedEnvelopes } from '../proofs.ts'
+
+export interface PlainBlock {
+  readonly cid: CID
+  readonly bytes: Uint8Array
+  /** By machine, the hidden and sealed names under which it has been seen there. */
+  readonly names: Map<Peer, CID[]>
+  /** The IDs of the keys with which some disk has had it encrypted. */
+  readonly keyIds: Set<string>
+}
+
+export class Disks {
+  /** By the multihash of the plaintext. */
+  readonly blocks = new Map<string, PlainBlock>()
+  readonly #peers: readonly Peer[]
+  readonly #seen = new Map<Peer, { changes: number; names: Set<string>; ring: KeyRing }>()
+  readonly #statements = new Map<string, Statement>()
+
+  constructor(peers: readonly Peer[]) {
+    this.#peers = peers
+  }
+
+  /** All that any machine has had. */
+  get statements(): Statement[] {
+    return [...this.#statements.values()]
+  }
+
+  learn(statements: readonly Statement[]): void {
+    for (const statement of statements) this.#statements.set(statement.id, statement)
+  }
+
+  /** The keys that a machine could open if it had the statements of all machines. */
+  ringOf(peer: Peer): KeyRing {
+    const { ring } = this.#seenOn(peer)
+    ring.read(this.statements)
+    return ring
+  }
+
+  get(cid: CID): PlainBlock | undefined {
+    return this.blocks.get(keyOfBlock(cid))
+  }
+
+  /** The names under which a machine holds a block now. */
+  namesOn(peer: Peer, cid: CID): CID[] {
+    return (this.get(cid)?.names.get(peer) ?? []).filter((name) => peer.disk.blocks.holds(name))
+  }
+
+  keys(): FolderKey[] {
+    const folders = new Set(this.statements.flatMap(({ content }) => (content.kind === 'keys' ? [content.folder] : [])))
+    const held = this.#peers.flatMap((peer) => [...folders].flatMap((folder) => this.ringOf(peer).held(folder)))
+    return [...new Map(held.map(({ key }) => [key.id, key])).values()]
+  }
+
+  /** Reads the blocks that are new since the last call. */
+  update(): void {
+    let keys: FolderKey[] | undefined
+    for (const peer of this.#peers) {
+      const [seen, { blocks }] = [this.#seenOn(peer), peer.disk]
+      if (seen.changes === blocks.memory.changes) continue
+      seen.changes = blocks.memory.changes
+      for (const name of blocks.held(seen.names)) {
+        seen.names.add(keyOfBlock(name))
+        const bytes = blocks.read(name)!
+        if (secretIn(name)) this.#note(reveal(name), bytes, { peer, name })
+        if (!isSealed(name)) continue
+        keys ??= this.keys()
+        const key = keys.find(({ id }) => id === keyIdIn(bytes))
+        const opened = key?.open(bytes)
+        if (opened) this.#note(plainCid(opened.digest), opened.plain, { peer, name }).keyIds.add(key!.id)
+      }
+    }
+  }
+
+  #note(cid: CID, bytes: Uint8Array, { peer, name }: { peer: Peer; name: CID }): PlainBlock {
+    const block = this.get(cid) ?? { cid, bytes, names: new Map(), keyIds: new Set() }
+    this.blocks.set(keyOfBlock(cid), block)
+    block.names.set(peer, [...(block.names.get(peer) ?? []), name])
+    return block
+  }
+
+  #seenOn(peer: Peer): { changes: number; names: Set<string>; ring: KeyRing } {
+    if (!this.#seen.has(peer))
+      this.#seen.set(peer, {
+        changes: -1,
+        names: new Set(),
+        ring: new KeyRing(peer.peer, simulatedEnvelopes(peer.peer)),
+      })
+    return this.#seen.get(peer)!
+  }
+}
+
+/** The keys and values of all tables of a machine's store, and its block files. */
+export function* bytesOn({ disk }: Peer): Generator<[where: string, bytes: Uint8Array]> {
+  const { maps, files } = disk.blocks.memory
+  for (const [name, map] of maps)
+    for (const [key, value] of map) {
+      yield [`a key of its table '${name}'`, Buffer.from(key, 'latin1')]
+      yield [`its table '${name}'`, value instanceof Uint8Array ? value : Buffer.from(JSON.stringify(value) ?? '')]
+    }
+  for (const { bytes } of files.values()) yield ['a block file', bytes]
+}

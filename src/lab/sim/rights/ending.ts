@@ -1,0 +1,203 @@
+// Judges a healed cluster: the ledgers agree, the readers have one state with every writer's changes, rejected edits are still on
+// their disks, and the copies that the status claims exist.
+import type { CID } from 'multiformats/cid'
+import { isSealed, sha256 } from '../../../core/block.ts'
+import { type FolderKey, sealedCid } from '../../../core/sealed.ts'
+import { includes } from '../../../folders/map/join.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import type { Judged } from '../judged.ts'
+import { copiesClaimOf } from '../peer/copies-claim.ts'
+import { Dags, type FileEntry } from '../peer/dags.ts'
+import { hasDirectory } from '../peer/machines.ts'
+import { type Peer, programOf } from '../peer/program.ts'
+import type { Stage } from '../peer/stage.ts'
+import { privateFolder, type RightsWorkload } from './workload.ts'
+
+const checkers = {
+  ledgers: 'all ledgers agree',
+  admin: 'there is an admin',
+  same: 'all readers have the same state',
+  written: 'directories follow the state',
+  inStep: 'readers report that they are in step',
+  readable: 'readers can read every version',
+  kept: 'no write of a writer is lost',
+  stays: 'rejected edits stay on their disk',
+  copies: 'claimed copies exist',
+  verdict: 'what status calls safe is safe',
+  safe: 'the folder gets its copies',
+} as const
+
+const folderAt = (peer: Peer): OpenFolder | undefined => programOf(peer).folderOf(privateFolder)
+
+export class RightsEnding {
+  readonly #judged: Judged
+  readonly #deps: Stage & Pick<RightsWorkload, 'machines' | 'witness'>
+  readonly #dags: Dags
+
+  constructor({ stage, machines, witness }: RightsWorkload, judged: Judged) {
+    this.#deps = { ...stage, machines, witness }
+    this.#judged = judged
+    this.#dags = new Dags((cid) => witness.disks.get(cid)?.bytes)
+    for (const checker of Object.values(checkers)) judged.add(checker, 0)
+  }
+
+  async judge(): Promise<void> {
+    this.#deps.witness.look()
+    this.#rejectedEdits()
+    const members = this.#members()
+    if (members) await this.#folder(members)
+  }
+
+  #check(checker: keyof typeof checkers, isKept: boolean, sentence: () => string): boolean {
+    return this.#judged.check(checkers[checker], isKept, sentence)
+  }
+
+  /** The machines that are admitted, if they agree on that. A machine that all others have forgotten need not know it. */
+  #members(): Peer[] | undefined {
+    const { peers } = this.#deps.cluster
+    const ledgerOf = (peer: Peer) => programOf(peer).components.ledger
+    const members = peers.filter((peer) =>
+      peers.some((other) => other !== peer && ledgerOf(other).roleOf(other.peer) && ledgerOf(other).roleOf(peer.peer)),
+    )
+    const viewOf = (peer: Peer): string =>
+      `${ledgerOf(peer)
+        .heads()
+        .map((id) =>
+          id.slice(0, 6),
+        )} ${peers.map((one) => `${ledgerOf(peer).standingOf(one.peer)}/${programOf(peer).levelOf(one.peer)}`)}`
+    const sentence = (): string => peers.map((peer) => `${peer.name}: ${viewOf(peer)}`).join('; ')
+    if (!this.#check('ledgers', new Set(members.map(viewOf)).size === 1, sentence)) return undefined
+    this.#check(
+      'admin',
+      members.some((peer) => ledgerOf(peer).roleOf(peer.peer) === 'admin'),
+      sentence,
+    )
+    return members
+  }
+
+  #rejectedEdits(): void {
+    const { witness, machines } = this.#deps
+    for (const { name, author, block, isRejected, isOnDisk, isReplaced } of witness.writes) {
+      if (!isRejected || !isOnDisk || isReplaced) continue
+      const isThere = [...machines.get(author.name).disk.tree.values()].includes(block.cid.toString())
+      this.#check('stays', isThere, () => `${name} is gone from the disk of ${author.name}`)
+    }
+  }
+
+  async #folder(members: readonly Peer[]): Promise<void> {
+    const readers = members.filter((peer) => programOf(peer).levelOf() !== 'none' && !this.#keepsRejected(peer))
+    const writers = readers.filter((peer) => programOf(peer).levelOf() === 'write')
+    // An admin can forget the last writer, or make it a storage machine.
+    if (writers.length === 0) return
+    const rootOf = (peer: Peer): string => folderAt(peer)?.state.root.slice(-8) ?? 'not open'
+    const isSame = new Set(readers.map(rootOf)).size === 1 && folderAt(readers[0]!) !== undefined
+    const roots = (): string =>
+      readers.map((peer) => `${peer.name} (${programOf(peer).levelOf()}): ${rootOf(peer)}`).join(', ')
+    if (!this.#check('same', isSame, roots)) return
+    const { cid: root, state } = folderAt(writers[0]!)!.state
+    const files = await this.#dags.filesOf(state.top)
+    this.#writes(writers, files)
+    for (const peer of readers) this.#directory(peer, files)
+    await Promise.all(readers.map((peer) => this.#versions(peer, files)))
+    const keys = this.#deps.witness.disks.keys()
+    const copies = (root ? this.#dags.blocksOf(root) : []).map((cid) => ({
+      cid,
+      holders: this.#holders(members, cid, keys),
+    }))
+    const changed = readers.flatMap((peer) => (folderAt(peer)!.disk.status().localChanges?.length ? [peer.peer] : []))
+    // A lean machine holds no copy.
+    const able = members.filter((peer) => folderAt(peer)?.state.roots.keeps !== 'files').length
+    const [weakest] = copies.sort((a, b) => a.holders.length - b.holders.length)
+    for (const peer of readers) {
+      const { folders } = programOf(peer).peer
+      const [status] = await Array.fromAsync(folders.status(privateFolder.name))
+      const [{ state: said, why, behind }, replication] = [status!, status!.replication!]
+      // As with any receive-only directory, a file that was changed there counts as missing.
+      const late = behind.filter(({ peerId: id = peer.peer, files }) => !(files && changed.includes(id)))
+      const reasons = [why, ...late.map(({ machine, why }) => `${machine}: ${why}`)].filter(Boolean).join('; ')
+      const isInStep = said === 'in step' || said === 'conflicts' || (behind.length > 0 && reasons === '')
+      this.#check('inStep', isInStep, () => `${peer.name} says '${said}': ${reasons}`)
+      if (!weakest) continue
+      const claim = `${peer.name} says '${replication.state}' with ${replication.copies} copies`
+      const truth = `${weakest.cid} is on [${weakest.holders.map(({ name }) => name)}]`
+      this.#check('copies', replication.copies <= weakest.holders.length, () => `${claim}, and ${truth}`)
+      const { isSafe, message } = copiesClaimOf(await programOf(peer).peer.status())
+      this.#check(
+        'verdict',
+        !isSafe || weakest.holders.length > 1,
+        () => `${peer.name} says '${message}', and ${truth}`,
+      )
+      this.#check(
+        'safe',
+        replication.state === 'safe' || (able < replication.wanted && weakest.holders.length >= able),
+        () => `${claim} (${replication.why}); ${truth}`,
+      )
+    }
+  }
+
+  /** A read-only machine without a directory keeps its own rejected writes in its state, and must have everything else. */
+  #keepsRejected(peer: Peer): boolean {
+    const { cluster, machines } = this.#deps
+    const own = folderAt(peer)?.state.state
+    if (!own || programOf(peer).levelOf() !== 'read' || hasDirectory(machines.get(peer.name).role)) return false
+    const writer = cluster.peers.find((other) => programOf(peer).levelOf(other.peer) === 'write')
+    const shared = writer && folderAt(writer)?.state.state
+    const isRejected = ([id, count]: [string, number]): boolean =>
+      id.startsWith(`${peer.name}~`) && count > (shared?.vector.get(id) ?? 0)
+    return shared !== undefined && includes(own, shared) && [...own.vector].some(isRejected)
+  }
+
+  #writes(writers: readonly Peer[], files: readonly FileEntry[]): void {
+    const { witness, machines } = this.#deps
+    for (const {
+      name,
+      text,
+      author,
+      block,
+      isOnDisk,
+      isAcknowledged,
+      mayBePurged,
+      isReplaced,
+      wasInterrupted,
+    } of witness.writes) {
+      const isOwed = isAcknowledged && (!isOnDisk || machines.get(author.name).disk.owed.has(text))
+      // Only the files of a read-only machine outlast the rejection of its changes, and not their versions.
+      if (!isOwed || mayBePurged || (isReplaced && wasInterrupted) || !writers.includes(author)) continue
+      this.#check(
+        'kept',
+        files.some(({ cid }) => cid.equals(block.cid)),
+        () => `${name} of ${author.name} is not in the folder`,
+      )
+    }
+  }
+
+  /** A machine that only reads keeps its own changes. */
+  #directory(peer: Peer, files: readonly FileEntry[]): void {
+    const { role, disk } = this.#deps.machines.get(peer.name)
+    if (
+      !hasDirectory(role) ||
+      folderAt(peer)!
+        .disk.status()
+        .localChanges?.some(({ change }) => change !== 'added')
+    )
+      return
+    const present = new Set(disk.tree.values())
+    for (const { path, cid } of files.filter(({ isCurrent }) => isCurrent))
+      this.#check('written', present.has(cid.toString()), () => `${peer.name} lacks ${path}`)
+  }
+
+  async #versions(peer: Peer, files: readonly FileEntry[]): Promise<void> {
+    if (files.length === 0) return
+    const failure = await programOf(peer).readAll(privateFolder, files)
+    this.#check('readable', failure === undefined, () => `${peer.name}: ${failure}`)
+  }
+
+  /** Those that store the ciphertext, or the plaintext and can make the ciphertext from it. */
+  #holders(members: readonly Peer[], cid: CID, keys: readonly FolderKey[]): Peer[] {
+    const { disks } = this.#deps.witness
+    const plain = disks.get(cid)?.bytes
+    const names = plain ? keys.map((key) => sealedCid(sha256(key.seal(plain)))) : []
+    const canSeal = (peer: Peer): boolean => names.some((name) => programOf(peer).components.sealed.store.has(name))
+    return members.filter((peer) => disks.namesOn(peer, cid).some((name) => isSealed(name) || canSeal(peer)))
+  }
+}

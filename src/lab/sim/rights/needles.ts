@@ -1,0 +1,42 @@
+// Searches bytes for many strings at once: marks in names and contents, and hashes in the forms in which they are written.
+import { plainCid } from '../../../core/sealed.ts'
+
+const filterBits = 20
+const slotOf = (window: number): number => Math.imul(window, 0x9e3779b1) >>> (32 - filterBits)
+
+export class Needles<T> {
+  /** By their first four bytes. */
+  readonly #all = new Map<number, { bytes: Buffer; meaning: T }[]>()
+  readonly #filter = new Uint8Array(2 ** filterBits)
+
+  get isEmpty(): boolean {
+    return this.#all.size === 0
+  }
+
+  /** At least four bytes. */
+  add(needle: string | Uint8Array, meaning: T): void {
+    const bytes = Buffer.from(needle)
+    const window = bytes.readInt32BE(0)
+    this.#filter[slotOf(window)] = 1
+    this.#all.set(window, [...(this.#all.get(window) ?? []), { bytes, meaning }])
+  }
+
+  /** A SHA-256 as bytes, in hex, in base64url, and in a CID of any codec. */
+  addDigest(digest: Uint8Array, meaning: T): void {
+    const bytes = Buffer.from(digest)
+    const inCid = plainCid(digest).toString().slice(8)
+    for (const form of [bytes, bytes.toString('hex'), bytes.toString('base64url'), inCid]) this.add(form, meaning)
+  }
+
+  find(bytes: Uint8Array): T[] {
+    const found: T[] = []
+    const filter = this.#filter
+    for (let at = 0, window = 0; at < bytes.length; at++) {
+      window = (window << 8) | bytes[at]!
+      if (filter[slotOf(window)] === 0 || at < 3) continue
+      for (const needle of this.#all.get(window) ?? [])
+        if (needle.bytes.equals(bytes.subarray(at - 3, at - 3 + needle.bytes.length))) found.push(needle.meaning)
+    }
+    return found
+  }
+}

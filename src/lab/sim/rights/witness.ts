@@ -1,0 +1,192 @@
+// Checks secrecy and revocations, from the disks and the messages. It notes what each writer's ledger said at each write, because
+// a revocation binds a machine from the moment at which it hears of it.
+import { type Block, isSealed } from '../../../core/block.ts'
+import type { Ledger } from '../../../network/rights/ledger.ts'
+import { levelIn } from '../../../network/rights/state.ts'
+import type { Statement } from '../../../network/rights/statement.ts'
+import type { Machines } from '../peer/machines.ts'
+import type { Peer } from '../peer/program.ts'
+import type { Stage } from '../peer/stage.ts'
+import { bytesOn, Disks } from './disks.ts'
+import { Needles } from './needles.ts'
+
+/** Every name and every content of the private folder contains the first, and some plain content the second. */
+export const marks = { private: 'Confidential', plain: 'MembersOnly' } as const
+
+/** One content that a user has written into the private folder. */
+export interface Write {
+  readonly name: string
+  readonly path: string
+  readonly text: string
+  readonly block: Block
+  readonly author: Peer
+  readonly isOnDisk: boolean
+  /** The IDs of the statements that its author had. */
+  readonly known: ReadonlySet<string>
+  /** Machines that were no readers for its author, and have not been given access since. */
+  readonly barred: Set<Peer>
+  /** Its author knew that it was no writer, and has not been one since. */
+  isRejected: boolean
+  /** Its author has been read-only since. */
+  wasInterrupted: boolean
+  isAcknowledged: boolean
+  /** Its author's user has overwritten or deleted it. */
+  isReplaced: boolean
+  mayBePurged: boolean
+}
+
+const emptyDirectory = Buffer.from([0x0a, 0x02, 0x08, 0x01])
+
+const checkers = {
+  wire: 'no message shows the private folder',
+  outsiders: 'machines without access store nothing readable',
+  storage: 'plain content stays off storage machines',
+  revoked: 'a revoked machine gets nothing newer',
+  keys: 'the keys of a revoked machine open nothing newer',
+  rejected: 'rejected edits reach nobody',
+  unkept: 'no machine keeps or sends the secret of a kit',
+} as const
+
+export class Witness {
+  readonly disks: Disks
+  readonly writes: Write[] = []
+  readonly plain = new Needles<string>()
+  /** What no machine may store or send. */
+  readonly unkept = new Needles<string>()
+  readonly #messages: { to: Peer; bytes: Uint8Array }[] = []
+  readonly #cluster: Stage['cluster']
+  readonly #storage: Stage['storage']
+  readonly #machines: Machines
+  readonly #judged: Stage['judged']
+
+  constructor({ cluster, storage, judged }: Stage, machines: Machines) {
+    this.#storage = storage
+    this.#cluster = cluster
+    this.#machines = machines
+    this.#judged = judged
+    this.disks = new Disks(cluster.peers)
+    this.plain.add(marks.plain, 'a plain name or content')
+    for (const checker of Object.values(checkers)) if (checker !== checkers.unkept) judged.add(checker, 0)
+  }
+
+  tap(to: Peer): void {
+    to.machine.tap = (bytes) => void this.#messages.push({ to, bytes: bytes.slice() })
+  }
+
+  /** Called just before the write. */
+  add(author: Peer, written: Pick<Write, 'name' | 'path' | 'text' | 'block' | 'isOnDisk'>): Write {
+    const program = author.run!.program!
+    const write: Write = {
+      ...written,
+      author,
+      known: new Set(program.components.ledger.all().map(({ id }) => id)),
+      barred: new Set(this.#cluster.peers.filter((peer) => peer !== author && program.levelOf(peer.peer) === 'none')),
+      isRejected: program.levelOf() !== 'write',
+      ...{ wasInterrupted: false, isAcknowledged: false, isReplaced: false, mayBePurged: false },
+    }
+    this.writes.push(write)
+    this.#excuseGrants(write)
+    return write
+  }
+
+  /** Called at each start of a machine, and with each change of its ledger. */
+  heard(peer: Peer, ledger: Ledger): void {
+    const [all, { state }] = [ledger.all(), ledger]
+    const [ids, [folder = '']] = [new Set(all.map(({ id }) => id)), state.folders.keys()]
+    this.disks.learn(all)
+    for (const write of this.writes) {
+      const level = write.author === peer ? levelIn(state, folder, peer.peer) : undefined
+      write.isRejected &&= level !== 'write'
+      write.wasInterrupted ||= level === 'read'
+      this.#excuseGrants(write)
+      if (!write.known.isSubsetOf(ids)) continue
+      // The revocation may have been overruled.
+      for (const other of write.barred) if (levelIn(state, folder, other.peer) !== 'none') write.barred.delete(other)
+    }
+  }
+
+  /** Checks revocations against what the disks have now. */
+  look(): void {
+    this.disks.update()
+    const trees = new Map(
+      this.#cluster.peers.map((peer) => [peer, new Set(this.#machines.get(peer.name).disk.tree.values())]),
+    )
+    const rings = new Map(this.#formerReaders().map((peer) => [peer, this.disks.ringOf(peer)]))
+    for (const { name, block, author, barred, isRejected } of this.writes) {
+      const stored = this.disks.get(block.cid)
+      const inFile = (peer: Peer): boolean => trees.get(peer)!.has(block.cid.toString())
+      for (const [peer, ring] of rings) {
+        if (!barred.has(peer)) continue
+        const isHere = inFile(peer) || stored?.names.get(peer)?.some((one) => !isSealed(one))
+        this.#check('revoked', !isHere, `${peer.name} has ${name}, which ${author.name} wrote after its revocation`)
+        for (const keyId of stored?.keyIds ?? [])
+          this.#check(
+            'keys',
+            !ring.byId(keyId),
+            `${peer.name} has the key of ${name}, which ${author.name} wrote after its revocation`,
+          )
+      }
+      if (!isRejected) continue
+      const other = this.#cluster.peers.find((peer) => peer !== author && (inFile(peer) || stored?.names.has(peer)))
+      this.#check('rejected', !other, `${other?.name} has ${name}, which ${author.name} wrote without the right to`)
+    }
+  }
+
+  /** Searches all messages so far, and the stores as they are now. */
+  search(): void {
+    this.look()
+    const hidden = this.searchSent(this.#messages.map(({ to, bytes }) => [`a message to ${to.name}`, bytes]))
+    for (const { to, bytes } of this.#messages)
+      if (this.#storage.has(to)) this.#search('storage', this.plain, `a message to ${to.name}`, bytes)
+    const readers = this.#formerReaders()
+    for (const peer of this.#cluster.peers.filter((one) => !readers.includes(one) || !this.unkept.isEmpty))
+      for (const [where, bytes] of bytesOn(peer)) {
+        if (!readers.includes(peer)) this.#search('outsiders', hidden, `${peer.name}: ${where}`, bytes)
+        if (this.#storage.has(peer)) this.#search('storage', this.plain, `${peer.name}: ${where}`, bytes)
+        if (!this.unkept.isEmpty) this.#search('unkept', this.unkept, `${peer.name}: ${where}`, bytes)
+      }
+  }
+
+  /** Returns what it has searched for of the private folder. */
+  searchSent(messages: readonly [where: string, bytes: Uint8Array][]): Needles<string> {
+    const hidden = new Needles<string>()
+    hidden.add(marks.private, 'a private name or content')
+    for (const { name, block } of this.writes) hidden.addDigest(block.cid.multihash.digest, `the hash of ${name}`)
+    // A plain folder may have an empty directory too.
+    for (const { cid, bytes } of this.disks.blocks.values())
+      if (!emptyDirectory.equals(bytes)) hidden.addDigest(cid.multihash.digest, `the hash of ${cid}`)
+    for (const [where, bytes] of messages) {
+      this.#search('wire', hidden, where, bytes)
+      if (!this.unkept.isEmpty) this.#search('unkept', this.unkept, where, bytes)
+    }
+    return hidden
+  }
+
+  #search(checker: keyof typeof checkers, needles: Needles<string>, where: string, bytes: Uint8Array): void {
+    const [found] = needles.find(bytes)
+    this.#check(checker, found === undefined, `${found} is in ${where}`)
+  }
+
+  /** Present readers included. */
+  #formerReaders(): Peer[] {
+    const { statements } = this.disks
+    const admits = ({ author, content }: Statement, { peer }: Peer): boolean =>
+      content.kind === 'share'
+        ? author === peer
+        : content.kind === 'access' && content.peer === peer && isGrant(content)
+    return this.#cluster.peers.filter((peer) => statements.some((statement) => admits(statement, peer)))
+  }
+
+  /** A grant gives access to the whole history, also one of which the author of a write had not heard. */
+  #excuseGrants({ known, barred }: Write): void {
+    for (const { id, content } of this.disks.statements)
+      if (content.kind === 'access' && isGrant(content) && !known.has(id))
+        barred.delete(this.#cluster.peers.find(({ peer }) => peer === content.peer)!)
+  }
+
+  #check(checker: keyof typeof checkers, isKept: boolean, sentence: string): void {
+    this.#judged.check(checkers[checker], isKept, sentence)
+  }
+}
+
+const isGrant = ({ level }: { level: string }): boolean => level === 'write' || level === 'read'

@@ -1,0 +1,222 @@
+// Users of a private folder and of plain content, and those who change their rights. Everybody also tries what it may not do,
+// and some changes are made against each other on the two sides of a partition.
+import { Block, codecs } from '../../../core/block.ts'
+import type { Role } from '../../../core/rights.ts'
+import type { Components } from '../../../peer/node/assemble.ts'
+import { hasDirectory, isLean, Machines } from '../peer/machines.ts'
+import { type FolderSpec, type Level, type Peer, programOf, streamOf } from '../peer/program.ts'
+import { dayMs, type Shape, type Stage } from '../peer/stage.ts'
+import { addStorageMachines } from '../peer/storage-machines.ts'
+import type { Workload } from '../peer/users.ts'
+import { fork, pick } from '../random.ts'
+import { marks, Witness } from './witness.ts'
+
+export const privateFolder: FolderSpec = { name: `${marks.private}-folder`, root: '/private', isPrivate: true }
+const plainFolder = { name: `${marks.plain}-folder` }
+const commonPaths = ['a', 'b', 'd/a']
+const pathOf = (short: string): string => short.replace(/[^/]+/g, (name) => `${marks.private}-${name}`)
+
+export class RightsWorkload implements Workload {
+  readonly stage: Stage
+  readonly machines: Machines
+  readonly witness: Witness
+  readonly #options: NonNullable<Shape['rights']>
+  /** A member to which nobody grants access. */
+  #outsider: Peer | undefined
+  #plainCount = 0
+  #hasForgotten = false
+
+  constructor(stage: Stage, options: NonNullable<Shape['rights']>) {
+    this.stage = stage
+    this.#options = options
+    const roles = ['whole', 'whole', 'whole', 'lean', 'bare'] as const
+    this.machines = new Machines(fork(stage.random), { folder: privateFolder, roles })
+    this.witness = new Witness(stage, this.machines)
+  }
+
+  async prepare(first: Peer): Promise<void> {
+    const { cluster, random } = this.stage
+    const [program, others] = [programOf(first), cluster.peers.slice(1)]
+    await program.peer.folders.create(plainFolder.name)
+    await Promise.all((['file', 'pin', 'name'] as const).map((kind) => this.#addPlain(first, kind)))
+    for (const peer of others.slice(1)) await this.#assign(first, peer, 'member')
+    await addStorageMachines(this.stage, first, this.#options.storageMachines)
+    await program.share(privateFolder, this.machines.get(first.name).role, 365 * dayMs)
+    if (random.unit() < 0.3) this.#outsider = others.pop()
+    for (const peer of others) await this.#setAccess(first, peer, random.unit() < 0.75 ? 'write' : 'read')
+  }
+
+  started(peer: Peer, { ledger }: Components): void {
+    const { random, cluster } = this.stage
+    this.witness.tap(peer)
+    this.witness.heard(peer, ledger)
+    ledger.onChange(() => {
+      this.witness.heard(peer, ledger)
+      // An edit just after a change of rights is the likeliest to slip through.
+      if (this.stage.users.isWorking && random.unit() < 0.12) cluster.time.schedule(0, () => this.edit(peer))
+    })
+  }
+
+  look(members: readonly Peer[]): void {
+    this.witness.look()
+    this.machines.open(members.filter((peer) => programOf(peer).levelOf() !== 'none'))
+  }
+
+  step(awake: readonly Peer[]): void {
+    const { random, storage, ledger, cluster } = this.stage
+    const users = awake.filter((peer) => !storage.has(peer))
+    if (users.length === 0) return
+    const [peer, roll] = [pick(random, users), random.unit()]
+    if (roll < 0.55) this.edit(peer)
+    else if (roll < 0.72) this.#changeAccess(this.#mostly(users, isWriter))
+    else if (roll < 0.79) this.#changeRole(this.#mostly(users, isAdmin))
+    else if (roll < 0.82) this.#dispute(users)
+    else if (roll < 0.83) this.#forget(this.#mostly(users, isAdmin), pick(random, cluster.peers))
+    else if (roll < 0.86) this.#purge(this.#mostly(users, isAdmin))
+    else if (roll < 0.92) void this.#addPlain(peer, pick(random, ['file', 'pin', 'name'] as const))
+    else {
+      const any = pick(random, awake)
+      if (roll < 0.94) void this.stage.users.run(any, 'verifies', (program) => ledger.scrub(any, program))
+      else void this.stage.users.run(any, 'collects', (program) => program.peer.gc())
+    }
+  }
+
+  /** One change of the private folder, if the machine has it open. */
+  edit(peer: Peer): void {
+    const [{ random, users }, { machines, witness }] = [this.stage, this]
+    const { role, disk } = machines.get(peer.name)
+    if (!peer.run?.program?.folderOf(privateFolder) || peer.run.clock.asleep) return
+    const name = `s${witness.writes.length + 1}`
+    const [roll, isOnDisk] = [random.unit(), hasDirectory(role) && random.unit() < 0.85]
+    // On a lean disk an edit could destroy the only copy of a version.
+    const short = roll < 0.5 || (isOnDisk && isLean(role)) ? name : pick(random, commonPaths)
+    const path = pathOf(short)
+    const replaced = isOnDisk ? disk.tree.get(path) : undefined
+    for (const write of witness.writes) write.isReplaced ||= write.author === peer && `${write.block.cid}` === replaced
+    if (roll > 0.9)
+      return void users.call(peer, `deletes ${short} in private`, async ({ folders }, options) =>
+        isOnDisk ? disk.remove(path) : folders.delete(privateFolder.name, path, options),
+      )
+    const text = `${marks.private} ${name} `.padEnd(random.unit() < 0.15 ? 20_000 : 300, '.')
+    const write = witness.add(peer, { name, path, text, block: Block.of(codecs.raw, Buffer.from(text)), isOnDisk })
+    const what = `${isOnDisk ? 'writes' : 'puts'} ${name} to ${short} (access: ${peer.run.program.levelOf()})`
+    void this.stage.users.run(peer, what, async (program) => {
+      if (isOnDisk) disk.write(path, text, { isPrivate: false })
+      else await program.put(privateFolder, path, write.block.bytes)
+      write.isAcknowledged = true
+    })
+  }
+
+  #addPlain(peer: Peer, kind: 'file' | 'pin' | 'name'): Promise<boolean> {
+    const name = `${marks.plain}-${++this.#plainCount}`
+    const block = Block.of(codecs.raw, Buffer.from(name.padEnd(300, '.')))
+    this.witness.plain.addDigest(block.cid.multihash.digest, `the hash of ${name}`)
+    return this.stage.users.run(peer, `adds a plain ${kind}`, async (program) => {
+      if (kind === 'file') await program.put(plainFolder, name, block.bytes)
+      else if (kind === 'name') await program.peer.names.set(name, block.cid.toString())
+      else await program.peer.add(streamOf(block.bytes), { copies: this.stage.shape.pool ? 2 : 6 })
+    })
+  }
+
+  #setAccess(peer: Peer, other: Peer, level: Level): Promise<boolean> {
+    return this.#inPrivate(peer, `sets the access of ${other.name} to ${level}`, ({ folders }, options) =>
+      level === 'none'
+        ? folders.revoke(privateFolder.name, other.peer, options)
+        : folders.grant(privateFolder.name, other.peer, { ...options, readOnly: level === 'read' }),
+    )
+  }
+
+  #assign(peer: Peer, other: Peer, role: Role): Promise<boolean> {
+    return this.stage.users.call(peer, `makes ${other.name} ${role}`, (local, options) =>
+      local.role(other.peer, role, options),
+    )
+  }
+
+  /** The name of a folder that was never granted is not known here. Typed nevertheless, it is looked up as a plain folder. */
+  async #inPrivate(...[peer, what, work]: Parameters<Stage['users']['call']>): Promise<boolean> {
+    const isKnown = peer.run!.program!.online.folders!.private.all().length > 0
+    return isKnown && (await this.stage.users.call(peer, what, work))
+  }
+
+  #roleAmong(roles: readonly Role[]): Role {
+    return pick(this.stage.random, this.#options.expels ? [...roles, 'storage'] : roles)
+  }
+
+  #mostly(peers: readonly Peer[], isFit: (peer: Peer) => boolean): Peer {
+    const { random } = this.stage
+    const fit = peers.filter(isFit)
+    return pick(random, fit.length > 0 && random.unit() < 0.9 ? fit : peers)
+  }
+
+  #changeAccess(peer: Peer): void {
+    const { random, storage } = this.stage
+    const others = this.stage.cluster.peers.filter((other) => other !== this.#outsider)
+    const other = this.#mostly(others, (one) => one !== peer && !storage.has(one))
+    const now = peer.run!.program!.levelOf(other.peer)
+    const levels = (['write', 'write', 'read', 'none'] as const).filter((level) => level !== now)
+    void this.#setAccess(peer, other, pick(random, levels))
+  }
+
+  #changeRole(peer: Peer): void {
+    const { random, storage } = this.stage
+    const other = pick(
+      random,
+      this.stage.cluster.peers.filter((one) => !storage.has(one)),
+    )
+    void this.#assign(peer, other, this.#roleAmong(['admin', 'admin', 'member', 'member']))
+  }
+
+  /** Two admins or two writers take each other's rights while they are apart. */
+  #dispute(users: readonly Peer[]): void {
+    const { random, history } = this.stage
+    const isAboutRoles = random.unit() < 0.5
+    const able = users.filter(isAboutRoles ? isAdmin : isWriter)
+    if (able.length < 2) return
+    const first = pick(random, able)
+    const second = pick(
+      random,
+      able.filter((peer) => peer !== first),
+    )
+    const side = [
+      first,
+      ...this.stage.cluster.peers.filter((peer) => peer !== first && peer !== second && random.unit() < 0.5),
+    ]
+    history.event(`${side.map(({ name }) => name).join(' ')} are cut off for a dispute`)
+    this.stage.cluster.partition(side)
+    this.stage.cluster.time.schedule(5_000 + 40_000 * random.unit(), () => {
+      history.event('the links are healed')
+      this.stage.cluster.fabric.heal()
+    })
+    for (const [peer, other] of [
+      [first, second],
+      [second, first],
+    ] as const) {
+      if (!isAboutRoles) void this.#setAccess(peer, other, pick(random, ['none', 'none', 'read'] as const))
+      else if (random.unit() < 0.2) this.#forget(peer, other, { isRepeatable: true })
+      else void this.#assign(peer, other, this.#roleAmong(['member', 'member']))
+    }
+  }
+
+  /** The forgotten machine keeps running. */
+  #forget(peer: Peer, other: Peer, { isRepeatable = false } = {}): void {
+    if (!this.#options.expels || peer === other || (this.#hasForgotten && !isRepeatable)) return
+    this.#hasForgotten = true
+    void this.stage.users.run(peer, `forgets ${other.name}`, (program) => program.forget(other.peer))
+  }
+
+  #purge(peer: Peer): void {
+    const { writes } = this.witness
+    const common = commonPaths.map(pathOf)
+    const mark = (): void => {
+      for (const write of writes) write.mayBePurged ||= common.includes(write.path)
+    }
+    const wasAdmin = isAdmin(peer)
+    if (wasAdmin) mark()
+    void this.#inPrivate(peer, 'purges all private versions', ({ folders }, options) =>
+      folders.purge(privateFolder.name, '', options).finally(() => wasAdmin && mark()),
+    )
+  }
+}
+
+const isWriter = ({ run }: Peer): boolean => run!.program!.levelOf() === 'write'
+const isAdmin = ({ run, peer }: Peer): boolean => run!.program!.components.ledger.roleOf(peer) === 'admin'

@@ -1,0 +1,82 @@
+// A cluster of real drivers for very many groups, without data, disks or a network. Members hold whatever they are asked to,
+// and a record reaches its driver as soon as it is written. Messages are counted.
+import type { Clock } from '../../../base/clock.ts'
+import { partitionOf } from '../../../core/keyspace.ts'
+import type { Member, View } from '../../../core/member.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { Coordinator, type CoordinatorDeps } from '../../../content/pins/coordinator/coordinator.ts'
+import { noteAuditPassed } from '../../../content/pins/coordinator/tracked-pin.ts'
+import type { Answer, Request } from '../../../content/pins/messages.ts'
+import { ringOf, viewOf } from '../../../content/placement/ring.ts'
+import { coordinatorPorts } from './coordinator-ports.ts'
+
+export const copies = 3
+
+export type Driving = CoordinatorDeps & { coordinator: Coordinator }
+
+export class GroupWorld {
+  readonly records = new Map<string, Uint8Array>()
+  readonly driving = new Map<PeerId, Driving>()
+  /** Bytes of all requests and answers. */
+  messageBytes = 0
+  readonly #clock: Clock
+  readonly #answer: (request: Request) => Answer
+  readonly #members: Map<PeerId, Member>
+  #view: View
+
+  constructor(members: readonly Member[], { clock, answer }: { clock: Clock; answer: (request: Request) => Answer }) {
+    this.#clock = clock
+    this.#answer = answer
+    this.#members = new Map(members.map((member) => [member.peer, member]))
+    this.#view = viewOf(members)
+    for (const { peer } of members) this.driving.set(peer, this.#drivingAt(peer))
+  }
+
+  ownersOf(key: string): readonly PeerId[] {
+    return ringOf(this.#view).owners(partitionOf(key), copies)
+  }
+
+  write(key: string, value: Uint8Array): void {
+    this.records.set(key, value)
+    this.driving
+      .get(this.ownersOf(key)[0]!)!
+      .coordinator.follow({ key, siblings: [{ value }], context: 'of one writer' })
+  }
+
+  /** Its groups pass to other drivers. */
+  forget(peer: PeerId): void {
+    const keys = Array.from(this.driving.get(peer)!.coordinator.coordinated(), ({ key }) => key)
+    this.#members.delete(peer)
+    this.driving.delete(peer)
+    this.#view = viewOf([...this.#members.values()])
+    for (const key of keys) this.write(key, this.records.get(key)!)
+  }
+
+  /** Runs all drivers until nothing is left to do. Every first proof succeeds. */
+  async settle(signal: AbortSignal): Promise<void> {
+    for (const { coordinator } of this.driving.values())
+      for (let isBusy = true; isBusy; ) {
+        signal.throwIfAborted()
+        isBusy = (await coordinator.step(signal)).next !== 'later'
+        for (const { key, answers } of coordinator.takeUnproven()) {
+          for (const answer of answers.values()) noteAuditPassed(answer, answer.provenAtMs)
+          coordinator.recheck(key)
+          isBusy = true
+        }
+      }
+  }
+
+  #drivingAt(self: PeerId): Driving {
+    const ports = coordinatorPorts(self, {
+      clock: this.#clock,
+      members: this.#members,
+      view: () => this.#view,
+      answer: this.#answer,
+      write: (key, value) => this.write(key, value),
+      onCall: (bytes) => {
+        this.messageBytes += bytes
+      },
+    })
+    return { ...ports, coordinator: new Coordinator(ports, { copies }) }
+  }
+}

@@ -1,0 +1,220 @@
+// What planning, audits and metadata cost for content of very many full groups. Drivers, the auditor, manifests and the block
+// index are the real ones. All groups share one manifest, and a short block stands in for each block of 1 MiB.
+import type { CID } from 'multiformats/cid'
+import type { Clock } from '../../../base/clock.ts'
+import { silentLog } from '../../../base/log.ts'
+import { type Random, seededRandom } from '../../../base/random.ts'
+import { Block, codecs, keyOfBlock } from '../../../core/block.ts'
+import { BlockIndex } from '../../../core/block-index.ts'
+import type { Member } from '../../../core/member.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Fetcher, FetchSession } from '../../../core/ports.ts'
+import { linksOf } from '../../../content/files/unixfs/links.ts'
+import { type AuditDeps, AuditWorker } from '../../../content/pins/audit.ts'
+import { prefixOfSet } from '../../../content/pins/group-keys.ts'
+import { groupLimits } from '../../../content/pins/groups/limits.ts'
+import { type Built, buildManifest, entryOf, noContents } from '../../../content/pins/groups/manifest.ts'
+import type { Answer, Request } from '../../../content/pins/messages.ts'
+import { decodePinOf, encodePin, type GroupPin } from '../../../content/pins/pin.ts'
+import { proofOf } from '../../../content/pins/proof.ts'
+import { startWallMs } from '../clock.ts'
+import { newMember } from './balance.ts'
+import { heldAnswer } from './coordinator-ports.ts'
+import { copies, GroupWorld } from './group-world.ts'
+
+export interface GroupsOptions {
+  groups: number
+  members: number
+  seed: number
+  signal: AbortSignal
+  gauge: { cpuMs: () => number; memoryBytes: () => number }
+}
+
+/** Figures "per member" are means. */
+export interface GroupsCost {
+  groups: number
+  members: number
+  contentBytes: number
+  /** Of all drivers together: placing every group, and replacing the copies of one member. */
+  planCpuSeconds: number
+  replanCpuSeconds: number
+  /** The most that a member holds, over the mean. */
+  fullest: number
+  /** `lostCopies` were on the lost member; `newCopies` are made, by `targets` members, of which one makes `mostCopies`. */
+  repair: { lostCopies: number; newCopies: number; targets: number; sources: number; mostCopies: number }
+  /** Per member and day: samples that it reads from its disk or fetches, blocks that it reads for others' audits, and all other messages. */
+  audit: { sampledBytes: number; readBytes: number; messageBytes: number }
+  recordBytes: number
+  manifestBytes: number
+  /** For a machine that has all of it open as one folder. */
+  folder: { manifestBytes: number; indexBytes: number }
+}
+
+const blockBytes = 1024 * 1024
+const blocksInGroup = groupLimits.bytesMax / blockBytes
+const setId = 'pin.0123456789abcdef'
+/** The members are filled to this share of their capacity. */
+const fill = 0.75
+const dayMs = 86_400_000
+/** The index is measured with this many blocks and scaled: its size doubles in steps. */
+const indexedMost = 1_000_000
+
+export async function simulateGroups({ groups, members, seed, signal, gauge }: GroupsOptions): Promise<GroupsCost> {
+  const random = seededRandom(seed)
+  const contentBytes = groups * groupLimits.bytesMax
+  const capacity = Math.ceil((contentBytes * copies) / members / fill)
+  const all = Array.from({ length: members }, (_, at): Member => {
+    return { ...newMember(random, at), capacity, incarnation: 1, state: 'joined', addresses: [], liveness: 'alive' }
+  })
+  const leaf = Block.of(codecs.raw, random.bytes(32))
+  const manifest = buildManifest({ ...noContents, live: Array(blocksInGroup).fill(entryOf(leaf.cid, blockBytes)) })
+  const clock = new SteppedClock()
+  const world = new GroupWorld(all, { clock, answer: (request) => answerTo(request, { manifest, leaf, clock }) })
+  const value = encodePin(groupOf(manifest.root, { groups, contentBytes, by: all[0]!.peer }))
+  const timed = async (change: () => void): Promise<number> => {
+    const startMs = gauge.cpuMs()
+    change()
+    await world.settle(signal)
+    return (gauge.cpuMs() - startMs) / 1_000
+  }
+  const planCpuSeconds = await timed(() => {
+    for (let at = 0; at < groups; at++) world.write(prefixOfSet(setId) + at, value)
+  })
+  const before = holdersIn(world)
+  const recordBytes = world.records.entries().reduce((sum, [key, bytes]) => sum + key.length + bytes.byteLength, 0)
+  const lost = all.at(-1)!.peer
+  clock.elapsedMs += 60_000
+  const replanCpuSeconds = await timed(() => world.forget(lost))
+  const manifestBytes = manifest.blocks.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
+  return {
+    groups,
+    members,
+    contentBytes,
+    planCpuSeconds,
+    replanCpuSeconds,
+    fullest: mostOf([...before.values()].flat()) / ((groups * copies) / members),
+    repair: repairOf(before, holdersIn(world), lost),
+    audit: await auditsOfDay(world, { manifest, leaf, clock, random, signal }),
+    recordBytes: (recordBytes * copies) / members,
+    manifestBytes: (manifestBytes * groups * copies) / members,
+    folder: {
+      manifestBytes: manifestBytes * groups,
+      indexBytes: indexBytesOf(groups * blocksInGroup, random, gauge),
+    },
+  }
+}
+
+/** Time passes only when it is told to, and no timer fires. */
+class SteppedClock implements Clock {
+  elapsedMs = 0
+  nowMs = (): number => startWallMs + this.elapsedMs
+  monotonicMs = (): number => this.elapsedMs
+  timer = (): (() => void) => () => {}
+}
+
+interface Content {
+  manifest: Built
+  leaf: Block
+  clock: SteppedClock
+}
+
+function groupOf(
+  root: CID,
+  { groups, contentBytes, by }: { groups: number; contentBytes: number; by: PeerId },
+): GroupPin {
+  const placement = {
+    stamp: 0,
+    series: setId,
+    setBytes: contentBytes,
+    crowded: [],
+    first: [],
+    preferred: [],
+    excluded: [],
+    copies: 0,
+  }
+  const counts = { revision: 1, rewrites: 0, blocks: blocksInGroup, missing: 0, retired: 0 }
+  const set = { id: setId, groups, stamp: 0 }
+  return {
+    cid: root.toString(),
+    sizeBytes: groupLimits.bytesMax,
+    wishes: [{ id: '0123456789abcdef', by, copies, expiresMs: undefined, offload: false }],
+    ended: [],
+    holders: [],
+    group: { kind: 'data', ...counts, subject: root.toString(), set, placement },
+  }
+}
+
+function answerTo(request: Request, { manifest, leaf, clock }: Content): Answer {
+  const head = { nowMs: Math.round(clock.nowMs()), usedBytes: 0 }
+  if (request.kind === 'audit')
+    return { ...head, kind: 'hashes', hashes: request.blocks.map(() => proofOf(request.nonce, leaf.bytes)) }
+  return heldAnswer(request, clock, groupLimits.bytesMax, manifest.root.toString())
+}
+
+function holdersIn({ records }: GroupWorld): Map<string, readonly PeerId[]> {
+  return new Map(Array.from(records, ([key, value]) => [key, decodePinOf(key, value).holders]))
+}
+
+function mostOf(peers: readonly PeerId[]): number {
+  return Math.max(0, ...Array.from(Map.groupBy(peers, (peer) => peer).values(), ({ length }) => length))
+}
+
+function repairOf(
+  before: ReturnType<typeof holdersIn>,
+  after: ReturnType<typeof holdersIn>,
+  lost: PeerId,
+): GroupsCost['repair'] {
+  const added = [...after].flatMap(([key, holders]) => holders.filter((peer) => !before.get(key)!.includes(peer)))
+  const damaged = [...before.values()].filter((holders) => holders.includes(lost))
+  return {
+    lostCopies: damaged.length,
+    newCopies: added.length,
+    targets: new Set(added).size,
+    sources: new Set(damaged.flat().filter((peer) => peer !== lost)).size,
+    mostCopies: mostOf(added),
+  }
+}
+
+/** Runs the driver and the auditor of the member that drives the median number of groups. */
+async function auditsOfDay(
+  world: GroupWorld,
+  { manifest, leaf, clock, random, signal }: Content & { random: Random; signal: AbortSignal },
+): Promise<GroupsCost['audit']> {
+  const sized = Array.from(world.driving.values(), (one) => ({ one, size: [...one.coordinator.coordinated()].length }))
+  const { one: driving } = sized.sort((a, b) => a.size - b.size)[sized.length >> 1]!
+  const { coordinator, membership } = driving
+  const blocks = new Map([leaf, ...manifest.blocks].map((block) => [keyOfBlock(block.cid), block]))
+  let [samples, sampledBytes] = [0, 0]
+  const session = {
+    async get(cid: CID): Promise<Block> {
+      const block = blocks.get(keyOfBlock(cid))!
+      samples += Number(block === leaf)
+      sampledBytes += block === leaf ? blockBytes : block.bytes.byteLength
+      return block
+    },
+    [Symbol.asyncDispose]: async () => {},
+  }
+  // An audit only gets single blocks, and asks of the holdings only whether a group is held here.
+  const fetcher: Fetcher = { session: () => session as unknown as FetchSession }
+  const get = (key: string) => ({ isHeld: coordinator.get(key)?.pin.holders.includes(membership.self) })
+  const holdings = { get, ownPin: () => undefined } as unknown as AuditDeps['holdings']
+  const auditor = new AuditWorker({ ...driving, fetcher, holdings, linksOf, clock, random, log: silentLog })
+  const bytesBefore = world.messageBytes
+  for (const endMs = clock.elapsedMs + dayMs; clock.elapsedMs < endMs; ) {
+    const result = await auditor.step(signal)
+    await coordinator.step(signal)
+    clock.elapsedMs += result.next === 'later' ? Math.max(1, result.delayMs) : 1
+  }
+  return { sampledBytes, readBytes: samples * copies * blockBytes, messageBytes: world.messageBytes - bytesBefore }
+}
+
+/** Halves the number of blocks until it is small enough to measure, which leaves the load of the table as it is. */
+function indexBytesOf(blocks: number, random: Random, gauge: GroupsOptions['gauge']): number {
+  const scale = 2 ** Math.max(0, Math.ceil(Math.log2(blocks / indexedMost)))
+  // Buffers are released only after the collection that finds them.
+  const keptBytes = (): number => Math.min(gauge.memoryBytes(), gauge.memoryBytes())
+  const before = keptBytes()
+  const index = new BlockIndex(random)
+  for (let at = 0; at < blocks / scale; at++) index.set(Block.of(codecs.raw, Buffer.from(String(at))).cid)
+  return (Math.max(0, keptBytes() - before) * blocks) / index.size
+}

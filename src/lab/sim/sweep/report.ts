@@ -1,0 +1,85 @@
+// `sim sweep` for people: what announcing costs by the number of CIDs, who would find them, and the same as charts. Pure: results
+// in, text and SVG out.
+import { table } from '../../../base/columns.ts'
+import { limits } from '../../../core/limits.ts'
+import { formatTime } from '../../../core/units.ts'
+import { numeral } from '../charts/frame.ts'
+import { lineChart } from '../charts/lines.ts'
+import type { SweepResult } from './run.ts'
+
+/** The last of the results is the one that was followed. */
+export function sweepLines(results: readonly SweepResult[]): string[] {
+  const last = results.at(-1)!
+  const rows = results.map(({ cids, servers, lookups, streams, firstSweepMs }) => [
+    cids.toLocaleString('en'),
+    servers.toLocaleString('en'),
+    ...[lookups, streams].flatMap((counts) =>
+      [counts[0]!, Math.max(...counts)].map((count) => count.toLocaleString('en')),
+    ),
+    formatTime(firstSweepMs),
+  ])
+  const first = last.newRoots.map(({ firstMs }) => firstMs)
+  const all = last.newRoots.map(({ lastMs }) => lastMs)
+  return [
+    ...table([['CIDs', 'servers', 'lookups', 'most a cycle', 'streams', 'most a cycle', 'first sweep'], ...rows]),
+    `memory: ${last.memoryBytesPerCid.toFixed(0)} bytes a CID`,
+    `a new root, while others were being announced: known to a first server after ${formatTime(middle(first))} (${formatTime(Math.max(...first))} at most), to all ${limits.dhtReplicas} after ${formatTime(middle(all))}`,
+    ...(last.searches === 0
+      ? []
+      : [
+          `with ${percent(last.replaced)} of the servers replaced in a cycle: ${last.found.toLocaleString('en')} of ${last.searches.toLocaleString('en')} searches found the record (${percent(last.found / last.searches)})`,
+        ]),
+  ]
+}
+
+/** SVG files by name. */
+export function sweepCharts(results: readonly SweepResult[]): Map<string, string> {
+  const last = results.at(-1)!
+  const { servers, replaced, holders } = last
+  const half = `${percent(replaced)} of ${numeral(servers)} servers are replaced in 22 hours`
+  const perHour = replaced / 22
+  return new Map([
+    [
+      'sweep-lookups.svg',
+      lineChart({
+        title: 'Announcing a million things costs no more than ten thousand',
+        explain: `Lookups to tell ${numeral(servers)} servers of all that one machine has. The sweep works region by region.`,
+        x: { name: 'CIDs', isLogarithmic: true },
+        y: { name: 'lookups', isLogarithmic: true },
+        series: [
+          { name: 'one by one', colour: 4, points: results.map(({ cids }) => [cids, cids] as const) },
+          { name: 'by regions', colour: 0, points: results.map(({ cids, lookups }) => [cids, lookups[0]!] as const) },
+        ],
+      }),
+    ],
+    [
+      'sweep-holders.svg',
+      lineChart({
+        title: 'Records outlive the servers that keep them',
+        explain: `How many of the 20 servers nearest to a key have its record, while ${half}. Dots: simulated; line: what the theory expects. One is enough to find it.`,
+        x: { name: 'hours since it was announced', from: 0 },
+        y: { name: 'servers', from: 0, to: limits.dhtReplicas },
+        series: [
+          {
+            name: 'on average',
+            colour: 0,
+            points: holders.map(({ hours, mean }) => [hours, mean] as const),
+            // Each dot is the mean of a whole hour.
+            theory: holders.map(
+              ({ hours }) => [hours, limits.dhtReplicas * Math.exp(-perHour * (hours + 0.5))] as const,
+            ),
+          },
+          { name: 'worst key', colour: 1, points: holders.map(({ hours, least }) => [hours, least] as const) },
+        ],
+      }),
+    ],
+  ])
+}
+
+function middle(values: readonly number[]): number {
+  return values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN
+}
+
+function percent(part: number): string {
+  return `${Number((part * 100).toFixed(2))} %`
+}

@@ -1,0 +1,259 @@
+// `sim sweep`: the announcer itself, with its table on a real disk, tells thousands of simulated servers what it has, while these
+// come and go. It is killed in the middle of its first sweep and goes on. How many servers know of a root is followed through
+// two cycles, and now and then a new root comes in between.
+import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
+import { silentLog } from '../../../base/log.ts'
+import { type Random, seededRandom } from '../../../base/random.ts'
+import { WorkerLoop } from '../../../base/worker.ts'
+import { sha256Code } from '../../../core/block.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Table } from '../../../core/ports.ts'
+import { times } from '../../../core/times.ts'
+import { formatSize } from '../../../core/units.ts'
+import { NodeError } from '../../../peer/home/errors.ts'
+import { type Announcer, openAnnouncer } from '../../../network/routing/announcer.ts'
+import { PeerClock, SimulatedTime } from '../clock.ts'
+import { overriding } from '../overriding.ts'
+import { fork } from '../random.ts'
+import { isSampled, SweptServers } from './servers.ts'
+
+export interface SweepOptions {
+  cids: number
+  servers: number
+  /** The part of the servers that is replaced in a cycle. */
+  replaced: number
+  /** Cycles that are followed after the first sweep. */
+  cycles: number
+  seed: number
+  /** An empty table on a disk. */
+  table: Table
+  /** Bytes that this process keeps in memory. */
+  memoryBytes: () => number
+  signal: AbortSignal
+  say: (sentence: string) => void
+}
+
+export interface SweepResult {
+  cids: number
+  servers: number
+  replaced: number
+  seed: number
+  /** Of the first sweep, and of each cycle after it. */
+  lookups: number[]
+  streams: number[]
+  /** Simulated time that the first sweep took. */
+  firstSweepMs: number
+  memoryBytesPerCid: number
+  /** From asking for a new root to be announced, while a sweep was running, to the first and the last of its servers. */
+  newRoots: { firstMs: number; lastMs: number }[]
+  /** For the hours since a root was announced: how many of the 20 nearest servers have it. */
+  holders: { hours: number; mean: number; least: number }[]
+  searches: number
+  found: number
+}
+
+const [minuteMs, hourMs] = [60_000, 3_600_000]
+const stepMs = 10 * minuteMs
+const addedAtOnce = 5_000
+const firstSweepLimitMs = 24 * hourMs
+
+export interface Room {
+  freeMemoryBytes: number
+  freeDiskBytes: number
+}
+
+const serverBytes = 2_000
+/** Two rows in a table, and as much again while pages are rewritten. */
+const cidBytes = 1_000
+
+/** Throws for what does not fit, before anything is done. */
+export function checkRoom({ cids, servers }: Pick<SweepOptions, 'cids' | 'servers'>, room: Room): void {
+  if (cids < 1 || servers < 1)
+    throw new NodeError('REQUEST_INVALID', 'a sweep needs at least 1 CID, and 1 server to tell of it')
+  const parts: [what: string, needed: number, free: number][] = [
+    [`${servers.toLocaleString('en')} servers`, servers * serverBytes, room.freeMemoryBytes],
+    [`${cids.toLocaleString('en')} CIDs`, cids * cidBytes, room.freeDiskBytes],
+  ]
+  for (const [what, needed, free] of parts)
+    if (needed > free)
+      throw new NodeError(
+        'REQUEST_INVALID',
+        `${what} take ${formatSize(needed)}, and there are ${formatSize(free)} free`,
+      )
+}
+
+export async function simulateSweep(options: SweepOptions): Promise<SweepResult> {
+  const sweep = new Sweep(options)
+  await sweep.add(options.cids)
+  await sweep.first()
+  for (let cycle = 0; cycle < options.cycles; cycle++) await sweep.cycle()
+  return await sweep.end()
+}
+
+class Sweep {
+  readonly #options: SweepOptions
+  readonly #time = new SimulatedTime()
+  readonly #clock = new PeerClock(this.#time)
+  readonly #random: Random
+  readonly #servers: SweptServers
+  readonly #table: Table
+  /** Time must stand still while the table is writing. */
+  readonly #writes = new Set<Promise<void>>()
+  readonly #self: PeerId
+  readonly #sample: Uint8Array[] = []
+  readonly #result: SweepResult
+  /** By the hours since the last announcement. */
+  readonly #holders = new Map<number, { sum: number; count: number; least: number }>()
+  readonly #emptyBytes: number
+  #announcer: Announcer | undefined
+  #loops: WorkerLoop[] = []
+  #replacedOwed = 0
+
+  constructor(options: SweepOptions) {
+    const { cids, servers, replaced, seed } = options
+    this.#options = options
+    this.#random = seededRandom(seed)
+    this.#servers = new SweptServers({ clock: this.#clock, random: fork(this.#random) }, servers)
+    this.#table = overriding(options.table, {
+      write: (operations) => {
+        const write: Promise<void> = options.table.write(operations).finally(() => this.#writes.delete(write))
+        this.#writes.add(write)
+        return write
+      },
+    })
+    this.#self = '12D3KooWEyoppNCUx8Yx66oV9fJnriXwCcXwDDUA2kj6vnc6iDEp' as PeerId
+    const none = { firstSweepMs: 0, memoryBytesPerCid: 0, searches: 0, found: 0 }
+    this.#result = { cids, servers, replaced, seed, lookups: [], streams: [], ...none, newRoots: [], holders: [] }
+    this.#emptyBytes = options.memoryBytes()
+  }
+
+  /** Adds roots while no peer runs, as an import does. */
+  async add(count: number): Promise<void> {
+    const nobody = { ...this.#port(), size: () => 0 }
+    const announcer = await openAnnouncer({ ...this.#deps(), dht: nobody })
+    for (let added = 0; added < count; added += addedAtOnce) {
+      this.#options.signal.throwIfAborted()
+      const cids = Array.from({ length: Math.min(addedAtOnce, count - added) }, () => this.#newCid())
+      await Promise.all(cids.map((cid) => announcer.announce(cid)))
+    }
+    this.#options.say(`${count.toLocaleString('en')} roots wait to be announced`)
+  }
+
+  /** The first sweep, which a crash interrupts. */
+  async first(): Promise<void> {
+    const startedMs = this.#time.nowMs
+    await this.#open()
+    const announced = () => Number(/^announced (\d+)/.exec(this.#announcer!.worker.status())![1])
+    const { cids } = this.#options
+    await this.#run(firstSweepLimitMs, () => 2 * announced() >= cids)
+    await this.#stop()
+    await this.#open()
+    await this.#tellNew()
+    await this.#run(firstSweepLimitMs, () => announced() >= cids)
+    this.#result.firstSweepMs = this.#time.nowMs - startedMs
+    this.#result.memoryBytesPerCid = Math.max(0, this.#options.memoryBytes() - this.#emptyBytes) / cids
+    this.#count()
+    this.#options.say(`all are announced, with ${this.#result.lookups[0]} lookups`)
+  }
+
+  /** A cycle in which servers are replaced, one after the other. */
+  async cycle(): Promise<void> {
+    const { servers, replaced, say } = this.#options
+    for (let passedMs = 0; passedMs < times.announceEveryMs; passedMs += stepMs) {
+      this.#replacedOwed += (servers * replaced * stepMs) / times.announceEveryMs
+      this.#servers.replace(Math.floor(this.#replacedOwed))
+      this.#replacedOwed %= 1
+      await this.#run(stepMs)
+      if (passedMs % hourMs === 0) this.#look()
+      if (passedMs % (4 * hourMs) === 0) await this.#tellNew()
+    }
+    this.#count()
+    say(`a cycle took ${this.#result.lookups.at(-1)} lookups`)
+  }
+
+  async end(): Promise<SweepResult> {
+    await this.#stop()
+    this.#result.holders = [...this.#holders]
+      .map(([hours, { sum, count, least }]) => ({ hours, mean: sum / count, least }))
+      .sort((a, b) => a.hours - b.hours)
+    return this.#result
+  }
+
+  #count(): void {
+    const before = (counts: number[]) => counts.reduce((sum, count) => sum + count, 0)
+    this.#result.lookups.push(this.#servers.lookups - before(this.#result.lookups))
+    this.#result.streams.push(this.#servers.streams - before(this.#result.streams))
+  }
+
+  /** Who would find the roots of the sample now, and how many servers have each. */
+  #look(): void {
+    const nowMs = this.#clock.nowMs()
+    for (const key of this.#sample) {
+      const told = this.#servers.toldMs(key).filter((toldMs) => toldMs !== undefined)
+      this.#result.searches++
+      if (told.length > 0) this.#result.found++
+      const hours = Math.floor((nowMs - Math.max(...told)) / hourMs)
+      if (!Number.isFinite(hours)) continue
+      const seen = this.#holders.get(hours) ?? { sum: 0, count: 0, least: Number.POSITIVE_INFINITY }
+      this.#holders.set(hours, {
+        sum: seen.sum + told.length,
+        count: seen.count + 1,
+        least: Math.min(seen.least, told.length),
+      })
+    }
+  }
+
+  /** Announces a new root of the sample, and follows it. */
+  async #tellNew(): Promise<void> {
+    let cid = this.#newCid()
+    while (!isSampled(cid.multihash.bytes)) cid = this.#newCid()
+    const startedMs = this.#clock.nowMs()
+    void this.#announcer!.announce(cid)
+    const told = () => this.#servers.toldMs(cid.multihash.bytes)
+    await this.#run(minuteMs, () => !told().includes(undefined))
+    const after = told().flatMap((toldMs) => (toldMs === undefined ? [] : [toldMs - startedMs]))
+    this.#result.newRoots.push({ firstMs: Math.min(...after), lastMs: Math.max(...after) })
+  }
+
+  #newCid(): CID {
+    const cid = CID.createV1(0x55, Digest.create(sha256Code, this.#random.bytes(32)))
+    if (isSampled(cid.multihash.bytes)) this.#sample.push(cid.multihash.bytes)
+    return cid
+  }
+
+  async #open(): Promise<void> {
+    this.#announcer = await openAnnouncer(this.#deps())
+    const { worker, newRoots } = this.#announcer
+    this.#loops = [worker, newRoots].map((worker) => new WorkerLoop({ worker, clock: this.#clock, log: silentLog }))
+    for (const loop of this.#loops) loop.start()
+  }
+
+  async #stop(): Promise<void> {
+    await Promise.all(this.#loops.map((loop) => loop.stop()))
+  }
+
+  async #run(limitMs: number, isDone: () => boolean = () => false): Promise<void> {
+    const untilMs = this.#time.nowMs + limitMs
+    while (this.#time.nowMs < untilMs && !isDone()) {
+      this.#options.signal.throwIfAborted()
+      await Promise.allSettled(this.#writes)
+      await this.#time.run(untilMs - this.#time.nowMs, () => this.#writes.size > 0 || isDone())
+    }
+    await Promise.allSettled(this.#writes)
+  }
+
+  #port() {
+    const servers = this.#servers
+    return {
+      size: () => servers.size(),
+      closest: servers.closest.bind(servers),
+      addProviders: servers.addProviders.bind(servers),
+    }
+  }
+
+  #deps() {
+    const random = fork(this.#random)
+    return { dht: this.#port(), table: this.#table, clock: this.#clock, random, log: silentLog, self: this.#self }
+  }
+}

@@ -1,0 +1,128 @@
+// The servers of a DHT as an announcer meets them: thousands, each replaced by another one sooner or later, and reached over the
+// internet in simulated time. Only of a sample of the keys is written down who was told, since all records of a million roots
+// would not fit.
+import { base58btc } from 'multiformats/bases/base58'
+import type { Abortable } from '../../../base/abort.ts'
+import { type Clock, sleep } from '../../../base/clock.ts'
+import type { Random } from '../../../base/random.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId, PeerInfo } from '../../../core/peer.ts'
+import type { Dht } from '../../../core/ports.ts'
+import { times } from '../../../core/times.ts'
+import { positionOf, positionOfPeer } from '../../../network/routing/keyspace.ts'
+import { SimError } from '../errors.ts'
+import { Kademlia } from '../lookup/kademlia.ts'
+import { Population } from '../lookup/population.ts'
+import { World } from '../lookup/world.ts'
+
+interface Server {
+  peer: PeerId
+  /** The beginning of its position: enough to tell who is nearest. */
+  id: number
+  /** When it was last told of keys of the sample, by key. */
+  told: Map<string, number>
+}
+
+/** One key in so many is in the sample. */
+const sampledOneIn = 1_000
+/** A stream over a new connection. */
+const dialMs = 400
+const answerMs = 80
+const recordLifeMs = 48 * 3_600_000
+
+export class SweptServers implements Pick<Dht, 'size' | 'closest' | 'addProviders'> {
+  readonly #clock: Clock
+  readonly #random: Random
+  /** In the order of their ids. */
+  #servers: Server[] = []
+  readonly #byPeer = new Map<PeerId, Server>()
+  #population: Population
+  #lookup: Kademlia
+  lookups = 0
+  /** Streams to one server each, and keys sent over them. */
+  streams = 0
+  keys = 0
+
+  constructor({ clock, random }: { clock: Clock; random: Random }, count: number) {
+    this.#clock = clock
+    this.#random = random
+    for (let added = 0; added < count; added++) this.#add()
+    ;[this.#population, this.#lookup] = this.#ordered()
+  }
+
+  /** So many leave, and others come, who know nothing. */
+  replace(count: number): void {
+    for (let replaced = 0; replaced < count; replaced++) {
+      const [gone] = this.#servers.splice(Math.floor(this.#random.unit() * this.#servers.length), 1)
+      this.#byPeer.delete(gone!.peer)
+    }
+    for (let replaced = 0; replaced < count; replaced++) this.#add()
+    ;[this.#population, this.#lookup] = this.#ordered()
+  }
+
+  size(): number {
+    return this.#servers.length
+  }
+
+  async closest(key: Uint8Array, options: Abortable = {}): Promise<PeerInfo[]> {
+    this.lookups++
+    const id = idOf(positionOf(key))
+    await sleep(this.#clock, this.#lookup.lookUp(0, id).tookMs, options.signal)
+    return this.#nearest(id).map(({ peer }) => ({ peer, addresses: [] }))
+  }
+
+  async addProviders({ peer }: PeerInfo, multihashes: Uint8Array[], options: Abortable = {}): Promise<void> {
+    this.streams++
+    const server = this.#byPeer.get(peer)
+    await sleep(this.#clock, server ? dialMs : times.dialAddressMs, options.signal)
+    if (!server) throw new SimError('DIAL_FAILED', `${peer} is gone`)
+    await sleep(this.#clock, answerMs * Math.ceil(multihashes.length / limits.dhtBatchKeys), options.signal)
+    this.keys += multihashes.length
+    for (const key of multihashes) if (isSampled(key)) server.told.set(textOf(key), this.#clock.nowMs())
+  }
+
+  /** When each of the servers that are nearest to a key now was told of it; undefined if it was not, or has forgotten it. */
+  toldMs(key: Uint8Array): (number | undefined)[] {
+    const aliveMs = this.#clock.nowMs() - recordLifeMs
+    return this.#nearest(idOf(positionOf(key))).map(({ told }) => {
+      const toldMs = told.get(textOf(key))
+      return toldMs !== undefined && toldMs >= aliveMs ? toldMs : undefined
+    })
+  }
+
+  #nearest(id: number): Server[] {
+    return this.#population.nearest(id, limits.dhtReplicas).map((index) => this.#servers[index]!)
+  }
+
+  #add(): void {
+    const peer = base58btc.baseEncode(
+      Uint8Array.of(0x00, 0x24, 0x08, 0x01, 0x12, 0x20, ...this.#random.bytes(32)),
+    ) as PeerId
+    const server = { peer, id: idOf(positionOfPeer(peer)), told: new Map() }
+    this.#servers.push(server)
+    this.#byPeer.set(peer, server)
+  }
+
+  #ordered(): [Population, Kademlia] {
+    this.#servers.sort((a, b) => a.id - b.id)
+    const population = new Population(
+      Uint32Array.from(this.#servers, ({ id }) => id),
+      1,
+    )
+    const questions = limits.openDhtQuestionsMax
+    return [population, new Kademlia(new World(population, 0), { questions, isThorough: true })]
+  }
+}
+
+export function isSampled(key: Uint8Array): boolean {
+  const end = key.byteLength
+  return (key[end - 1]! + 256 * key[end - 2]! + 65_536 * key[end - 3]!) % sampledOneIn === 0
+}
+
+function idOf(position: Uint8Array): number {
+  return new DataView(position.buffer, position.byteOffset).getUint32(0)
+}
+
+function textOf(key: Uint8Array): string {
+  return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1')
+}

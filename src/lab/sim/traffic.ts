@@ -1,0 +1,188 @@
+// What membership costs and how fast it notices, by the size of the cluster. Every size is simulated with the real members
+// and nothing else on the wire: all join, many at a time and each
+// through somebody who is there, the cluster comes to rest, which is when nobody passes on news of those who have
+// joined, and bytes are counted; then one machine loses power.
+import { systemClock } from '../../base/clock.ts'
+import { silentLog } from '../../base/log.ts'
+import type { Liveness } from '../../core/member.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { Cluster, type SimulatedPeer, type StartProgram } from './cluster.ts'
+import { pingBytesPerSecond } from './fabric.ts'
+
+/** A program of which only membership matters. */
+export interface MemberProgram extends AsyncDisposable {
+  epoch(): string
+  /** News that it still passes on. */
+  newsLeft(): number
+  /** Others that it suspects or thinks dead. */
+  notAlive(): PeerId[]
+  livenessOf(peer: PeerId): Liveness | undefined
+}
+
+export interface TrafficOptions {
+  sizes: readonly number[]
+  seed: number
+  signal: AbortSignal
+  say: (sentence: string) => void
+  /** What this process has used, if anybody wants to know what a member costs. */
+  gauge?: { cpuMs: () => number; memoryBytes: () => number }
+}
+
+export interface TrafficPoint {
+  members: number
+  /** Sent by one member on average while the cluster is at rest, headers included; pings of libp2p are counted below. */
+  bytesPerSecond: number
+  /** Sent by the busiest member. */
+  bytesPerSecondMost: number
+  /** Connections of one member on average, and of the one that has most. */
+  lines: number
+  linesMost: number
+  /** Sent by one member on average to keep them alive. */
+  pingBytesPerSecond: number
+  /** From the first start until all have one epoch. */
+  joinedSeconds: number
+  /** From the start of the last member until all know it. */
+  lastJoinedSeconds: number
+  /** From the first start until nobody passes on any more who has joined. */
+  restSeconds: number
+  /** From the loss of a machine until half of the others, and all of them, think it dead. */
+  noticedByHalfSeconds: number
+  noticedByAllSeconds: number
+  /** Members thought suspect or dead while all were well. */
+  falseAlarms: number
+  /** Of one processor, by one member at rest, its part of the simulated network included: parts of 1. */
+  corePerMember: number
+  /** Memory of one member, with the same. */
+  bytesPerMember: number
+  /** Real time. */
+  seconds: number
+}
+
+const zones = 5
+/** Members that start at the same time. */
+const wave = 50
+const joinLimitMs = 10 * 60_000
+const restLimitMs = 20 * 60_000
+const countedMs = 60_000
+const noticeLimitMs = 120_000
+const pollMs = 250
+/** A suspicion lasts longer. */
+const alarmsPollMs = 2_000
+
+type Peer = SimulatedPeer<MemberProgram>
+
+export async function simulateMembers(
+  start: StartProgram<MemberProgram>,
+  { sizes, seed, signal, say, gauge = { cpuMs: () => 0, memoryBytes: () => 0 } }: TrafficOptions,
+): Promise<TrafficPoint[]> {
+  const points: TrafficPoint[] = []
+  for (const members of sizes) {
+    signal.throwIfAborted()
+    const startMs = systemClock.monotonicMs()
+    const point = await measure(start, members, { seed, gauge, signal })
+    points.push({ ...point, seconds: (systemClock.monotonicMs() - startMs) / 1000 })
+    say(`${members} members: ${Math.round(point.bytesPerSecond)} B/s each`)
+  }
+  return points
+}
+
+async function measure(
+  start: StartProgram<MemberProgram>,
+  members: number,
+  { seed, gauge, signal }: Required<Pick<TrafficOptions, 'seed' | 'gauge' | 'signal'>>,
+): Promise<Omit<TrafficPoint, 'seconds'>> {
+  const emptyBytes = gauge.memoryBytes()
+  const cluster = new Cluster({ start, log: () => silentLog }, { seed, zones })
+  const { time } = cluster
+  await cluster.startAll([cluster.add()])
+  while (cluster.peers.length < members - 1) {
+    signal.throwIfAborted()
+    await cluster.startAll(newcomers(cluster, members - 1))
+  }
+  const isJoined = () => new Set(cluster.running().map((peer) => programOf(peer).epoch())).size === 1
+  await until({ cluster, signal }, joinLimitMs, isJoined)
+  const joinedSeconds = time.nowMs / 1000
+  await cluster.startAll(newcomers(cluster, members))
+  await until({ cluster, signal }, joinLimitMs, isJoined)
+  const lastJoinedSeconds = time.nowMs / 1000 - joinedSeconds
+  await until({ cluster, signal }, restLimitMs, () =>
+    cluster.running().every((peer) => programOf(peer).newsLeft() === 0),
+  )
+  const restSeconds = time.nowMs / 1000
+  const before = cluster.peers.map(({ machine }) => machine.sentBytes)
+  const alarms = new Set<string>()
+  let usedMs = 0
+  for (let passedMs = 0; passedMs < countedMs; passedMs += alarmsPollMs) {
+    signal.throwIfAborted()
+    const beforeMs = gauge.cpuMs()
+    await time.run(alarmsPollMs)
+    usedMs += gauge.cpuMs() - beforeMs
+    for (const alarm of alarmsOf(cluster.peers)) alarms.add(alarm)
+  }
+  const usedBytes = gauge.memoryBytes() - emptyBytes
+  const rates = cluster.peers.map(({ machine }, index) => ((machine.sentBytes - before[index]!) / countedMs) * 1000)
+  const lines = cluster.peers.map(({ run }) => [...cluster.fabric.linesOf(run!.network)].length)
+  const lost = cluster.peers.at(-1)!
+  cluster.crash(lost, { power: true })
+  const lostMs = time.nowMs
+  const dead = () => cluster.running().filter((peer) => programOf(peer).livenessOf(lost.peer) === 'dead').length
+  await until({ cluster, signal }, noticeLimitMs, () => 2 * dead() >= members - 1)
+  const noticedByHalfSeconds = (time.nowMs - lostMs) / 1000
+  await until({ cluster, signal }, noticeLimitMs, () => dead() >= members - 1)
+  const noticedByAllSeconds = (time.nowMs - lostMs) / 1000
+  for (const peer of cluster.peers) cluster.crash(peer, { power: true })
+  return {
+    members,
+    bytesPerSecond: mean(rates),
+    bytesPerSecondMost: Math.max(...rates),
+    lines: mean(lines),
+    linesMost: Math.max(...lines),
+    pingBytesPerSecond: mean(lines) * pingBytesPerSecond,
+    joinedSeconds,
+    lastJoinedSeconds,
+    restSeconds,
+    noticedByHalfSeconds,
+    noticedByAllSeconds,
+    falseAlarms: alarms.size,
+    corePerMember: usedMs / countedMs / members,
+    bytesPerMember: usedBytes / members,
+  }
+}
+
+/** Machines of one wave, each invited by another of those who are there: invite lines are made on many machines. */
+function newcomers(cluster: Cluster<MemberProgram>, members: number): Peer[] {
+  const there = cluster.running()
+  return Array.from({ length: Math.min(wave, members - there.length) }, (_, index) => {
+    const added = cluster.add()
+    const { machine, peer } = there[index % there.length]!
+    added.invitedBy = [`${machine.address}/p2p/${peer}`]
+    return added
+  })
+}
+
+export function mean(values: readonly number[]): number {
+  return values.reduce((sum, value) => sum + value, 0) / values.length
+}
+
+async function until(
+  { cluster, signal }: { cluster: Cluster<MemberProgram>; signal: AbortSignal },
+  limitMs: number,
+  isDone: () => boolean,
+): Promise<void> {
+  for (let passedMs = 0; passedMs < limitMs && !isDone(); passedMs += pollMs) {
+    signal.throwIfAborted()
+    await cluster.time.run(pollMs)
+  }
+}
+
+function alarmsOf(peers: readonly Peer[]): string[] {
+  return peers.flatMap((peer) =>
+    programOf(peer)
+      .notAlive()
+      .map((other) => `${peer.name} of ${other}`),
+  )
+}
+
+function programOf(peer: Peer): MemberProgram {
+  return peer.run!.program!
+}

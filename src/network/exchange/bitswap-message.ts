@@ -1,0 +1,158 @@
+// The messages of Bitswap 1.2, to and from bytes. https://specs.ipfs.tech/bitswap-protocol/
+//
+//   Message    wantlist 1 {entries 1, full 2}, payload 3 {prefix 1, data 2}, presences 4 {cid 1, type 2}, pendingBytes 5
+//   Entry      block 1, priority 2, cancel 3, wantType 4 (0 block, 1 have), sendDontHave 5
+import { CID } from 'multiformats/cid'
+import { create as createDigest } from 'multiformats/hashes/digest'
+import { readVarint, varintBytes } from '../../base/frames.ts'
+import { bytesField, fields, varintField } from '../../base/protobuf.ts'
+import { digestOf } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import { ExchangeError } from './errors.ts'
+
+export const bitswapProtocol = '/ipfs/bitswap/1.2.0'
+
+export interface WantEntry {
+  cid: CID
+  cancel: boolean
+  type: 'block' | 'have'
+  sendDontHave: boolean
+}
+
+/** One thing that a message says. A block has the CID that its bytes have: they are what they say, but perhaps not what was wanted. */
+export type Said = { want: WantEntry } | { block: { cid: CID; bytes: Uint8Array } } | { presence: Presence }
+
+export interface Presence {
+  cid: CID
+  have: boolean
+}
+
+/** An entry, block or presence of a message being made, with its size on the wire. */
+export interface Part {
+  pieces: Uint8Array[]
+  sizeBytes: number
+  /** An entry of the want-list, of which a message has one. */
+  isWant?: true
+}
+
+export function wantPart({ cid, cancel, type, sendDontHave }: WantEntry): Part {
+  const entry = [
+    ...bytesField(1, cid.bytes),
+    ...varintField(2, 1),
+    ...(cancel ? varintField(3, 1) : []),
+    ...(type === 'have' ? varintField(4, 1) : []),
+    ...(sendDontHave ? varintField(5, 1) : []),
+  ]
+  return { ...part(bytesField(1, ...entry)), isWant: true }
+}
+
+export function blockPart(cid: CID, bytes: Uint8Array): Part {
+  const { version, code, multihash } = cid
+  const prefix = Buffer.concat([version, code, multihash.code, multihash.digest.byteLength].map(varintBytes))
+  return part(bytesField(3, ...bytesField(1, prefix), ...bytesField(2, bytes)))
+}
+
+export function presencePart(cid: CID, have: boolean): Part {
+  return part(bytesField(4, ...bytesField(1, cid.bytes), ...varintField(2, have ? 0 : 1)))
+}
+
+/**
+ * Parts as one message with its length before it. All wants go into one want-list: the format says that several would be
+ * put together, but some readers keep only the last.
+ */
+export function messageOf(parts: Part[]): Uint8Array[] {
+  const wants = parts.filter(({ isWant }) => isWant).flatMap(({ pieces }) => pieces)
+  const others = parts.filter(({ isWant }) => !isWant).flatMap(({ pieces }) => pieces)
+  const body = [...(wants.length > 0 ? bytesField(1, Buffer.concat(wants)) : []), ...others]
+  return [varintBytes(part(body).sizeBytes), ...body]
+}
+
+function part(pieces: Uint8Array[]): Part {
+  return { pieces, sizeBytes: pieces.reduce((sum, piece) => sum + piece.byteLength, 0) }
+}
+
+/**
+ * What a message says, one by one, so that a long one takes no more room than on the wire. Throws PEER_BROKEN where it is none.
+ * Blocks with hashes that we do not know are left out.
+ */
+export function* readMessage(message: Uint8Array): Generator<Said> {
+  try {
+    for (const { number, bytes } of fields(message)) {
+      if (number === 1) yield* wantsIn(bytes)
+      const block = number === 3 ? blockIn(bytes) : undefined
+      if (block) yield { block }
+      const presence = number === 4 ? presenceIn(bytes) : undefined
+      if (presence) yield { presence }
+    }
+  } catch (error) {
+    throw unreadable(error)
+  }
+}
+
+/** Whether its wants replace all earlier ones. Throws like `readMessage`. */
+export function isFull(message: Uint8Array): boolean {
+  let full = false
+  try {
+    for (const { number, bytes } of fields(message))
+      if (number === 1) for (const field of fields(bytes)) if (field.number === 2) full = field.value === 1
+  } catch (error) {
+    throw unreadable(error)
+  }
+  return full
+}
+
+function unreadable(cause: unknown): unknown {
+  if (cause instanceof ExchangeError) return cause
+  return new ExchangeError('PEER_BROKEN', 'the peer sent a Bitswap message that cannot be read', { cause })
+}
+
+function* wantsIn(wantlist: Uint8Array): Generator<Said> {
+  for (const { number, bytes: entry } of fields(wantlist)) {
+    if (number !== 1) continue
+    let cid: CID | undefined
+    const want = { cancel: false, type: 'block' as 'block' | 'have', sendDontHave: false }
+    for (const field of fields(entry)) {
+      if (field.number === 1) cid = cidOf(field.bytes)
+      else if (field.number === 3) want.cancel = field.value === 1
+      else if (field.number === 4) want.type = field.value === 1 ? 'have' : 'block'
+      else if (field.number === 5) want.sendDontHave = field.value === 1
+    }
+    if (cid) yield { want: { cid, ...want } }
+  }
+}
+
+function blockIn(bytes: Uint8Array): { cid: CID; bytes: Uint8Array } | undefined {
+  let prefix: Uint8Array | undefined
+  let data: Uint8Array = new Uint8Array(0)
+  for (const field of fields(bytes)) {
+    if (field.number === 1) prefix = field.bytes
+    else if (field.number === 2) data = field.bytes
+  }
+  if (!prefix) return undefined
+  const numbers: number[] = []
+  for (let at = 0; at < prefix.byteLength && numbers.length < 4; ) {
+    const { value, next } = readVarint(prefix, at)
+    numbers.push(value)
+    at = next
+  }
+  const [version, codec = 0, hash = 0] = numbers
+  const digest = digestOf(hash, data)
+  if (!digest || (version !== 0 && version !== 1)) return undefined
+  // A copy of its own: a view would keep the whole message alive.
+  return { cid: CID.create(version, codec, createDigest(hash, digest)), bytes: data.slice() }
+}
+
+function presenceIn(bytes: Uint8Array): Presence | undefined {
+  let cid: CID | undefined
+  let have = true
+  for (const field of fields(bytes)) {
+    if (field.number === 1) cid = cidOf(field.bytes)
+    else if (field.number === 2) have = field.value === 0
+  }
+  return cid && { cid, have }
+}
+
+/** Undefined for one that is longer than any whose block could be checked: it would be kept with what it wants. */
+function cidOf(bytes: Uint8Array): CID | undefined {
+  return bytes.byteLength <= limits.cidBytesMax ? CID.decode(bytes.slice()) : undefined
+}

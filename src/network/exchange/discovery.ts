@@ -1,0 +1,131 @@
+// Finds the peers that a fetch may ask. It starts with the hints and the providers of the root, and repeats that search while the
+// fetch needs more. Content may be spread so that these have only part of it: when all suppliers lack a block, that block is
+// looked up too, and every running member becomes a candidate.
+import type { CID } from 'multiformats/cid'
+import { linkedController } from '../../base/abort.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import type { PeerId, PeerInfo } from '../../core/peer.ts'
+import type { FindProviders } from '../../core/ports.ts'
+import { exchangeLimits } from './limits.ts'
+import type { Want, Wants } from './wants.ts'
+
+export interface SearchContext {
+  self: PeerId
+  root: CID
+  wants: Wants
+  findProviders: FindProviders
+  members: () => readonly PeerInfo[]
+  clock: Clock
+  log: Log
+  signal: AbortSignal
+}
+
+export interface DiscoveryDeps extends SearchContext {
+  onFound: (peer: PeerInfo) => void
+  /** A search for the root begins. */
+  onSearch: () => void
+  /** A search for the root has ended. */
+  onSearched: () => void
+  /** True if the search should be repeated. */
+  needsMore: () => boolean
+  /** It will be repeated now. Returns the least time until the next repetition, in milliseconds. */
+  onRepeat: () => number
+}
+
+const searchAgainFirstMs = 500
+export const searchAgainMostMs = 5_000
+
+export class Discovery {
+  readonly #deps: DiscoveryDeps
+  /** Peers that a hint or a search named, as opposed to members that are asked on the off chance. */
+  readonly #named = new Set<PeerId>()
+  /** One that has ended without success keeps its place until the next search for the root, which limits their rate. */
+  readonly #lookups = new Map<Want, { stop: AbortController; isOver: boolean }>()
+  #lookupCount = 0
+  readonly #hurry = new AbortController()
+
+  constructor(deps: DiscoveryDeps) {
+    this.#deps = deps
+  }
+
+  isProvider(peer: PeerId): boolean {
+    return this.#named.has(peer)
+  }
+
+  /** Resolves when the signal has aborted. */
+  async run(hints: readonly PeerInfo[]): Promise<void> {
+    const { root, clock, signal, onSearch, onSearched, needsMore, onRepeat } = this.#deps
+    for (const hint of hints) this.#found(hint)
+    if (hints.some(({ peer }) => peer !== this.#deps.self)) await this.#waitForHints()
+    let pauseMs = 0
+    for (let againMs = searchAgainFirstMs; !signal.aborted; againMs = Math.min(againMs * 2, searchAgainMostMs)) {
+      onSearch()
+      await this.#search(root, signal)
+      onSearched()
+      do await sleep(clock, Math.max(againMs, pauseMs), signal).catch(() => {})
+      while (!signal.aborted && !needsMore())
+      for (const [want, { isOver }] of this.#lookups) if (isOver) this.#lookups.delete(want)
+      pauseMs = onRepeat()
+    }
+  }
+
+  /** A session that stays open after the hints have brought everything needs no search. */
+  async #waitForHints(): Promise<void> {
+    const { clock, wants, signal } = this.#deps
+    const ended = AbortSignal.any([signal, this.#hurry.signal])
+    await sleep(clock, exchangeLimits.hintHeadStartMs, ended).catch(() => {})
+    while (!ended.aborted && wants.size === 0) await sleep(clock, searchAgainFirstMs, ended).catch(() => {})
+  }
+
+  /** A peer has failed, or all lack a block: the search no longer waits for the hints. */
+  hurry(): void {
+    this.#hurry.abort()
+  }
+
+  /** Looks for holders of blocks that all suppliers lack. */
+  widen(lacked: readonly Want[]): void {
+    const { self, root, wants, members, onFound } = this.#deps
+    for (const [want, { stop }] of this.#lookups) {
+      if (!wants.isLocated(want)) continue
+      stop.abort(new Error('the block has been found'))
+      this.#lookups.delete(want)
+    }
+    if (lacked.length === 0) return
+    const lacksAll = wants.lacksAll(lacked)
+    for (const member of members()) if (member.peer !== self && !lacksAll(member.peer)) onFound(member)
+    for (let free = exchangeLimits.blockLookupsMax - this.#lookups.size; free > 0; free--) {
+      const want = lacked[Math.floor(spreadFraction(this.#lookupCount++) * lacked.length)]!
+      if (!this.#lookups.has(want) && !want.cid.equals(root)) void this.#lookUp(want)
+    }
+  }
+
+  async #lookUp(want: Want): Promise<void> {
+    const { controller, detach } = linkedController(this.#deps.signal)
+    const lookup = { stop: controller, isOver: false }
+    this.#lookups.set(want, lookup)
+    await this.#search(want.cid, controller.signal)
+    lookup.isOver = true
+    detach()
+  }
+
+  async #search(cid: CID, signal: AbortSignal): Promise<void> {
+    try {
+      for await (const provider of this.#deps.findProviders(cid, { signal })) this.#found(provider)
+    } catch (error) {
+      if (!signal.aborted) this.#deps.log.debug(`looking up ${cid}: ${sentenceOf(error)}`)
+    }
+  }
+
+  #found(provider: PeerInfo): void {
+    if (provider.peer === this.#deps.self) return
+    this.#named.add(provider.peer)
+    this.#deps.onFound(provider)
+  }
+}
+
+/** Multiples of the golden ratio: successive values cover [0, 1) evenly, so that successive lookups hit different groups. */
+function spreadFraction(index: number): number {
+  return (index * 0.618_033_988_75) % 1
+}

@@ -1,0 +1,262 @@
+// The exchange of blocks with others: serves both protocols, and fetches over whichever a peer speaks, potluck's own first.
+
+import type { CID } from 'multiformats/cid'
+import { type Abortable, withDeadline } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import { Scope } from '../../base/scope.ts'
+import { isSealed } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import { restricted } from '../../core/members-only.ts'
+import type { PeerId, PeerInfo } from '../../core/peer.ts'
+import type {
+  BlockStore,
+  BlockWriter,
+  Connected,
+  Fetcher,
+  FetchOptions,
+  FindProviders,
+  Lease,
+  LinksOf,
+  Network,
+} from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import { Bitswap } from './bitswap.ts'
+import { bitswapProtocol } from './bitswap-message.ts'
+import { askHave } from './blocks-client.ts'
+import { blocksProtocol } from './blocks-protocol.ts'
+import { serveBlocks } from './blocks-server.ts'
+import { ExchangeError } from './errors.ts'
+import { Session } from './fetch-session.ts'
+import { newHeld } from './memory-budgets.ts'
+import { IdleSuppliers } from './idle-suppliers.ts'
+import { LastSupplier } from './last-supplier.ts'
+import { MovingSupplier } from './moving-supplier.ts'
+import { Pacing } from './pacing.ts'
+import { Siblings } from './siblings.ts'
+import { withStreamSlots } from './stream-slots.ts'
+import type { Supplier, SupplierEvents } from './supplier.ts'
+import { Throttle } from './throttle.ts'
+import { type Throttles, throttledNetwork } from './throttled-network.ts'
+
+export interface ExchangeDeps {
+  network: Network
+  store: BlockStore
+  linksOf: LinksOf
+  findProviders: FindProviders
+  /** The members that are believed to be running. A fetch asks them for blocks that none of its suppliers has. */
+  members?: () => readonly PeerInfo[]
+  /** True for a storage machine. It is served only encrypted blocks, and asked for no others. */
+  isBlind?: (peer: PeerId) => boolean
+  clock: Clock
+  log: Log
+}
+
+export interface ExchangeOptions {
+  /** Bytes per second for all background fetches together; without one they take what there is. */
+  backgroundRate?: number | undefined
+  /** Bytes per second for all block traffic in each direction; 0 or undefined is no limit. */
+  uploadRate?: number | undefined
+  downloadRate?: number | undefined
+}
+
+export interface ExchangeStatus {
+  /** Bytes of blocks since the start. */
+  bytesSent: number
+  bytesReceived: number
+  /** Bytes that others make this peer keep in memory now. */
+  readonly heldBytes: number
+}
+
+/** Registers the protocols. */
+export async function openExchange(given: ExchangeDeps, options: ExchangeOptions = {}): Promise<Exchange> {
+  const throttles = { upload: new Throttle(given), download: new Throttle(given) }
+  throttles.upload.limit(options.uploadRate)
+  throttles.download.limit(options.downloadRate)
+  const network = throttledNetwork(given.network, throttles)
+  const deps = { ...given, ...throttles, network }
+  const held = newHeld()
+  await using scope = new Scope()
+  const status: ExchangeStatus = {
+    bytesSent: 0,
+    bytesReceived: 0,
+    get heldBytes() {
+      return held.heard.taken + held.told.taken
+    },
+  }
+  const onSent = (bytes: number) => {
+    status.bytesSent += bytes
+  }
+  const { isBlind = () => false } = given
+  const bitswap = scope.use(
+    await Bitswap.open({
+      ...deps,
+      network: restricted(network, (peer) => !isBlind(peer)),
+      held,
+      onSent: (_peer, bytes) => onSent(bytes),
+    }),
+  )
+  const serving = (peer: PeerId) => {
+    const sizeOf = (cid: CID) => (isBlind(peer) && !isSealed(cid) ? undefined : deps.store.sizeOf(cid))
+    return { ...deps, held, onSent, sizeOf }
+  }
+  const handling = { streamsMax: limits.blocksStreamsMax }
+  scope.defer(await network.handle(blocksProtocol, handling, (channel) => serveBlocks(channel, serving(channel.peer))))
+  const pacing = new Pacing(deps, { bytesPerSecond: options.backgroundRate })
+  return new Exchange({ ...deps, network: withStreamSlots(network), pacing }, bitswap, status, scope.move())
+}
+
+type Parts = ExchangeDeps & Throttles & { pacing: Pacing }
+
+export class Exchange implements Fetcher, AsyncDisposable {
+  readonly lastSupplier: LastSupplier
+  readonly #deps: Parts
+  readonly #bitswap: Bitswap
+  readonly #status: ExchangeStatus
+  readonly #scope: Scope
+  readonly #siblings = new Siblings()
+  readonly #idle: IdleSuppliers
+
+  constructor(deps: Parts, bitswap: Bitswap, status: ExchangeStatus, scope: Scope) {
+    this.#deps = deps
+    this.#bitswap = bitswap
+    this.#status = status
+    this.#scope = scope
+    this.#idle = scope.use(new IdleSuppliers(deps.clock))
+    this.lastSupplier = scope.use(
+      new LastSupplier({
+        ...deps,
+        // Under a download limit, a session decides how much may be asked for.
+        mayAsk: (peer, cid) => !isSealed(cid) && this.#mayAsk(peer, cid) && !deps.pacing.isDownloadLimited,
+        connect: (peer, events) => {
+          const asked = deps.network.connected().slice(0, limits.askedPeersMax)
+          const found = asked.find((one) => one.peer === peer && one.protocols.includes(blocksProtocol))
+          return found && this.#connect(found, events, {})
+        },
+      }),
+    )
+  }
+
+  /** Other settings from now on. */
+  change({ backgroundRate, uploadRate, downloadRate }: ExchangeOptions): void {
+    this.#deps.upload.limit(uploadRate)
+    this.#deps.download.limit(downloadRate)
+    this.#deps.pacing.bytesPerSecond = backgroundRate
+  }
+
+  session(root: CID, lease: Lease | undefined, options: FetchOptions = {}): Session {
+    const { store } = this.#deps
+    return this.sessionInto(lease ? store.writer(lease) : forgetful(store), root, options)
+  }
+
+  /** A session that gives what it fetches to a writer of the caller's, and disposes of that. */
+  sessionInto(writer: BlockWriter, root: CID, options: FetchOptions): Session {
+    const { network, store, linksOf, findProviders, members = () => [], pacing, clock, log } = this.#deps
+    const deps = {
+      self: network.self,
+      store,
+      writer,
+      linksOf,
+      // Encrypted blocks are not announced.
+      findProviders: isSealed(root) ? async function* () {} : findProviders,
+      members: () => members().filter(({ peer }) => this.#mayAsk(peer, root)),
+      connect: async (provider: PeerInfo, events: SupplierEvents, more: Abortable) => {
+        if (!this.#mayAsk(provider.peer, root)) throw new ExchangeError('CLOSED', 'it stores only encrypted blocks')
+        return await this.#connect(provider, events, more)
+      },
+      pacing,
+      siblings: this.#siblings,
+      clock,
+      log,
+    }
+    return new Session(deps, root, options)
+  }
+
+  /** Connected peers that say they have a block, as they answer. */
+  async *askConnected(cid: CID, { signal }: Abortable = {}): AsyncGenerator<PeerInfo> {
+    const { network, clock } = this.#deps
+    const able = network.connected().filter(({ peer }) => this.#mayAsk(peer, cid))
+    const asked = able.slice(0, limits.askedPeersMax)
+    const answers = new Map<PeerId, Promise<{ peer: Connected; has: boolean }>>()
+    for (const peer of asked) {
+      const question = withDeadline(clock, times.askMs, `asking ${peer.peer}`, (each) => this.#ask(peer, cid, each), {
+        signal,
+      })
+      answers.set(
+        peer.peer,
+        question.then(
+          (has) => ({ peer, has }),
+          () => ({ peer, has: false }),
+        ),
+      )
+    }
+    while (answers.size > 0) {
+      const { peer, has } = await Promise.race(answers.values())
+      answers.delete(peer.peer)
+      signal?.throwIfAborted()
+      if (has) yield { peer: peer.peer, addresses: peer.addresses }
+    }
+  }
+
+  status(): ExchangeStatus {
+    return { ...this.#status }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#scope.close()
+  }
+
+  /** A storage machine must not learn a plain CID, and has no use for plain content. */
+  #mayAsk(peer: PeerId, cid: CID): boolean {
+    const { isBlind, network } = this.#deps
+    return isSealed(cid) || !(isBlind?.(peer) || isBlind?.(network.self))
+  }
+
+  async #ask(peer: Connected, cid: CID, signal: AbortSignal): Promise<boolean> {
+    const { network } = this.#deps
+    // Right after connecting nobody has told yet what it speaks.
+    if (peer.protocols.includes(blocksProtocol) || peer.protocols.length === 0)
+      return await askHave(await network.open(peer.peer, [blocksProtocol], { signal }), cid, { signal })
+    if (peer.protocols.includes(bitswapProtocol)) return await this.#bitswap.askHave(peer.peer, cid, { signal })
+    return false
+  }
+
+  async #connect(provider: PeerInfo, events: SupplierEvents, { signal }: Abortable): Promise<Supplier> {
+    const counted: SupplierEvents = {
+      ...events,
+      onAnswer: (cid, bytes, memory) => {
+        this.#status.bytesReceived += bytes?.byteLength ?? 0
+        return events.onAnswer(cid, bytes, memory)
+      },
+    }
+    const kept = this.#idle.take(provider.peer, counted)
+    if (kept) return kept
+    const { network, clock } = this.#deps
+    const open = (protocols: string[], more: Abortable) =>
+      withDeadline(
+        clock,
+        times.dialMs,
+        `connecting to ${provider.peer}`,
+        (each) => network.open(provider, protocols, { signal: each }),
+        more,
+      )
+    const channel = await open([blocksProtocol, bitswapProtocol], { signal })
+    const reopen = (more: Abortable) => open([blocksProtocol], more)
+    if (channel.protocol === blocksProtocol)
+      return this.#idle.lend(new MovingSupplier({ network, reopen }, channel, counted))
+    // Only to learn what it speaks: Bitswap has a stream of its own for all fetches.
+    channel.abort(new ExchangeError('CLOSED', 'not needed'))
+    return this.#bitswap.supplier(provider.peer, counted)
+  }
+}
+
+/** A writer that keeps nothing. */
+export function forgetful(store: Pick<BlockStore, 'has'>): BlockWriter {
+  return {
+    put: async () => {},
+    putReference: async () => {},
+    touch: (cid) => store.has(cid),
+    flush: async () => {},
+    [Symbol.asyncDispose]: async () => {},
+  }
+}

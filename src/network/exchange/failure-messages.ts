@@ -1,0 +1,49 @@
+// Why a fetch waits or gives up, as a sentence: who was asked and what became of them, what has come so far, and how to go on.
+import type { CID } from 'multiformats/cid'
+import type { PeerId } from '../../core/peer.ts'
+import type { FetchReport } from '../../core/ports.ts'
+import { formatSize, formatTime } from '../../core/units.ts'
+import { ExchangeError } from './errors.ts'
+import type { Want } from './wants.ts'
+
+export interface Hopeless {
+  /** A block that nobody brings. */
+  cid: CID
+  want: Want | undefined
+  /** The suppliers that are there. */
+  lines: readonly PeerId[]
+  /** Those of them that do not have the block, or sent something else. */
+  lackers: readonly PeerId[]
+  /** Those that failed since the last search, each with the reason. */
+  failed: string[]
+  /** The last supplier that was lost, with the reason. */
+  lost: string | undefined
+  report: FetchReport
+}
+
+export function hopeless({ cid, want, lines, lackers, failed, lost, report }: Hopeless): ExchangeError {
+  const wrong = lines.flatMap((peer) => (want?.wrongAt.has(peer) ? [`${peer}: ${want.wrongAt.get(peer)}`] : []))
+  const lacking = lackers.length - wrong.length
+  const silent = lines.filter((peer) => !lackers.includes(peer))
+  const useless = [...failed, ...wrong]
+  const counts: [count: number, what: string][] = [
+    [lacking, 'lack it'],
+    [silent.length, `sent nothing (${silent.slice(0, 3).join(', ')})`],
+    [useless.length, `failed (${useless.slice(0, 3).join('; ')})`],
+  ]
+  const told = counts.filter(([count]) => count > 0).map(([count, what]) => `${count} ${what}`)
+  const found = lacking + silent.length + useless.length
+  const nobody = lost ? `the last provider was lost (${lost}) and no other was found` : 'no provider was found'
+  const who = found === 0 ? nobody : `of ${found} providers ${told.join(' and ')}`
+  const blocks = `${report.blocks} ${report.blocks === 1 ? 'block' : 'blocks'} (${formatSize(report.bytes)})`
+  const kept = report.blocks > 0 ? ` ${blocks} came and are kept: the same command goes on from there.` : ''
+  const why = `nobody that can be reached has ${cid}: ${who}.${kept} Is the peer that has it running and connected ('potluck peers')?`
+  return new ExchangeError('NO_PROVIDERS', why, { retryable: true })
+}
+
+/** While nothing comes: how many suppliers were found, or which was lost last, and for how long it will wait. */
+export function waiting({ found, lost, leftMs }: { found: number; lost: string | undefined; leftMs: number }): string {
+  const left = `giving up in ${formatTime(leftMs)}`
+  if (found > 0) return `${found} found, nothing comes, ${left}`
+  return lost ? `lost ${lost}; looking for others, ${left}` : `nobody found yet, ${left}`
+}

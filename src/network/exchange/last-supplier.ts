@@ -1,0 +1,153 @@
+// A shortcut for a series of small reads. Once one peer has supplied several in a row, the next block is asked of it at once, over one
+// stream that all reads share. If it lacks the block, is slow or fails, the series is over and the reads search as usual.
+import type { CID } from 'multiformats/cid'
+import { type Abortable, abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { Block, keyOfBlock } from '../../core/block.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { BlockStore, FetchReport } from '../../core/ports.ts'
+import { exchangeLimits } from './limits.ts'
+import type { Supplier, SupplierEvents } from './supplier.ts'
+
+interface LastSupplierDeps {
+  store: BlockStore
+  clock: Clock
+  /** Undefined for a peer that a search would not ask. */
+  connect: (peer: PeerId, events: SupplierEvents) => Promise<Supplier> | undefined
+  mayAsk: (peer: PeerId, cid: CID) => boolean
+}
+
+export class LastSupplier implements AsyncDisposable {
+  readonly #deps: LastSupplierDeps
+  #series: { peer: PeerId; length: number; atMs: number } | undefined
+  #stream: SharedStream | undefined
+  /** Received, and not in the cache yet. A read does not wait for that commit. */
+  readonly #uncached = new Map<string, Block>()
+  #uncachedBytes = 0
+  #caching: Promise<void> | undefined
+  #isClosed = false
+
+  constructor(deps: LastSupplierDeps) {
+    this.#deps = deps
+  }
+
+  /** Takes note of a read that has searched. A large block is left to a session, which paces it and waits while bytes arrive. */
+  searched({ blocks, bytes, sources }: FetchReport): void {
+    const [peer] = Object.keys(sources) as PeerId[]
+    if (!peer || blocks !== 1 || bytes > exchangeLimits.smallReadBytesMax) return
+    const [last, atMs] = [this.#series, this.#deps.clock.monotonicMs()]
+    const continues = last?.peer === peer && atMs - last.atMs < exchangeLimits.idleStreamMs
+    this.#series = { peer, length: continues ? last.length + 1 : 1, atMs }
+    if (this.#stream || this.#isClosed || this.#series.length < exchangeLimits.guessAfterReads) return
+    const stream = new SharedStream(this.#deps.clock, peer, () => {
+      this.#stream = this.#series = undefined
+    })
+    this.#stream = stream
+    stream.open(this.#deps.connect)
+  }
+
+  /** Undefined if the caller has to search. */
+  async get(cid: CID, { signal }: Abortable): Promise<Block | undefined> {
+    const [key, stream] = [keyOfBlock(cid), this.#stream]
+    const known = this.#uncached.get(key)
+    if (known) return Block.known(cid, known.bytes)
+    if (!stream || !this.#deps.mayAsk(stream.peer, cid)) return undefined
+    const block = await abortable(stream.get(cid), signal)
+    if (!block || this.#isClosed || this.#uncached.has(key)) return block
+    this.#uncached.set(key, block)
+    this.#uncachedBytes += block.bytes.byteLength
+    this.#caching ??= this.#cacheAll()
+    if (this.#uncachedBytes > exchangeLimits.uncachedBytesMax) await abortable(this.#caching, signal)
+    return block
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isClosed = true
+    this.#stream?.end()
+    await this.#caching
+  }
+
+  async #cacheAll(): Promise<void> {
+    while (this.#uncached.size > 0) {
+      const blocks = new Map(this.#uncached)
+      // A block that is not cached is fetched again.
+      await this.#cache(blocks.values()).catch(() => {})
+      for (const [key, { bytes }] of blocks) {
+        this.#uncached.delete(key)
+        this.#uncachedBytes -= bytes.byteLength
+      }
+    }
+    this.#caching = undefined
+  }
+
+  async #cache(blocks: Iterable<Block>): Promise<void> {
+    const { store } = this.#deps
+    using lease = store.lease('a series of reads', { isCache: true })
+    await using writer = store.writer(lease)
+    for (const block of blocks) await writer.put(block)
+    await writer.flush()
+  }
+}
+
+/** Answers come in the order of the questions. */
+class SharedStream {
+  readonly peer: PeerId
+  readonly #clock: Clock
+  readonly #onEnd: () => void
+  readonly #waiting: ((block: Block | undefined) => void)[] = []
+  #supplier: Supplier | undefined
+  #unsent: CID[] = []
+  #cancelTimer = (): void => {}
+  #hasEnded = false
+
+  constructor(clock: Clock, peer: PeerId, onEnd: () => void) {
+    this.#clock = clock
+    this.peer = peer
+    this.#onEnd = onEnd
+  }
+
+  open(connect: LastSupplierDeps['connect']): void {
+    const end = (): void => this.end()
+    const events: SupplierEvents = { onAnswer: (cid, bytes) => this.#answered(cid, bytes), onGone: end }
+    Promise.resolve(connect(this.peer, events)).then((supplier) => {
+      this.#supplier = supplier
+      // Bitswap, which has no queries, answers in any order.
+      if (this.#hasEnded || !supplier?.query) return end()
+      this.#setTimer()
+      this.#send()
+    }, end)
+  }
+
+  get(cid: CID): Promise<Block | undefined> {
+    const { promise, resolve } = Promise.withResolvers<Block | undefined>()
+    if (this.#waiting.push(resolve) === 1) this.#setTimer()
+    if (this.#unsent.push(cid) === 1) queueMicrotask(() => this.#send())
+    return promise
+  }
+
+  end(): void {
+    if (!this.#hasEnded) this.#onEnd()
+    this.#hasEnded = true
+    this.#cancelTimer()
+    this.#supplier?.close()
+    this.#supplier = undefined
+    for (const resolve of this.#waiting.splice(0)) resolve(undefined)
+  }
+
+  #send(): void {
+    if (this.#unsent.length > 0) this.#supplier?.ask(this.#unsent.splice(0))
+  }
+
+  #answered(cid: CID, bytes: Uint8Array | undefined): void {
+    const block = bytes && Block.matching(cid, new Uint8Array(bytes))
+    this.#waiting.shift()?.(block)
+    if (block && !this.#hasEnded) this.#setTimer()
+    else this.end()
+  }
+
+  #setTimer(): void {
+    this.#cancelTimer()
+    const delayMs = this.#waiting.length > 0 ? exchangeLimits.hintHeadStartMs : exchangeLimits.idleStreamMs
+    this.#cancelTimer = this.#clock.timer(delayMs, () => this.end())
+  }
+}

@@ -1,0 +1,109 @@
+// A supplier that changes to a better line while it supplies: what it was asked for and has not brought is asked for again
+// on the new stream, and the old one is dropped. A fetch that began through a relay so goes on over the direct connection
+// as soon as there is one; whoever uses it sees one supplier all the time. If the new stream fails, the old one stays.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Channel, Network } from '../../core/ports.ts'
+import { type Asked, BlocksSupplier } from './blocks-client.ts'
+import type { Question } from './blocks-protocol.ts'
+import type { Supplier, SupplierEvents } from './supplier.ts'
+
+export interface MovingDeps {
+  network: Pick<Network, 'onDirect'>
+  /** Opens a stream on the best connection to the peer. */
+  reopen: (options: Abortable) => Promise<Channel>
+}
+
+export class MovingSupplier implements Supplier {
+  readonly peer: PeerId
+  readonly #deps: MovingDeps
+  #events: SupplierEvents
+  readonly #stop = new AbortController()
+  readonly #stopListening: () => void
+  #current: BlocksSupplier
+  /** Asked and not answered, in order. */
+  #open: Asked[] = []
+  #moving = false
+
+  constructor(deps: MovingDeps, channel: Channel, events: SupplierEvents) {
+    this.peer = channel.peer
+    this.#deps = deps
+    this.#events = events
+    this.#current = this.#supplierOn(channel)
+    this.#stopListening = deps.network.onDirect((peer) => {
+      if (peer === this.peer) void this.#move()
+    })
+  }
+
+  /** True while its stream is open and every question has been answered. */
+  get isIdle(): boolean {
+    return this.#open.length === 0 && !this.#stop.signal.aborted
+  }
+
+  /** Only while it is idle. */
+  handTo(events: SupplierEvents): void {
+    this.#events = events
+  }
+
+  ask(cids: CID[], question: Question = 'want'): void {
+    for (const cid of cids) this.#open.push({ question, cid })
+    this.#current.ask(cids, question)
+  }
+
+  query(cids: CID[]): void {
+    this.ask(cids, 'have')
+  }
+
+  close(): void {
+    this.#stopListening()
+    this.#stop.abort(new Error('the supplier is closed'))
+    this.#current.close()
+  }
+
+  async #move(): Promise<void> {
+    if (this.#moving) return
+    this.#moving = true
+    try {
+      const channel = await this.#deps.reopen({ signal: this.#stop.signal })
+      if (this.#stop.signal.aborted) return channel.abort(this.#stop.signal.reason)
+      const before = this.#current
+      this.#current = this.#supplierOn(channel)
+      before.close()
+      const open = this.#open.splice(0)
+      for (const question of ['have', 'want'] as const) {
+        const cids = open.filter((asked) => asked.question === question).map(({ cid }) => cid)
+        this.ask(cids, question)
+      }
+    } catch {
+      // The line that there is goes on.
+    } finally {
+      this.#moving = false
+    }
+  }
+
+  #supplierOn(channel: Channel): BlocksSupplier {
+    const isCurrent = () => supplier === this.#current
+    const supplier: BlocksSupplier = new BlocksSupplier(channel, {
+      onAnswer: async (cid, bytes, memory) => {
+        if (!isCurrent()) return
+        this.#open.shift()
+        await this.#events.onAnswer(cid, bytes, memory)
+      },
+      onPresence: (answers) => {
+        if (!isCurrent()) return
+        this.#open.splice(0, answers.length)
+        this.#events.onPresence?.(answers)
+      },
+      lend: (cid, sizeBytes) => this.#events.lend?.(cid, sizeBytes),
+      onBytes: (bytes) => isCurrent() && this.#events.onBytes?.(bytes),
+      onGone: (reason) => {
+        if (!isCurrent()) return
+        this.#stopListening()
+        this.#stop.abort(reason)
+        this.#events.onGone(reason)
+      },
+    })
+    return supplier
+  }
+}

@@ -1,0 +1,117 @@
+// Whom a fetch turns to next. Providers that were not tried yet wait in the order in which they were found, and are dialed as
+// soon as too few of those that are there bring anything; who failed may be found again, and then comes after them. So,
+// however many useless ones come first, a good one is tried a moment later.
+import type { Clock } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId, PeerInfo } from '../../core/peer.ts'
+import { times } from '../../core/times.ts'
+import { exchangeLimits } from './limits.ts'
+
+export interface ProvidersDeps {
+  clock: Clock
+  log: Log
+  /** Makes a supplier of a provider. */
+  connect: (provider: PeerInfo) => Promise<void>
+  /** The current suppliers. One that has lacked a block or is silent does not keep others from being dialed. */
+  suppliers: () => { lacks: boolean; isSilent: boolean }[]
+  /** A dial has ended, with or without success. */
+  onDialed: () => void
+}
+
+export class Providers {
+  readonly #deps: ProvidersDeps
+  readonly #waiting = new Map<PeerId, PeerInfo>()
+  /** Being dialed, since when. */
+  readonly #dialing = new Map<PeerId, number>()
+  /** Why a provider is of no use to this fetch. */
+  readonly #refused = new Map<PeerId, string>()
+  #isClosed = false
+
+  constructor(deps: ProvidersDeps) {
+    this.#deps = deps
+  }
+
+  get isDialing(): boolean {
+    return this.#dialing.size > 0
+  }
+
+  /** True when no provider waits to be dialed, and no dial is expected to succeed soon. */
+  get isSettled(): boolean {
+    return this.#waiting.size === 0 && this.#recentDials() === 0
+  }
+
+  /** How many suppliers must go before the waiting providers can be dialed. */
+  get excess(): number {
+    const wanted = Math.min(this.#waiting.size, limits.fetchPeersMax)
+    return Math.max(0, this.#deps.suppliers().length + this.#dialing.size + wanted - exchangeLimits.suppliersMax)
+  }
+
+  /** Who has failed, each with the reason. */
+  get failed(): ReadonlyMap<PeerId, string> {
+    return this.#refused
+  }
+
+  isWaiting(peer: PeerId): boolean {
+    return this.#waiting.has(peer)
+  }
+
+  found(provider: PeerInfo): void {
+    const { peer } = provider
+    if (this.#dialing.has(peer) || this.#refused.has(peer) || this.#waiting.has(peer)) return
+    if (this.#waiting.size < limits.membersMax) this.#waiting.set(peer, provider)
+    this.dialMore()
+  }
+
+  refuse(peer: PeerId, reason: string): void {
+    this.#refused.set(peer, reason)
+    this.dialMore()
+  }
+
+  /** Who failed may be found again. */
+  forgive(): void {
+    this.#refused.clear()
+  }
+
+  /** Dials those that wait as long as there are too few suppliers. A dial that takes long keeps nobody waiting. */
+  dialMore(): void {
+    if (this.#waiting.size === 0) return
+    const suppliers = this.#deps.suppliers()
+    const complete = suppliers.filter(({ lacks }) => !lacks)
+    const useful = complete.filter(({ isSilent }) => !isSilent).length
+    for (const provider of this.#waiting.values()) {
+      const isEnough =
+        useful + this.#recentDials() >= limits.fetchPeersMax ||
+        complete.length + this.#dialing.size >= limits.fetchPeersTriedMax ||
+        suppliers.length + this.#dialing.size >= exchangeLimits.suppliersMax
+      if (isEnough || this.#isClosed) return
+      this.#waiting.delete(provider.peer)
+      this.#dialing.set(provider.peer, this.#deps.clock.monotonicMs())
+      void this.#dial(provider)
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true
+  }
+
+  async #dial(provider: PeerInfo): Promise<void> {
+    const { peer } = provider
+    try {
+      await this.#deps.connect(provider)
+      this.#dialing.delete(peer)
+    } catch (error) {
+      this.#dialing.delete(peer)
+      if (this.#isClosed) return
+      this.#deps.log.debug(`${peer} cannot supply: ${sentenceOf(error)}`)
+      this.refuse(peer, sentenceOf(error))
+    }
+    this.#deps.onDialed()
+  }
+
+  #recentDials(): number {
+    const nowMs = this.#deps.clock.monotonicMs()
+    return [...this.#dialing.values()].filter((sinceMs) => nowMs - sinceMs < times.firstAnswerMs).length
+  }
+}

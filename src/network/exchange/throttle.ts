@@ -1,0 +1,103 @@
+// Limits the bytes per second of one direction of block traffic, for all streams together. Streams pass their bytes in small
+// slices, in the order of their requests, so each gets an equal share and makes steady progress even if one block takes minutes.
+import { abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { exchangeLimits } from './limits.ts'
+
+interface Request {
+  bytes: number
+  grant: () => void
+}
+
+export class Throttle {
+  /** Bytes that have been received and wait for their turn. */
+  backlogBytes = 0
+  readonly #clock: Clock
+  #bytesPerSecond = Number.POSITIVE_INFINITY
+  /** Monotonic time up to which the bytes that have passed use the link. */
+  #busyUntilMs = Number.NEGATIVE_INFINITY
+  readonly #requests = new Set<Request>()
+  #cancelTimer: (() => void) | undefined
+  /** Transfers that are running, followed by those that wait. Each value starts its transfer. */
+  readonly #transfers = new Set<() => void>()
+
+  constructor({ clock }: { clock: Clock }) {
+    this.#clock = clock
+  }
+
+  /** Infinity if there is no limit. */
+  get bytesPerSecond(): number {
+    return this.#bytesPerSecond
+  }
+
+  get isLimited(): boolean {
+    return this.#bytesPerSecond !== Number.POSITIVE_INFINITY
+  }
+
+  get sliceBytes(): number {
+    const bytes = Math.ceil((this.#bytesPerSecond * exchangeLimits.sliceMs) / 1_000)
+    return Math.min(bytes, exchangeLimits.sliceBytesMax)
+  }
+
+  /** Applies at once, also to waiting streams. 0 or undefined removes the limit. */
+  limit(bytesPerSecond: number | undefined): void {
+    this.#bytesPerSecond = bytesPerSecond || Number.POSITIVE_INFINITY
+    this.#startTransfers()
+    this.#serve()
+  }
+
+  /** Resolves when the bytes may pass. */
+  async take(bytes: number, signal: AbortSignal): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const request = { bytes, grant: resolve }
+    if (this.#requests.size === 0)
+      this.#busyUntilMs = Math.max(this.#busyUntilMs, this.#clock.monotonicMs() - exchangeLimits.burstMs)
+    this.#requests.add(request)
+    if (this.#requests.size === 1) this.#serve()
+    try {
+      await abortable(promise, signal)
+    } finally {
+      if (this.#requests.delete(request)) this.#serve()
+    }
+  }
+
+  /**
+   * Runs a long transfer once it can have a share that its receiver does not take for a stall. Without this, enough transfers at
+   * a low rate would all be dropped half-way, again and again.
+   */
+  async transfer(run: () => Promise<void>, signal: AbortSignal): Promise<void> {
+    const { promise, resolve: start } = Promise.withResolvers<void>()
+    this.#transfers.add(start)
+    this.#startTransfers()
+    try {
+      await abortable(promise, signal)
+      await run()
+    } finally {
+      this.#transfers.delete(start)
+      this.#startTransfers()
+    }
+  }
+
+  #startTransfers(): void {
+    const most = Math.max(1, Math.floor(this.#bytesPerSecond / exchangeLimits.shareBytesPerSecondMin))
+    for (const start of this.#transfers.values().take(most)) start()
+  }
+
+  #serve(): void {
+    this.#cancelTimer?.()
+    this.#cancelTimer = undefined
+    const nowMs = this.#clock.monotonicMs()
+    for (const request of this.#requests) {
+      const costMs = (request.bytes * 1_000) / this.#bytesPerSecond
+      // A timer that fires late, as after a suspend, earns no more than a burst.
+      const dueMs = Math.max(this.#busyUntilMs + costMs, nowMs - exchangeLimits.burstMs)
+      if (dueMs > nowMs) {
+        this.#cancelTimer = this.#clock.timer(Math.ceil(dueMs - nowMs), () => this.#serve())
+        return
+      }
+      this.#busyUntilMs = dueMs
+      this.#requests.delete(request)
+      request.grant()
+    }
+  }
+}

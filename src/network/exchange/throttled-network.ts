@@ -1,0 +1,131 @@
+// A network whose streams keep to the upload and download limits. The exchange opens and serves all its streams through it, so
+// the limits cover both block protocols. Without a limit, reads and writes pass straight through.
+//
+// A receiver cannot slow down bytes that are already on the wire. Here they only wait for their turn; pacing.ts sees that backlog
+// and holds back further requests.
+import { type Abortable, abortable, linkedController } from '../../base/abort.ts'
+import { inParts } from '../../base/frames.ts'
+import { limits } from '../../core/limits.ts'
+import { delegating } from '../../core/members-only.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Channel, Network } from '../../core/ports.ts'
+import type { Throttle } from './throttle.ts'
+
+export interface Throttles {
+  upload: Throttle
+  download: Throttle
+}
+
+export function throttledNetwork(network: Network, throttles: Throttles): Network {
+  return {
+    ...delegating(network),
+    open: async (peer, protocols, options) =>
+      new ThrottledChannel(await network.open(peer, protocols, options), throttles),
+    handle: (protocol, options, handler) =>
+      network.handle(protocol, options, (channel) => handler(new ThrottledChannel(channel, throttles))),
+  }
+}
+
+class ThrottledChannel implements Channel {
+  readonly peer: PeerId
+  readonly protocol: string
+  readonly copies: boolean
+  readonly #channel: Channel
+  readonly #throttles: Throttles
+  /** The last throttled write, while one is unfinished. Later writes queue behind it. */
+  #writing: Promise<void> | undefined
+  /** Received bytes that have not passed the throttle. */
+  #backlog: { slices: Iterator<Uint8Array[], undefined>; bytes: number; aborted: AbortController } | undefined
+  /** This stream's part of the throttle's backlog. */
+  #reportedBytes = 0
+
+  constructor(channel: Channel, throttles: Throttles) {
+    this.peer = channel.peer
+    this.protocol = channel.protocol
+    this.copies = channel.copies ?? false
+    this.#channel = channel
+    this.#throttles = throttles
+  }
+
+  get gone(): AbortSignal {
+    return this.#channel.gone
+  }
+
+  write(pieces: Uint8Array[], options: Abortable = {}): Promise<void> {
+    if (!this.#writing && !this.#throttles.upload.isLimited) return this.#channel.write(pieces, options)
+    const written = (this.#writing ?? Promise.resolve()).then(() => this.#writeSlices(pieces, options))
+    const finish = () => {
+      if (this.#writing === writing) this.#writing = undefined
+    }
+    const writing = written.then(finish, finish)
+    this.#writing = writing
+    return written
+  }
+
+  async read(options: Abortable = {}): Promise<Uint8Array[] | undefined> {
+    const { download } = this.#throttles
+    if (!this.#backlog) {
+      const pieces = await this.#channel.read(options)
+      if (!pieces || !download.isLimited) return pieces
+      const slices = inParts(pieces, () => download.sliceBytes)
+      this.#backlog = { slices, bytes: sizeOf(pieces), aborted: new AbortController() }
+      this.gone.addEventListener('abort', this.#report)
+      this.#report()
+    }
+    const backlog = this.#backlog
+    const slice = backlog.slices.next().value ?? []
+    const { signal } = backlog.aborted
+    try {
+      await abortable(download.take(sizeOf(slice), signal), options.signal)
+    } catch (error) {
+      // The slice is lost, so the stream cannot continue.
+      this.abort(error as Error)
+      throw error
+    }
+    backlog.bytes -= sizeOf(slice)
+    if (backlog.bytes === 0) this.#backlog = undefined
+    this.#report()
+    return slice
+  }
+
+  async close(options: Abortable = {}): Promise<void> {
+    if (this.#writing) await abortable(this.#writing, options.signal)
+    await this.#channel.close(options)
+  }
+
+  abort(reason: Error): void {
+    this.#backlog?.aborted.abort(reason)
+    this.#backlog = undefined
+    this.#report()
+    this.#channel.abort(reason)
+  }
+
+  async #writeSlices(pieces: Uint8Array[], { signal }: Abortable): Promise<void> {
+    signal?.throwIfAborted()
+    const { upload } = this.#throttles
+    const { controller, detach } = linkedController(signal)
+    controller.signal.addEventListener('abort', () => this.abort(controller.signal.reason))
+    const send = async () => {
+      for (const slice of inParts(pieces, () => upload.sliceBytes)) {
+        await upload.take(sizeOf(slice), this.gone)
+        await this.#channel.write(slice)
+      }
+    }
+    try {
+      await (sizeOf(pieces) > limits.stallBytes ? upload.transfer(send, this.gone) : send())
+    } finally {
+      detach()
+    }
+  }
+
+  // Nobody may read a broken stream to its end, so its backlog must not hold back requests.
+  readonly #report = (): void => {
+    const bytes = this.gone.aborted ? 0 : (this.#backlog?.bytes ?? 0)
+    this.#throttles.download.backlogBytes += bytes - this.#reportedBytes
+    this.#reportedBytes = bytes
+  }
+}
+
+function sizeOf(pieces: Uint8Array[]): number {
+  return pieces.reduce((sum, { byteLength }) => sum + byteLength, 0)
+}

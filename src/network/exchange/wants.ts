@@ -1,0 +1,313 @@
+// Which block to ask of whom: the books of one fetch, without any input or output of their own. A want waits in line until a
+// supplier has room for it; one that is out with a slow supplier may be asked of a second one when that has nothing else
+// to do, so that the slowest never decides when a fetch ends. Each want is out with at most two suppliers at a time while
+// blocks come, which bounds what is fetched twice, and with more only when nobody brings anything. Suppliers that are silent
+// do not count. A supplier that may have only part of the content is asked for what locations.ts expects it to have.
+
+import type { CID } from 'multiformats/cid'
+import { keyOfBlock } from '../../core/block.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { holders, type Locatable, Locations, type PeerSet } from './locations.ts'
+
+/** There are thousands, and nearly none is ever wrong: they share what is empty. */
+export interface Want extends Locatable {
+  /** Suppliers that have been asked and have not answered. */
+  askedOf: readonly PeerId[]
+  /** Suppliers that sent something else for it, with what was wrong. They are not asked for it again. */
+  wrongAt: ReadonlyMap<PeerId, string>
+}
+
+export interface StealOptions {
+  most: number
+  few?: number
+  moreAskers?: number
+  silent?: ReadonlySet<PeerId>
+}
+
+const askersMax = 2
+const nobody: ReadonlySet<PeerId> = new Set()
+const noReasons: ReadonlyMap<PeerId, string> = new Map()
+
+export class Wants {
+  readonly #wants = new Map<string, Want>()
+  /** Wants that are out with nobody, first come first served; `#urgent` goes before. */
+  readonly #queue = new Set<Want>()
+  readonly #urgent = new Set<Want>()
+  readonly #out = new Map<PeerId, Set<Want>>()
+  /** Wants that another fetch of this machine has asked for. */
+  readonly #awaited = new Set<Want>()
+  readonly #locations = new Locations<Want>()
+  readonly #bits = new Map<PeerId, PeerSet>()
+  #suppliers: PeerSet = 0n
+  /** Peers that have been asked for a block in vain. */
+  #lackers: PeerSet = 0n
+
+  get size(): number {
+    return this.#wants.size
+  }
+
+  /** How many suppliers have been asked for blocks and have not answered. */
+  get busySuppliers(): number {
+    let count = 0
+    for (const wants of this.#out.values()) if (wants.size > 0) count++
+    return count
+  }
+
+  /** Whether tracked suppliers are queried for the size of each block before they are asked for it. */
+  set needsSizes(needsSizes: boolean) {
+    this.#locations.needsSizes = needsSizes
+  }
+
+  get(cid: CID): Want | undefined {
+    return this.#wants.get(keyOfBlock(cid))
+  }
+
+  /** Takes a `keyOfBlock`. */
+  has(key: string): boolean {
+    return this.#wants.has(key)
+  }
+
+  /** True if a supplier has been asked for the block with this `keyOfBlock`. */
+  isOut(key: string): boolean {
+    const want = this.#wants.get(key)
+    return want !== undefined && want.askedOf.length > 0 && !this.#awaited.has(want)
+  }
+
+  /** Takes back a want that has just been assigned. Nobody is asked for it until `resume`. */
+  await(peer: PeerId, cid: CID): void {
+    const want = this.get(cid)!
+    this.#out.get(peer)?.delete(want)
+    this.#awaited.add(want)
+  }
+
+  awaited(): CID[] {
+    return Array.from(this.#awaited, ({ cid }) => cid)
+  }
+
+  /** False if it was not awaited. */
+  resume(cid: CID): boolean {
+    const want = this.#awaited.size > 0 ? this.get(cid) : undefined
+    if (!want || !this.#awaited.delete(want)) return false
+    this.#requeue(want, want.askedOf[0]!)
+    return true
+  }
+
+  /** How many a supplier has been asked for and not answered. */
+  outWith(peer: PeerId): number {
+    return this.#out.get(peer)?.size ?? 0
+  }
+
+  /** The same, including presence queries. */
+  owedBy(peer: PeerId): number {
+    return this.outWith(peer) + this.#locations.pendingWith(this.#bit(peer))
+  }
+
+  /** False if there is nothing to assign to this supplier and nothing for it to steal. */
+  mayHaveAny(peer: PeerId): boolean {
+    const bit = this.#bit(peer)
+    if (this.#locations.isTracked(bit)) return this.#locations.mayHaveAny(bit)
+    return !(this.#lackers & bit) || this.#wants.values().some(({ missingAt }) => !(missingAt & bit))
+  }
+
+  /** A new supplier. Until `track` is called, it is assumed to have everything. */
+  join(peer: PeerId): void {
+    this.#suppliers |= this.#bit(peer)
+  }
+
+  /** From now on the supplier is queried before it is asked for blocks. */
+  track(peer: PeerId): void {
+    this.#locations.track(this.#bit(peer))
+  }
+
+  /** False if it is wanted already; being urgent, it moves to the front all the same. */
+  add(cid: CID, { urgent = false }: { urgent?: boolean } = {}): boolean {
+    const name = keyOfBlock(cid)
+    const known = this.#wants.get(name)
+    const want = known ?? this.#create(cid, urgent)
+    this.#wants.set(name, want)
+    if (urgent && this.#queue.delete(want)) this.#urgent.add(want)
+    want.run.isUrgent ||= urgent
+    this.#locations.publish(want.run)
+    return !known
+  }
+
+  /** Up to `most` wants for a supplier, which count as asked from now on. `mostBytes` applies to those of known size. */
+  assign(peer: PeerId, most: number, mostBytes = Number.POSITIVE_INFINITY): CID[] {
+    const bit = this.#bit(peer)
+    if (this.#locations.isTracked(bit))
+      return this.#locations.offers(bit, most, mostBytes, isWaiting).map((want) => this.#hand(want, peer))
+    const assigned: CID[] = []
+    for (const queue of [this.#urgent, this.#queue])
+      for (const want of queue) {
+        if (assigned.length >= most) return assigned
+        if (!(want.missingAt & bit)) assigned.push(this.#hand(want, peer))
+      }
+    return assigned
+  }
+
+  /** Blocks to query a tracked supplier about. Its answers go to `presence`, in the same order. */
+  queries(peer: PeerId): CID[] {
+    return this.#locations.queries(this.#bit(peer)).map(({ cid }) => cid)
+  }
+
+  presence(peer: PeerId, sizeBytes: number | undefined): void {
+    const bit = this.#bit(peer)
+    const want = this.#locations.answered(bit)
+    if (!want) return
+    want.sizeBytes ??= sizeBytes
+    if (sizeBytes !== undefined) this.#locations.held(bit, want)
+    else this.#locations.missing(bit, want, this.#suppliers)
+  }
+
+  /**
+   * Wants that are out with others, the latest asked first, for a supplier that has nothing else to do: at most `few` that are
+   * with one other, or with as many more as `moreAskers` says, and `most` with those that only silent ones have.
+   */
+  steal(peer: PeerId, { most, few = most, moreAskers = 0, silent = nobody }: StealOptions): CID[] {
+    const stolen: CID[] = []
+    const bit = this.#bit(peer)
+    const isTracked = this.#locations.isTracked(bit)
+    for (const [other, wants] of this.#out) {
+      if (other === peer) continue
+      for (const want of [...wants].reverse()) {
+        if (stolen.length >= most) return stolen
+        if (isTracked ? !holders(want, bit) : want.missingAt & bit) continue
+        if (want.askedOf.includes(peer)) continue
+        const askers = want.askedOf.filter((asked) => !silent.has(asked)).length
+        if (askers >= askersMax + moreAskers || (askers > 0 && stolen.length >= few)) continue
+        stolen.push(this.#hand(want, peer))
+      }
+    }
+    return stolen
+  }
+
+  /** The block has come and is good: nobody need bring it any more. False if it was not wanted (any longer). */
+  received(cid: CID): boolean {
+    const name = keyOfBlock(cid)
+    const want = this.#wants.get(name)
+    if (!want) return false
+    this.#wants.delete(name)
+    this.#dequeue(want)
+    this.#awaited.delete(want)
+    this.#locations.remove(want)
+    for (const peer of want.askedOf) this.#out.get(peer)?.delete(want)
+    return true
+  }
+
+  /** This supplier does not have it. */
+  missing(peer: PeerId, cid: CID): void {
+    const want = this.get(cid)
+    if (!want) return
+    this.resume(cid)
+    this.#out.get(peer)?.delete(want)
+    this.#lackers |= this.#bit(peer)
+    this.#locations.missing(this.#bit(peer), want, this.#suppliers)
+    this.#requeue(want, peer)
+  }
+
+  /** This supplier sent something else: its copy may have rotted, and what else it has may be good. */
+  wrong(peer: PeerId, cid: CID, reason: string): void {
+    const want = this.get(cid)
+    if (want) want.wrongAt = new Map(want.wrongAt).set(peer, reason)
+    this.missing(peer, cid)
+  }
+
+  /** The supplier has gone: what was out with it goes back to the front of the line. */
+  drop(peer: PeerId): void {
+    const wants = this.#out.get(peer) ?? []
+    this.#out.delete(peer)
+    this.#suppliers &= ~this.#bit(peer)
+    this.#locations.untrack(this.#bit(peer))
+    for (const want of wants) this.#requeue(want, peer)
+  }
+
+  /** Forgets who lacks the wants without a known holder, so that everybody may be asked again. Returns how many there are. */
+  askAgain(): number {
+    const wants = [...this.#wants.values()].filter((want) => want.missingAt !== 0n && !this.isLocated(want))
+    for (const want of wants) this.#locations.reset(want, this.#setOf(want.wrongAt.keys()))
+    for (const run of new Set(wants.map(({ run }) => run))) this.#locations.publish(run)
+    return wants.length
+  }
+
+  /** True if it has been received, or a current supplier is likely to have it. */
+  isLocated(want: Want): boolean {
+    return !want.run.wants.has(want) || holders(want, this.#suppliers) !== 0n
+  }
+
+  /** The wants that every one of these suppliers lacks. */
+  lackedBy(peers: Iterable<PeerId>): Want[] {
+    const all = this.#setOf(peers)
+    return [...this.#wants.values().filter(({ missingAt }) => (missingAt & all) === all)]
+  }
+
+  /** Has every block queried whose run can be complete only at suppliers other than these. */
+  relyOn(peers: Iterable<PeerId>): void {
+    this.#locations.mixStranded(this.#setOf(peers))
+  }
+
+  /** True if it is wanted and every current supplier lacks it. */
+  isLacked(cid: CID): boolean {
+    const want = this.get(cid)
+    return want !== undefined && (this.#suppliers & ~want.missingAt) === 0n
+  }
+
+  /** A test for wants that one of these suppliers is likely to have. */
+  heldBy(peers: Iterable<PeerId>): (want: Want) => boolean {
+    const set = this.#setOf(peers)
+    return (want) => holders(want, set) !== 0n
+  }
+
+  /** A test for peers that are known to lack all of these wants. */
+  lacksAll(wants: readonly Want[]): (peer: PeerId) => boolean {
+    const common = wants.reduce((peers, { missingAt }) => peers & missingAt, -1n)
+    return (peer) => (common & (this.#bits.get(peer) ?? 0n)) !== 0n
+  }
+
+  #create(cid: CID, isUrgent: boolean): Want {
+    const run = this.#locations.nextRun(isUrgent)
+    const want: Want = {
+      cid,
+      run,
+      askedOf: [],
+      wrongAt: noReasons,
+      missingAt: 0n,
+      heldAt: 0n,
+      queriedAt: 0n,
+      sizeBytes: undefined,
+    }
+    this.#locations.add(want)
+    ;(isUrgent ? this.#urgent : this.#queue).add(want)
+    return want
+  }
+
+  #hand(want: Want, peer: PeerId): CID {
+    this.#dequeue(want)
+    want.askedOf = want.askedOf.concat(peer)
+    this.#out.set(peer, (this.#out.get(peer) ?? new Set<Want>()).add(want))
+    return want.cid
+  }
+
+  #dequeue(want: Want): void {
+    if (!this.#queue.delete(want)) this.#urgent.delete(want)
+  }
+
+  #requeue(want: Want, askedInVain: PeerId): void {
+    want.askedOf = want.askedOf.filter((asked) => asked !== askedInVain)
+    if (!isWaiting(want)) return
+    if (!this.#queue.has(want)) this.#urgent.add(want)
+    this.#locations.publish(want.run)
+  }
+
+  #bit(peer: PeerId): PeerSet {
+    if (!this.#bits.has(peer)) this.#bits.set(peer, 1n << BigInt(this.#bits.size))
+    return this.#bits.get(peer)!
+  }
+
+  #setOf(peers: Iterable<PeerId>): PeerSet {
+    return [...peers].reduce((set, peer) => set | this.#bit(peer), 0n)
+  }
+}
+
+function isWaiting({ askedOf }: Want): boolean {
+  return askedOf.length === 0
+}

@@ -1,0 +1,245 @@
+// The handshake of members: both sides of a connection prove that they hold the cluster's secret, once per connection, and
+// then compare what they know. Neighbours that are not connected are dialed, each with a back-off of its own. A peer that
+// proves nothing is no member and is asked again ever less often; one that was forgotten is told so.
+
+import { type Abortable, SharedWork, withDeadline } from '../../base/abort.ts'
+import { backOffMs, withJitter } from '../../base/backoff.ts'
+import { sameBytes } from '../../base/bytes.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import { eachOf } from '../../base/parallel.ts'
+import type { Random } from '../../base/random.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Admission, Calls, Network } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import { counted } from '../../core/units.ts'
+import { MembersError } from './errors.ts'
+import type { MemberList } from './member-list.ts'
+import { answers, joinedProof, type Proof, protocol, requests, splitProof } from './messages.ts'
+
+export interface HandshakeDeps {
+  calls: () => Calls
+  network: Network
+  admission: Admission
+  memberList: MemberList
+  clock: Clock
+  random: Random
+  log: Log
+  /** Members to stay connected to. */
+  neighbours: () => ReadonlySet<PeerId>
+  /** A peer has proven itself just now. */
+  onProven: (peer: PeerId) => void
+  /** A member cannot connect, since its secret is another one; told once, until it has connected. */
+  onOtherSecret: (peer: PeerId) => void
+  /** Makes the member lists of both the same. */
+  reconcile: (peer: PeerId, options: Abortable) => Promise<void>
+}
+
+export class Handshakes extends WakeableWorker {
+  readonly name = 'connecting to members'
+  readonly #deps: HandshakeDeps
+  readonly #proven = new Map<PeerId, { isOlder: boolean }>()
+  readonly #running = new Map<PeerId, SharedWork<void>>()
+  /** Peers that were tried in vain, or are to be tried again because they are new. */
+  readonly #tries = new Map<PeerId, { failures: number; dueMs: number }>()
+  readonly #otherSecret = new Set<PeerId>()
+  /** Those that hung up after the last handshake: once they may have been about to stop. */
+  readonly #hungUp = new Set<PeerId>()
+
+  constructor(deps: HandshakeDeps) {
+    super()
+    this.#deps = deps
+  }
+
+  proven(peer: PeerId): boolean {
+    return this.#proven.has(peer)
+  }
+
+  isOlder(peer: PeerId): boolean {
+    return this.#proven.get(peer)?.isOlder === true
+  }
+
+  /** Sorted, so that a choice among them does not depend on who came first. */
+  provenPeers(): PeerId[] {
+    return [...this.#proven.keys()].sort()
+  }
+
+  status(): string {
+    const missing = this.#missing(new Set(this.#deps.network.connected().map(({ peer }) => peer))).length
+    const met = `connected to ${counted(this.#proven.size, 'member')}`
+    return missing === 0 ? met : `${met}; ${counted(missing, 'is', 'are')} not connected`
+  }
+
+  /** True for a member that was last seen to have another secret. */
+  hasOtherSecret(peer: PeerId): boolean {
+    return this.#otherSecret.has(peer)
+  }
+
+  connected(peer: PeerId): void {
+    this.#otherSecret.delete(peer)
+    this.#hungUp.delete(peer)
+    this.#tries.delete(peer)
+    this.wake()
+  }
+
+  disconnected(peer: PeerId): void {
+    this.#proven.delete(peer)
+    this.wake()
+  }
+
+  /** Peers that were refused may have been admitted since. Those that are not admitted any more must start over. */
+  retryAll(): void {
+    for (const peer of this.#proven.keys()) if (!this.#deps.memberList.isAdmitted(peer)) this.#proven.delete(peer)
+    this.#tries.clear()
+    this.wake()
+  }
+
+  /** The peer is to prove itself anew: it does not know us, or is forgotten. */
+  requireProof(peer: PeerId): void {
+    this.#proven.delete(peer)
+    this.wake()
+  }
+
+  // Nothing here is waited for: a peer that does not answer must not hold up the others.
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { network, clock, memberList } = this.#deps
+    if (!memberList.own || memberList.own.state === 'left') return { next: 'later', delayMs: times.redialMostMs }
+    const connections = network.connected()
+    const connected = new Set(connections.map(({ peer }) => peer))
+    const strangers = connections.filter(({ peer, protocols }) => {
+      if (this.#proven.has(peer) || memberList.isForgotten(peer)) return false
+      return protocols.length === 0 || protocols.includes(protocol)
+    })
+    const wanted = [...strangers.map(({ peer }) => peer), ...this.#missing(connected)]
+    for (const peer of this.#tries.keys()) if (!wanted.includes(peer)) this.#tries.delete(peer)
+    const nowMs = clock.monotonicMs()
+    let soonestMs = nowMs + times.redialMostMs
+    for (const peer of wanted) {
+      const dueMs = this.#tries.get(peer)?.dueMs ?? nowMs
+      if (this.#running.has(peer)) continue
+      if (dueMs > nowMs) soonestMs = Math.min(soonestMs, dueMs)
+      else if (connected.has(peer) || this.#running.size < limits.dialsInBackgroundMax) void this.#try(peer, signal)
+    }
+    return { next: 'later', delayMs: soonestMs - nowMs }
+  }
+
+  /** Connects if need be, and proves both to each other. Throws what kept them from it. */
+  connect(peer: PeerId, options: Abortable = {}): Promise<void> {
+    let running = this.#running.get(peer)
+    if (!running || running.isOver) {
+      running = new SharedWork((signal) => this.#shakeHands(peer, { signal }))
+      this.#running.set(peer, running)
+    }
+    const handshake = running
+    return handshake.wait(options).finally(() => {
+      if (handshake.isOver && this.#running.get(peer) === handshake) this.#running.delete(peer)
+    })
+  }
+
+  /** Tries all neighbours until they are connected or the time is up: after a sleep, connections that look open may not be. */
+  async reconnect(options: Abortable): Promise<void> {
+    const { clock } = this.#deps
+    const all = async (signal: AbortSignal) => {
+      let missed = this.#missing(new Set())
+      while (missed.length > 0) {
+        missed = await this.#connectEach(missed, signal)
+        if (missed.length > 0) await sleep(clock, times.redialFirstMs, signal)
+      }
+    }
+    await withDeadline(clock, times.suspicionAfterSleepMs, 'connecting to members again', all, options).catch(() => {})
+  }
+
+  /** Some at a time; returns those that did not answer. */
+  async #connectEach(peers: PeerId[], signal: AbortSignal): Promise<PeerId[]> {
+    const { clock } = this.#deps
+    const missed: PeerId[] = []
+    await eachOf(peers, limits.dialsInBackgroundMax, async (peer) => {
+      const connect = (limit: AbortSignal) => this.connect(peer, { signal: limit })
+      await withDeadline(clock, times.callMs, 'connecting to a member', connect, { signal }).catch(() =>
+        missed.push(peer),
+      )
+    })
+    return missed
+  }
+
+  /** Answers a handshake; whoever began it compares member lists, if need be. Throws NOT_PROVEN or NOT_JOINED. */
+  answer(proof: Proof, from: PeerId): Uint8Array {
+    const { admission, memberList } = this.#deps
+    const own = admission.proof(from)
+    if (!own || !memberList.own) throw notJoined()
+    if (!admission.proves(from, joinedProof(proof))) throw notProven(from)
+    const entry = memberList.entries.get(from)
+    const notice = entry?.kind === 'forgotten' ? entry.bytes : undefined
+    if (!notice) this.#prove(from, proof)
+    return answers.hello.encode({ ...splitProof(own), digest: memberList.digest, notice })
+  }
+
+  async #shakeHands(peer: PeerId, options: Abortable): Promise<void> {
+    const { admission, network, memberList, calls, reconcile } = this.#deps
+    if (!admission.proof() || !memberList.own) throw notJoined()
+    if (!network.connected().some((other) => other.peer === peer)) await this.#connect(peer, options)
+    const proof = admission.proof(peer)
+    if (!proof) throw notJoined()
+    const request = requests.encode({ kind: 'hello', ...splitProof(proof) })
+    const hello = answers.hello.decode(await calls().call(peer, request, options))
+    if (!admission.proves(peer, joinedProof(hello))) throw notProven(peer)
+    if (hello.notice) memberList.learn([hello.notice], peer)
+    if (!memberList.own || memberList.isForgotten(peer)) return
+    this.#prove(peer, hello)
+    if (!sameBytes(hello.digest, memberList.digest)) await reconcile(peer, options)
+  }
+
+  async #connect(peer: PeerId, options: Abortable): Promise<void> {
+    const { network, memberList, onOtherSecret } = this.#deps
+    try {
+      await network.connect({ peer, addresses: memberList.claimOf(peer)?.addresses ?? [] }, options)
+    } catch (error) {
+      const refuses = codeOf(error) === 'OTHER_NETWORK' || (codeOf(error) === 'HUNG_UP' && this.#hungUp.has(peer))
+      if (codeOf(error) === 'HUNG_UP') this.#hungUp.add(peer)
+      if (refuses && !this.#otherSecret.has(peer)) {
+        this.#otherSecret.add(peer)
+        onOtherSecret(peer)
+      }
+      throw error
+    }
+  }
+
+  #prove(peer: PeerId, { more }: Proof): void {
+    // The connection may have closed after the last message.
+    if (!this.#deps.network.connected().some((other) => other.peer === peer)) return
+    this.#proven.set(peer, { isOlder: more === undefined })
+    this.#tries.delete(peer)
+    this.#deps.onProven(peer)
+  }
+
+  async #try(peer: PeerId, signal: AbortSignal): Promise<void> {
+    const { clock, random, log } = this.#deps
+    try {
+      await this.connect(peer, { signal })
+    } catch (error) {
+      const failures = (this.#tries.get(peer)?.failures ?? 0) + 1
+      const redial = { firstMs: times.redialFirstMs, mostMs: times.redialMostMs }
+      const dueMs = clock.monotonicMs() + withJitter(backOffMs(failures, redial), random)
+      this.#tries.set(peer, { failures, dueMs })
+      if (!signal.aborted) log.debug(`${peer} is not connected: ${sentenceOf(error)}`)
+    }
+    // There may be others that wait for their turn.
+    this.wake()
+  }
+
+  /** Members that should be here and are not among these, by PeerId. */
+  #missing(connected: ReadonlySet<PeerId>): PeerId[] {
+    return [...this.#deps.neighbours()].filter((peer) => !connected.has(peer)).sort()
+  }
+}
+
+function notJoined(): MembersError {
+  return new MembersError('NOT_JOINED', 'this peer is no member of a cluster')
+}
+
+function notProven(peer: PeerId): MembersError {
+  return new MembersError('NOT_PROVEN', `${peer} does not hold the secret of this cluster; join it with an invite line`)
+}

@@ -1,0 +1,375 @@
+// The members of a cluster: who they are, who is alive, and what the ring is made of. Each member signs what it claims of
+// itself; claims spread by gossip and on the back of probes, and are compared when members meet and now and then, so that
+// all come to the same view. Whom a peer thinks alive is its own opinion and never changes the view.
+//
+// Only peers that have shown on their connection that they hold the secret are heard. A peer without it (a hub) opens this
+// component too: it is no member, has no members, and everything here stays quiet.
+
+import { type Abortable, withDeadline } from '../../base/abort.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { Listeners } from '../../base/listeners.ts'
+import type { Random } from '../../base/random.ts'
+import { Scope } from '../../base/scope.ts'
+import type { Worker } from '../../base/worker.ts'
+import type { ActivityDeps } from '../../core/activities.ts'
+import { limits } from '../../core/limits.ts'
+import type { Member, MemberState, Presence, Trouble, View } from '../../core/member.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Admission, AnswerCall, Broadcast, Calls, Membership, Network } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import { type ClaimEntry, isZone } from './claim.ts'
+import { MembersError } from './errors.ts'
+import { Handshakes } from './handshake.ts'
+import { claimedAddresses, MemberList, type MemberListDeps, type OnNews } from './member-list.ts'
+import { protocol, type Request, requests, rumours, topic } from './messages.ts'
+import { Probing } from './probing.ts'
+import { forgotten, otherSecret, sentenceOfTrouble, usedTwice } from './problems.ts'
+import { claimsToTell, Reconciling } from './reconciling.ts'
+import { membershipText } from './status-text.ts'
+
+export interface MembersDeps extends ActivityDeps, MemberListDeps {
+  network: Network
+  broadcast: Broadcast
+  admission: Admission
+  random: Random
+  openCalls: (options: { protocol: string; answer: AnswerCall }) => Promise<Calls>
+}
+
+export interface MembersOptions {
+  /** One to 64 bytes of printable text. */
+  zone: string
+  /** Bytes given to the cluster; 0 holds nothing. */
+  capacity: number
+  /** Empty or absent if the user has not said. */
+  presence?: Presence | '' | undefined
+}
+
+/** Joins, or comes back, with a higher incarnation than ever before. Throws ZONE_INVALID, CAPACITY_INVALID, what Table throws. */
+export async function openMembers(deps: MembersDeps, options: MembersOptions): Promise<Members> {
+  const { zone, capacity } = options
+  checkOptions(zone, capacity)
+  const addresses = claimedAddresses(deps.network.addresses())
+  const presence = options.presence || undefined
+  const list = new MemberList(deps, { state: 'joined', zone, capacity, addresses, presence })
+  const members = new Members(deps, list)
+  await members.open()
+  return members
+}
+
+function checkOptions(zone: string, capacity: number): void {
+  if (!isZone(zone))
+    throw new MembersError('ZONE_INVALID', `a zone is 1 to ${limits.zoneBytesMax} bytes of printable text, as 'home'`)
+  if (!Number.isSafeInteger(capacity) || capacity < 0)
+    throw new MembersError('CAPACITY_INVALID', `a capacity is a whole number of bytes, 0 or more, not ${capacity}`)
+}
+
+export class Members implements Membership, AsyncDisposable {
+  readonly self: PeerId
+  /** To be run by whoever opened this; without them nobody is met or probed. */
+  readonly workers: readonly Worker[]
+  readonly #deps: MembersDeps
+  readonly #memberList: MemberList
+  readonly #handshakes: Handshakes
+  readonly #probing: Probing
+  readonly #reconciling: Reconciling
+  readonly #listeners: Listeners<{ view: boolean }>
+  readonly #scope = new Scope()
+  #calls: Calls | undefined
+  /** The last trouble that was logged: others often have the same. */
+  #warned: string | undefined
+  #listedCopy: string | undefined
+  #listed: ReadonlyMap<PeerId, Member> | undefined
+
+  constructor(deps: MembersDeps, memberList: MemberList) {
+    this.self = deps.signer.self
+    this.#deps = deps
+    this.#listeners = new Listeners(deps.log, 'members')
+    this.#memberList = memberList
+    const calls = () => this.#calls!
+    this.#reconciling = new Reconciling({ ...deps, calls, memberList, proven: () => this.#handshakes.provenPeers() })
+    this.#handshakes = new Handshakes({
+      ...deps,
+      calls,
+      memberList,
+      neighbours: () => this.#probing.neighbours,
+      onProven: (peer) => this.#probing.heard(peer),
+      onOtherSecret: (peer) => {
+        const sentence = sentenceOfTrouble(this.#troubleOf(peer)!)
+        if (sentence !== this.#warned) deps.log.warn(sentence)
+        this.#warned = sentence
+        this.#listed = undefined
+      },
+      reconcile: (peer, options) => this.#reconciling.with(peer, options),
+    })
+    this.#probing = new Probing(
+      {
+        ...deps,
+        calls,
+        memberList,
+        handshakes: this.#handshakes,
+        onLiveness: () => this.#changed({ view: false }),
+        onLatency: () => {
+          this.#listed = undefined
+        },
+      },
+      { self: this.self },
+    )
+    this.workers = [this.#handshakes, this.#probing, this.#reconciling]
+  }
+
+  async open(): Promise<void> {
+    const { admission, broadcast, network, openCalls } = this.#deps
+    await using scope = new Scope()
+    this.#memberList.listen(this.#onNews, () => this.#changed({ view: false }))
+    scope.defer(() => this.#memberList.close())
+    if (admission.proof()) {
+      this.#memberList.load()
+      if (this.standing === 'member') await this.#memberList.claim({})
+      else this.#deps.log.warn(this.status())
+    }
+    this.#calls = scope.use(
+      await openCalls({ protocol, answer: (request, from) => this.#answer(requests.decode(request), from) }),
+    )
+    scope.defer(() => this.#probing.close())
+    scope.defer(network.onPeer((event) => this.#onPeer(event)))
+    if (this.#deps.admissions) scope.defer(this.#deps.admissions.onChange(() => this.#readmit()))
+    // A hub passes gossip on only if it listens; it must not read this.
+    if (admission.proof()) scope.defer(broadcast.subscribe(topic, ({ from, bytes }) => this.#onGossip(from, bytes)))
+    const opened = scope.move()
+    this.#scope.defer(() => opened.close())
+    if (this.#memberList.own) this.#publishOwn()
+  }
+
+  members(): readonly Member[] {
+    return [...this.#listing().values()]
+  }
+
+  member(peer: PeerId): Member | undefined {
+    const entry = this.#memberList.entries.get(peer)
+    return entry?.kind === 'claim' && this.#memberList.isAdmitted(peer) ? this.#memberOf(entry) : undefined
+  }
+
+  view(): View {
+    return this.#memberList.view
+  }
+
+  proven(peer: PeerId): boolean {
+    const list = this.#memberList
+    return list.own !== undefined && this.#handshakes.proven(peer) && !list.isForgotten(peer) && list.isAdmitted(peer)
+  }
+
+  claims(isHidden?: (peer: PeerId) => boolean): Uint8Array[] {
+    const { entries } = this.#memberList
+    return claimsToTell(isHidden ? new Map(entries.entries().filter(([peer]) => !isHidden(peer))) : entries)
+  }
+
+  learn(claims: Uint8Array[]): boolean {
+    return this.#memberList.learn(claims).length > 0
+  }
+
+  onChange(listen: (change: { view: boolean }) => void): () => void {
+    return this.#listeners.add(listen)
+  }
+
+  /** `none` for a machine without the secret; whoever was `forgotten` is so for ever. */
+  get standing(): 'member' | 'forgotten' | 'none' {
+    if (!this.#deps.admission.proof()) return 'none'
+    return this.isForgotten(this.self) ? 'forgotten' : 'member'
+  }
+
+  /** News that this peer still passes on: 0 when its part of the cluster has come to rest. */
+  get newsLeft(): number {
+    return this.#probing.newsLeft
+  }
+
+  isForgotten(peer: PeerId): boolean {
+    return this.#memberList.isForgotten(peer)
+  }
+
+  /** A request to this member has failed. An idle peer probes it at once. */
+  noteUnanswered(peer: PeerId): void {
+    if (this.#deps.activity?.isIdle) this.#probing.lost(peer)
+  }
+
+  /** Those that were forgotten while the cluster had no roles. */
+  formerPeers(): PeerId[] {
+    return [...this.#memberList.entries.values()].flatMap(({ kind, peer }) => (kind === 'forgotten' ? [peer] : []))
+  }
+
+  /** What is wrong with this peer itself and only people can mend. */
+  get trouble(): Trouble | undefined {
+    const refusing = this.#memberList.claims().find(({ peer }) => this.#handshakes.hasOtherSecret(peer))
+    const isOut = refusing !== undefined && !this.isForgotten(this.self) && this.#handshakes.provenPeers().length === 0
+    return this.#copyTrouble() ?? (isOut ? this.#otherSecret(refusing.peer, false) : undefined)
+  }
+
+  /** To be told each time that another machine has answered with the identity of this peer, and where. */
+  meetCopy(place: string): void {
+    this.#memberList.meetCopy(place)
+  }
+
+  /** Connected members of the release of December 2026, which refuse each other while three secrets are valid. */
+  olderPeers(): PeerId[] {
+    return this.#handshakes.provenPeers().filter((peer) => this.#handshakes.isOlder(peer))
+  }
+
+  forgetting(): Trouble {
+    return forgotten(this.#memberList.forgottenBy)
+  }
+
+  /** One sentence about this peer's place in the cluster. */
+  status(): string {
+    if (this.standing === 'none') return 'this peer relays for a cluster and is not a member of it'
+    if (this.standing === 'forgotten') return sentenceOfTrouble(this.forgetting())
+    return membershipText(this.self, [...this.#listing().values()])
+  }
+
+  /** Exchanges member lists with a proven member now. */
+  compareWith(peer: PeerId, options: Abortable): Promise<void> {
+    return this.#reconciling.with(peer, options)
+  }
+
+  /** Another place, or other room, from now on; durable and told when it resolves. Throws as `openMembers` does. */
+  async move({ zone, capacity, ...options }: MembersOptions): Promise<void> {
+    const presence = options.presence || undefined
+    checkOptions(zone, capacity)
+    const { own } = this.#memberList
+    if (!own || (own.zone === zone && own.capacity === capacity && own.presence === presence)) return
+    await this.#memberList.claim({ zone, capacity, presence })
+    await this.#tellSome()
+  }
+
+  /** Out of the ring from now on, still serving; durable and told when it resolves. Throws NOT_JOINED. */
+  async beginLeave(): Promise<void> {
+    await this.#leave('leaving')
+  }
+
+  /** Gone, until the next start with this identity. Throws NOT_JOINED. */
+  async finishLeave(): Promise<void> {
+    await this.#leave('left')
+  }
+
+  /** Puts a member out of the cluster, for ever; durable and told when it resolves. Throws MEMBER_UNKNOWN, FORGET_SELF, NOT_JOINED. */
+  async forget(peer: PeerId): Promise<void> {
+    if (!this.#memberList.own) throw new MembersError('NOT_JOINED', 'only a member can forget another')
+    await this.#memberList.forget(peer)
+    await this.#tellSome()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#scope.close()
+  }
+
+  async #leave(state: MemberState): Promise<void> {
+    if (!this.#memberList.own) throw new MembersError('NOT_JOINED', 'this peer is no member of a cluster')
+    if (this.#memberList.own.state !== 'left') await this.#memberList.claim({ state })
+    await this.#tellSome()
+  }
+
+  /** Gossip may be lost, and whoever stops now cannot say it again: some are told so that they have answered. */
+  async #tellSome(): Promise<void> {
+    // Who has left watches nobody any more, and takes all for alive.
+    const isAlive = (peer: PeerId) => (this.#probing.livenessOf(peer) ?? 'alive') === 'alive'
+    const peers = this.#handshakes.provenPeers().filter(isAlive)
+    const some = peers.slice(0, limits.probeHelpers)
+    const tell = (signal: AbortSignal) =>
+      Promise.allSettled(some.map((peer) => this.#reconciling.with(peer, { signal })))
+    await withDeadline(this.#deps.clock, times.leaveNoticeMs, 'telling other members', tell).catch(() =>
+      this.#deps.log.debug('not all members were told at once'),
+    )
+  }
+
+  async #answer(request: Request, from: PeerId): Promise<Uint8Array> {
+    if (request.kind === 'hello') return this.#handshakes.answer(request, from)
+    if (!this.proven(from)) throw new MembersError('NOT_PROVEN', 'prove first that you hold the secret of this cluster')
+    if (request.kind === 'ping') return this.#probing.answerPing(request.rumours, from)
+    this.#probing.heard(from)
+    if (request.kind === 'ask') return await this.#probing.answerAsk(request)
+    if (request.kind === 'compare') return this.#reconciling.answerCompare(request.digest)
+    return this.#reconciling.answerExchange(request, from)
+  }
+
+  #onGossip(from: PeerId, bytes: Uint8Array): void {
+    if (!this.#memberList.own || this.#memberList.isForgotten(from) || !this.#memberList.isAdmitted(from)) return
+    try {
+      this.#probing.hear(rumours.decode(bytes))
+    } catch (error) {
+      this.#deps.log.debug(`gossip of ${from}: ${sentenceOf(error)}`)
+    }
+  }
+
+  #onPeer({ peer, connected }: { peer: PeerId; connected: boolean }): void {
+    if (connected) this.#handshakes.connected(peer)
+    else {
+      this.#handshakes.disconnected(peer)
+      this.#probing.lost(peer)
+    }
+  }
+
+  readonly #onNews: OnNews = ({ entries, by, view }) => {
+    this.#listed = undefined
+    for (const { kind, peer } of entries) {
+      if (kind !== 'forgotten') continue
+      this.#handshakes.requireProof(peer)
+      if (peer === this.self && this.#calls) this.#deps.log.warn(this.status())
+    }
+    // What was missing here when lists were compared, others know; but not somebody who has just come to us.
+    this.#probing.listChanged(entries, { isTold: ({ peer }) => by === undefined || peer === by })
+    // Who makes news, or hears of somebody from himself, tells everybody: others pass it on with their probes.
+    const first = entries.filter(({ author, peer }) => author === this.self || peer === by)
+    if (this.#calls && first.length > 0) this.#probing.publish(first)
+    this.#changed({ view })
+  }
+
+  #readmit(): void {
+    if (!this.#deps.admissions?.hasRoles) return
+    const view = this.#memberList.readmit()
+    this.#probing.feedRoster()
+    this.#handshakes.retryAll()
+    this.#changed({ view })
+  }
+
+  #publishOwn(): void {
+    const own = this.#memberList.entries.get(this.self)
+    if (own) this.#probing.publish([own])
+  }
+
+  #changed(change: { view: boolean }): void {
+    this.#listed = undefined
+    this.#listeners.tell(change)
+  }
+
+  #listing(): ReadonlyMap<PeerId, Member> {
+    // A copy that was stopped is forgotten with time, and nothing else may change meanwhile.
+    const { duplicate } = this.#memberList
+    if (duplicate !== this.#listedCopy) this.#listed = undefined
+    this.#listedCopy = duplicate
+    this.#listed ??= new Map(this.#memberList.claims().map((entry) => [entry.peer, this.#memberOf(entry)]))
+    return this.#listed
+  }
+
+  #memberOf({ peer, claim }: ClaimEntry): Member {
+    const trouble = this.#troubleOf(peer)
+    if (peer === this.self) return { ...claim, liveness: 'alive', trouble }
+    // Whoever left is not watched.
+    const liveness = this.#probing.livenessOf(peer) ?? 'dead'
+    return { ...claim, liveness, latencyMs: this.#probing.latencyOf(peer), trouble }
+  }
+
+  #copyTrouble(): Trouble | undefined {
+    const { duplicate } = this.#memberList
+    return duplicate === undefined ? undefined : usedTwice(duplicate)
+  }
+
+  #troubleOf(peer: PeerId): Trouble | undefined {
+    if (peer === this.self) return this.#copyTrouble()
+    if (!this.#handshakes.hasOtherSecret(peer)) return undefined
+    return this.#otherSecret(peer, this.#handshakes.provenPeers().length > 0)
+  }
+
+  #otherSecret(peer: PeerId, isMet: boolean): Trouble {
+    const { admissions } = this.#deps
+    // A forgotten machine has no role any more, and may have been a friend's.
+    return otherSecret(peer, { isMet, role: admissions && (admissions.roleOf(isMet ? peer : this.self) ?? 'ROLE') })
+  }
+}

@@ -1,0 +1,275 @@
+// Carries out what the detector decides: pings members, asks helpers, passes news on, and tells the detector what came of
+// it. It decides nothing about who is alive. Probes run beside each other; how many there are the detector limits.
+
+import { withDeadline } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import type { Random } from '../../base/random.ts'
+import type { StepResult, Worker } from '../../base/worker.ts'
+import type { ActivityDeps } from '../../core/activities.ts'
+import { limits } from '../../core/limits.ts'
+import type { Claim, Liveness } from '../../core/member.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Broadcast, Calls } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import { counted } from '../../core/units.ts'
+import type { Entry } from './claim.ts'
+import { Detector } from './detector.ts'
+import type { DetectorAction, DetectorEvent } from './detector-events.ts'
+import type { Handshakes } from './handshake.ts'
+import type { MemberList } from './member-list.ts'
+import { answers, rumours as messages, type Request, type Rumour, requests, topic } from './messages.ts'
+import { Rumours } from './rumours.ts'
+
+export interface ProbingDeps extends ActivityDeps {
+  calls: () => Calls
+  broadcast: Broadcast
+  memberList: MemberList
+  handshakes: Handshakes
+  clock: Clock
+  random: Random
+  log: Log
+  onLiveness: () => void
+  onLatency: () => void
+}
+
+export class Probing implements Worker {
+  readonly name = 'probing members'
+  readonly #deps: ProbingDeps
+  readonly #self: PeerId
+  readonly #detector: Detector
+  readonly #rumours = new Rumours()
+  readonly #latencies = new Map<PeerId, number>()
+  readonly #stop = new AbortController()
+  readonly #until = { signal: this.#stop.signal }
+  #forOthers = 0
+  #stopListening: (() => void) | undefined
+  #wake = () => {}
+
+  constructor(deps: ProbingDeps, { self }: { self: PeerId }) {
+    this.#deps = deps
+    this.#self = self
+    this.#detector = new Detector(deps, { self, nowMs: deps.clock.monotonicMs() })
+  }
+
+  onWork(wake: () => void): void {
+    this.#wake = wake
+    this.#stopListening = this.#deps.activity?.onResume(wake)
+  }
+
+  status(): string {
+    const { memberList } = this.#deps
+    if (!memberList.own || memberList.own.state === 'left') return 'not needed: this peer is not a member'
+    const peers = memberList
+      .claims()
+      .filter(({ peer, claim }) => claim !== memberList.own && this.#detector.livenessOf(peer))
+    const alive = peers.filter(({ peer }) => this.#detector.livenessOf(peer) === 'alive').length
+    return `${alive} of ${counted(peers.length, 'other member is', 'other members are')} alive; ${counted(this.newsLeft, 'update')} to pass on`
+  }
+
+  async step(): Promise<StepResult> {
+    const { clock } = this.#deps
+    this.#feed({ kind: 'tick', wallMs: clock.nowMs(), isIdle: this.#deps.activity?.isIdle === true })
+    // The detector's time is a difference of clock readings, and may be a rounding error short of what is due: a wait of that
+    // little, or of none, ends before the clock has moved, for ever under a virtual one.
+    return { next: 'later', delayMs: Math.max(1, this.#detector.dueMs - clock.monotonicMs()) }
+  }
+
+  /** News that are still passed on. */
+  get newsLeft(): number {
+    return this.#rumours.size
+  }
+
+  get neighbours(): ReadonlySet<PeerId> {
+    return this.#detector.neighbours
+  }
+
+  livenessOf(peer: PeerId): Liveness | undefined {
+    return this.#detector.livenessOf(peer)
+  }
+
+  latencyOf(peer: PeerId): number | undefined {
+    return this.#latencies.get(peer)
+  }
+
+  /** Watches those that the member list has, and passes on those of its news that others may not have been told. */
+  listChanged(news: Entry[], { isTold }: { isTold: (entry: Entry) => boolean }): void {
+    const { memberList } = this.#deps
+    for (const entry of news) if (isTold(entry)) this.#rumours.addEntry(entry)
+    if (news.some(({ peer }) => peer === this.#self)) this.feedRoster()
+    else if (isOn(memberList.own)) for (const { peer } of news) this.#feedMember(peer)
+  }
+
+  /** Sends entries to all at once. */
+  publish(entries: Entry[]): void {
+    this.#publish(entries.map(({ bytes }) => bytes))
+  }
+
+  heard(peer: PeerId): void {
+    this.#feed({ kind: 'heard', peer })
+  }
+
+  lost(peer: PeerId): void {
+    this.#feed({ kind: 'lost', peer })
+  }
+
+  /** Takes the news of a member in. */
+  hear(rumours: readonly Rumour[]): void {
+    const { memberList } = this.#deps
+    memberList.learn(rumours.filter((rumour) => rumour instanceof Uint8Array))
+    for (const rumour of rumours)
+      if (!(rumour instanceof Uint8Array) && !memberList.isForgotten(rumour.from))
+        this.#feed({ kind: 'opinion', opinion: rumour })
+  }
+
+  answerPing(rumours: readonly Rumour[], from: PeerId): Uint8Array {
+    // Before it is heard alive: it shall know what we thought.
+    const told = this.#newsFor(from)
+    this.heard(from)
+    this.hear(rumours)
+    return messages.encode(told)
+  }
+
+  async answerAsk({ peer, withinMs }: Request & { kind: 'ask' }): Promise<Uint8Array> {
+    const { clock } = this.#deps
+    if (this.#detector.livenessOf(peer) === undefined || this.#forOthers >= limits.probesForOthersMax)
+      return answers.ask.encode({ isReached: false })
+    this.#forOthers++
+    try {
+      // Whoever asks waits for our answer, not only for the member's.
+      const limitMs = Math.min(withinMs, times.callMs) * 0.8
+      await withDeadline(clock, limitMs, 'a ping for another', () => this.#ping(peer, { limitMs }), this.#until)
+      return answers.ask.encode({ isReached: true })
+    } catch (error) {
+      return answers.ask.encode({ isReached: isAnswer(error) })
+    } finally {
+      this.#forOthers--
+    }
+  }
+
+  close(): void {
+    this.#stopListening?.()
+    this.#stop.abort(new Error('this peer stops'))
+  }
+
+  #feed(event: DetectorEvent): void {
+    const dueMs = this.#detector.dueMs
+    for (const action of this.#detector.on(event, this.#deps.clock.monotonicMs())) this.#do(action)
+    // In a step the loop asks for the due time anyway.
+    if (event.kind !== 'tick' && this.#detector.dueMs < dueMs) this.#wake()
+  }
+
+  /** Whom to watch, now that this peer itself is in or out. */
+  feedRoster(): void {
+    const { memberList } = this.#deps
+    const { own } = memberList
+    const watched = isOn(own) ? memberList.claims().filter(({ peer, claim }) => peer !== this.#self && isOn(claim)) : []
+    const peers = new Map(watched.map(({ peer, claim }) => [peer, claim.incarnation]))
+    if (peers.size === 0) this.#latencies.clear()
+    this.#feed({ kind: 'roster', peers, incarnation: own?.incarnation ?? 0 })
+  }
+
+  #feedMember(peer: PeerId): void {
+    const claim = this.#deps.memberList.claimOf(peer)
+    const incarnation = isOn(claim) ? claim.incarnation : undefined
+    if (incarnation === undefined) this.#latencies.delete(peer)
+    this.#feed({ kind: 'member', peer, incarnation })
+  }
+
+  #do(action: DetectorAction): void {
+    const { memberList, log, onLiveness } = this.#deps
+    if (action.kind === 'ping') void this.#probe(action)
+    else if (action.kind === 'ask') for (const helper of action.helpers) void this.#ask(helper, action)
+    else if (action.kind === 'refute') memberList.refute(action.incarnation)
+    else if (action.kind === 'redial') void this.#redial()
+    else if (action.kind === 'spread') {
+      this.#rumours.addOpinion(action.opinion)
+      if (action.urgent) this.#publish([action.opinion])
+    } else {
+      if (action.liveness === 'dead') log.info(`member ${action.peer} does not answer any more`)
+      onLiveness()
+    }
+  }
+
+  async #probe({ probe, peer, withinMs }: DetectorAction & { kind: 'ping' }): Promise<void> {
+    try {
+      // How long the probe lasts the detector knows; a later answer still tells that the member lives.
+      const limitMs = Math.max(2 * withinMs, times.callMs)
+      await this.#ping(peer, { limitMs, onDial: () => this.#feed({ kind: 'dialing', probe }) })
+      this.#feed({ kind: 'answered', probe })
+    } catch (error) {
+      if (this.#stop.signal.aborted || codeOf(error) === 'TIMED_OUT') return
+      if (isAnswer(error)) {
+        // It lives, and does not know us any more: it shall, before the next probe.
+        this.#feed({ kind: 'answered', probe })
+        this.#deps.handshakes.requireProof(peer)
+      } else this.#feed({ kind: 'unreachable', probe })
+    }
+  }
+
+  async #ping(peer: PeerId, { limitMs, onDial }: { limitMs: number; onDial?: () => void }): Promise<void> {
+    const { handshakes, clock, calls } = this.#deps
+    if (!handshakes.proven(peer)) {
+      onDial?.()
+      await this.#shakeHands(peer, times.probeDialMs)
+    }
+    const startMs = clock.monotonicMs()
+    const request = requests.encode({ kind: 'ping', rumours: this.#newsFor(peer) })
+    const answer = await calls().call(peer, request, { ...this.#until, timeoutMs: limitMs })
+    this.#latencies.set(peer, clock.monotonicMs() - startMs)
+    this.#deps.onLatency()
+    this.heard(peer)
+    this.hear(messages.decode(answer))
+  }
+
+  async #ask(helper: PeerId, { probe, peer, withinMs }: DetectorAction & { kind: 'ask' }): Promise<void> {
+    const { handshakes, calls } = this.#deps
+    let reached: boolean | undefined
+    try {
+      if (!handshakes.proven(helper)) await this.#shakeHands(helper, withinMs)
+      const request = requests.encode({ kind: 'ask', peer, withinMs: Math.round(withinMs) })
+      const answer = await calls().call(helper, request, { ...this.#until, timeoutMs: withinMs })
+      reached = answers.ask.decode(answer).isReached
+      this.heard(helper)
+    } catch {
+      if (this.#stop.signal.aborted) return
+    }
+    this.#feed({ kind: 'helped', probe, reached })
+  }
+
+  async #shakeHands(peer: PeerId, limitMs: number): Promise<void> {
+    const { handshakes, clock } = this.#deps
+    const connect = (signal: AbortSignal) => handshakes.connect(peer, { signal })
+    await withDeadline(clock, limitMs, `connecting to ${peer}`, connect, this.#until)
+  }
+
+  async #redial(): Promise<void> {
+    this.#deps.log.info('this machine was asleep: connecting to members again')
+    await this.#deps.handshakes.reconnect(this.#until)
+    if (!this.#stop.signal.aborted) this.#feed({ kind: 'redialed' })
+  }
+
+  #newsFor(peer: PeerId): Rumour[] {
+    const doubt = this.#detector.doubtAbout(peer)
+    const news = this.#rumours.pick(this.#detector.living)
+    return doubt ? [doubt, ...news] : news
+  }
+
+  #publish(rumours: Rumour[]): void {
+    const { broadcast, log } = this.#deps
+    broadcast
+      .publish(topic, messages.encode(rumours))
+      .catch((error: unknown) => log.debug(`news of members were not sent: ${sentenceOf(error)}`))
+  }
+}
+
+/** True for a member that takes part. */
+function isOn(claim: Claim | undefined): claim is Claim {
+  return claim !== undefined && claim.state !== 'left'
+}
+
+/** A refusal is an answer too: whoever gave it is alive. */
+function isAnswer(error: unknown): boolean {
+  return codeOf(error) === 'CALL_REFUSED'
+}

@@ -1,0 +1,143 @@
+// Multiaddrs: parsing, and what they say about where a peer is. An invalid address from a user is refused with a sentence;
+// one from another peer is ignored.
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import { withoutPeerId } from '../../core/address.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { isRendezvous } from '../../core/rendezvous.ts'
+import { NetError } from './errors.ts'
+import { isLocalIp } from './ip.ts'
+
+const example = '/ip4/192.168.1.20/tcp/4101/p2p/12D3KooW…'
+
+/** A multiaddr that a person typed. Throws ADDRESS_INVALID. */
+export function parseAddress(text: string): Multiaddr {
+  const shown = text.length > 120 ? `${text.slice(0, 120)}…` : text
+  let address: Multiaddr
+  try {
+    address = multiaddr(text.trim())
+  } catch {
+    throw new NetError('ADDRESS_INVALID', `'${shown}' is not a multiaddr; one looks like ${example}`)
+  }
+  if (isRendezvous(address.toString())) return address
+  // A dnsaddr name stands for addresses that are looked up when it is dialed.
+  if (!address.getComponents().some(({ name }) => name === 'tcp' || name === 'dnsaddr'))
+    throw new NetError('ADDRESS_INVALID', `'${shown}' has no TCP port, and potluck speaks TCP; write ${example}`)
+  return address
+}
+
+/** True for a multiaddr that this peer could dial. */
+export function isAddress(text: string): boolean {
+  try {
+    parseAddress(text)
+    return true
+  } catch {
+    return false
+  }
+}
+
+/** The PeerId at the end of an address, if it has one. One that ends with `/p2p-circuit` names a relay, and nobody behind it. */
+export function peerOfAddress(address: Multiaddr): PeerId | undefined {
+  const components = address.getComponents()
+  if (components.at(-1)?.name === 'p2p-circuit') return undefined
+  return components.findLast(({ name }) => name === 'p2p')?.value as PeerId | undefined
+}
+
+/** The relay of an address that leads through one: `/…/p2p/RELAY/p2p-circuit`, with or without a tail. */
+export function relayOfAddress(address: Multiaddr): PeerId | undefined {
+  const components = address.getComponents()
+  const at = components.findIndex(({ name }) => name === 'p2p-circuit')
+  const before = components[at - 1]
+  return before?.name === 'p2p' ? (before.value as PeerId) : undefined
+}
+
+/** The two halves of an address through one relay. Throws ADDRESS_INVALID. */
+export function splitCircuit(address: Multiaddr): { relay: Multiaddr; peer: PeerId } {
+  const [relay = '', tail = '', ...more] = address.toString().split('/p2p-circuit')
+  const peer = /^\/p2p\/([^/]+)$/.exec(tail)?.[1]
+  if (peer === undefined || more.length > 0 || relayOfAddress(address) === undefined)
+    throw new NetError('ADDRESS_INVALID', `'${address}' does not lead through one relay to a peer`)
+  return { relay: multiaddr(relay), peer: peer as PeerId }
+}
+
+/** True for an address that means something only on this machine or in this network: loopback, private, link-local. */
+export function isLocalAddress(address: Multiaddr): boolean {
+  const ip = ipOfAddress(address)
+  return ip !== undefined && isLocalIp(ip)
+}
+
+/** True for an address of this very machine. */
+export function isLoopbackAddress(address: Multiaddr): boolean {
+  const ip = ipOfAddress(address)
+  return ip !== undefined && (ip.startsWith('127.') || ip === '::1')
+}
+
+/**
+ * Of the addresses that a peer says it has, those that are of use to others where it is: its own machine's only to peers
+ * there, its own network's only to peers in one. `remote` is the other end of the connection to it.
+ */
+export function reachableFrom(remote: Multiaddr, told: readonly Multiaddr[]): Multiaddr[] {
+  if (isLoopbackAddress(remote)) return [...told]
+  const isNear = isLocalAddress(remote)
+  return told.filter((address) => !isLoopbackAddress(address) && (isNear || !isLocalAddress(address)))
+}
+
+/**
+ * Addresses of a peer that may be anywhere: those of its own machine only if it tells of no other direct one. Most programs
+ * tell of both, and elsewhere the first lead to somebody else.
+ */
+export function withoutLoopback(told: readonly Multiaddr[]): Multiaddr[] {
+  const outer = told.filter((address) => !isLoopbackAddress(address))
+  return outer.some((address) => relayOfAddress(address) === undefined) ? outer : [...told]
+}
+
+/** The IP address that an address begins with; undefined for a name. */
+export function ipOfAddress(address: Multiaddr): string | undefined {
+  const [host] = address.getComponents()
+  return host?.name === 'ip4' || host?.name === 'ip6' ? host.value : undefined
+}
+
+/**
+ * The site that an address belongs to, for limits: an IPv4 address, or the /48 of an IPv6 one, which is the most that a site
+ * gets. For a relayed address it is the relay's.
+ */
+export function siteOf(address: Multiaddr): string {
+  const ip = ipOfAddress(address) ?? ''
+  if (!ip.includes(':')) return ip
+  const [before = '', after] = ip.split('::')
+  const [first, last] = [before, after ?? ''].map((half) => half.split(':').filter(Boolean))
+  const zeros = after === undefined ? 0 : 8 - first!.length - last!.length
+  return [...first!, ...Array(zeros).fill('0'), ...last!].slice(0, 3).join(':')
+}
+
+/** IP address and TCP port at the start of an address; undefined if it has none, or goes through a relay. */
+export function tcpEndpoint(address: Multiaddr): { host: string; port: number } | undefined {
+  const [ip, tcp, ...rest] = address.getComponents()
+  if (ip?.name !== 'ip4' && ip?.name !== 'ip6') return undefined
+  if (tcp?.name !== 'tcp' || rest.some(({ name }) => name !== 'p2p')) return undefined
+  const port = Number(tcp.value)
+  return ip.value && port > 0 ? { host: ip.value, port } : undefined
+}
+
+/** Text without the `/p2p/…` tail, as PeerInfo carries addresses. */
+export function bareAddress(address: Multiaddr): string {
+  return withoutPeerId(address.toString())
+}
+
+/** The addresses among `texts` that can be dialed for this peer, each once and with its `/p2p/` tail, at most so many. */
+export function dialableAddresses(peer: PeerId, texts: Iterable<string>): Multiaddr[] {
+  const found = new Map<string, Multiaddr>()
+  for (const text of texts) {
+    if (found.size >= limits.addressesPerPeerMax) break
+    try {
+      const address = parseAddress(text)
+      const named = peerOfAddress(address)
+      if (named !== undefined && named !== peer) continue
+      const whole = named === undefined ? address.encapsulate(`/p2p/${peer}`) : address
+      found.set(whole.toString(), whole)
+    } catch {
+      // Another peer's mistake, not our caller's.
+    }
+  }
+  return [...found.values()]
+}

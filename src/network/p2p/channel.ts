@@ -1,0 +1,289 @@
+// A Channel over a libp2p stream: bytes by pull, with backpressure both ways and without copies. A stream whose connection
+// was lost never looks like a clean end.
+//
+// libp2p's own iterator and onDrain() apply no backpressure, so this uses its events and pause(). Calling pause() inside
+// the event that delivers bytes has no effect, so it is called a microtask later.
+//
+// A reader that takes next to nothing for too long is disconnected. Progress shows only between two parts of a write, so
+// parts start small and grow while they are taken quickly.
+import type { Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface'
+import { Uint8ArrayList } from 'uint8arraylist'
+import { type Abortable, abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { inParts } from '../../base/frames.ts'
+import { CoreError } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Channel } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import { formatTime } from '../../core/units.ts'
+import { NetError } from './errors.ts'
+
+/** The first part of a write, and the smallest and largest ones later. */
+const partBytes = { first: 64 * 1024, least: limits.stallBytes, most: 2 * 1024 * 1024 }
+/** A part that is taken faster may be followed by a larger one. */
+const quicklyMs = 1_000
+
+const channels = new WeakMap<Stream, StreamChannel>()
+
+/** Bytes of a stream that came and that nobody has read; none of one that is not a channel. */
+export function unreadBytesOf(stream: Stream): number {
+  return channels.get(stream)?.unreadBytes ?? 0
+}
+
+export class StreamChannel implements Channel {
+  readonly peer: PeerId
+  readonly copies = true
+  readonly #stream: Stream
+  readonly #clock: Clock
+  readonly #unreadMost: number
+  readonly #gone = new AbortController()
+  #unread: Uint8Array[] = []
+  #unreadBytes = 0
+  #partBytes = partBytes.first
+  /** The other side has said that it will send no more. */
+  #ended: boolean
+  #broken: Error | undefined
+  /** The read that waits, if one does: called whenever there may be something new. */
+  #onArrival: (() => void) | undefined
+  /** Writes take turns, so that each is one run of bytes. */
+  #lastWrite: Promise<void> = Promise.resolve()
+  #writesWaiting = 0
+  #isClosing = false
+
+  /** Takes over a stream at once: bytes that came early are kept, those that come late are not lost. */
+  constructor(
+    stream: Stream,
+    peer: PeerId,
+    { clock, unreadMost = limits.channelReadBytesMax }: { clock: Clock; unreadMost?: number },
+  ) {
+    this.peer = peer
+    this.#stream = stream
+    this.#clock = clock
+    this.#unreadMost = unreadMost
+    channels.set(stream, this)
+    this.#ended = stream.remoteWriteStatus === 'closed' && stream.status === 'open'
+    stream.addEventListener('message', this.#onMessage)
+    stream.addEventListener('remoteCloseWrite', this.#onEnd)
+    stream.addEventListener('close', this.#onClose)
+    if (stream.status !== 'open')
+      this.#break(stream.status === 'reset' ? broken({ name: 'StreamResetError' }) : connectionLost())
+  }
+
+  get protocol(): string {
+    return this.#stream.protocol
+  }
+
+  get unreadBytes(): number {
+    return this.#unreadBytes
+  }
+
+  get gone(): AbortSignal {
+    return this.#gone.signal
+  }
+
+  async write(pieces: Uint8Array[], { signal }: Abortable = {}): Promise<void> {
+    signal?.throwIfAborted()
+    const isFirst = this.#writesWaiting++ === 0
+    const turn = isFirst ? this.#sendAll(pieces, signal) : this.#lastWrite.then(() => this.#sendAll(pieces, signal))
+    this.#lastWrite = turn.catch(() => {})
+    await turn
+  }
+
+  async read({ signal }: Abortable = {}): Promise<Uint8Array[] | undefined> {
+    signal?.throwIfAborted()
+    for (;;) {
+      if (this.#unread.length === 0) this.#resume()
+      if (this.#unread.length > 0) return this.#takeUnread()
+      if (this.#broken) throw this.#broken
+      if (this.#ended) return undefined
+      await this.#arrival(signal)
+    }
+  }
+
+  async close({ signal }: Abortable = {}): Promise<void> {
+    await abortable(this.#lastWrite, signal)
+    if (this.#broken) throw this.#broken
+    this.#isClosing = true
+    try {
+      await this.#stream.close(signal ? { signal } : {})
+    } catch (error) {
+      signal?.throwIfAborted()
+      throw this.#broken ?? broken(error)
+    }
+  }
+
+  // When libp2p closes a connection, it first ends all its streams as if they were complete.
+  resetUnlessClosed(): void {
+    const close = this.#stream.close.bind(this.#stream)
+    this.#stream.close = async (options) => (this.#isClosing ? await close(options) : this.abort(connectionLost()))
+  }
+
+  abort(reason: Error): void {
+    this.#unread = []
+    this.#unreadBytes = 0
+    this.#break(reason)
+    this.#stream.abort(reason)
+  }
+
+  async #sendAll(pieces: Uint8Array[], signal: AbortSignal | undefined): Promise<void> {
+    let begun = false
+    try {
+      for (const part of inParts(pieces, () => this.#partBytes)) {
+        if (this.#stream.writableNeedsDrain) await this.#taken(signal)
+        this.#send(part)
+        begun = true
+      }
+      if (this.#stream.writableNeedsDrain) await this.#taken(signal)
+    } catch (error) {
+      if (begun && signal?.aborted) this.abort(signal.reason)
+      throw error
+    } finally {
+      this.#writesWaiting--
+    }
+  }
+
+  /** Waits until the stream takes more. */
+  async #taken(signal: AbortSignal | undefined): Promise<void> {
+    const startMs = this.#clock.monotonicMs()
+    let waitingBytes = this.#stream.writeBufferLength
+    let cancel = () => {}
+    const watch = () => {
+      cancel = this.#clock.timer(times.stallMs, () => {
+        const takenBytes = waitingBytes - this.#stream.writeBufferLength
+        if (takenBytes < limits.stallBytes) return this.abort(notTaken())
+        waitingBytes -= takenBytes
+        watch()
+      })
+    }
+    watch()
+    try {
+      while (this.#stream.writableNeedsDrain) await this.#drained(signal)
+    } finally {
+      cancel()
+    }
+    const wasQuick = this.#clock.monotonicMs() - startMs < quicklyMs
+    this.#partBytes = wasQuick
+      ? Math.min(this.#partBytes * 2, partBytes.most)
+      : Math.max(this.#partBytes / 2, partBytes.least)
+  }
+
+  #send(pieces: Uint8Array[]): void {
+    if (this.#broken) throw this.#broken
+    try {
+      // One list, so that a small header travels in the same frame as what follows it.
+      this.#stream.send(new Uint8ArrayList(...pieces))
+    } catch (error) {
+      throw this.#broken ?? broken(error)
+    }
+  }
+
+  #drained(signal: AbortSignal | undefined): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const stop = () => {
+        this.#stream.removeEventListener('drain', onDrain)
+        this.#stream.removeEventListener('close', onClose)
+        signal?.removeEventListener('abort', onAbort)
+      }
+      const onDrain = () => {
+        stop()
+        resolve()
+      }
+      const onClose = () => {
+        stop()
+        reject(this.#broken ?? connectionLost())
+      }
+      const onAbort = () => {
+        stop()
+        reject(signal?.reason)
+      }
+      if (this.#broken) return reject(this.#broken)
+      this.#stream.addEventListener('drain', onDrain)
+      this.#stream.addEventListener('close', onClose)
+      signal?.addEventListener('abort', onAbort)
+    })
+  }
+
+  #arrival(signal: AbortSignal | undefined): Promise<void> {
+    if (this.#onArrival) throw new Error('a channel has one reader at a time')
+    return new Promise((resolve, reject) => {
+      const stop = () => {
+        this.#onArrival = undefined
+        signal?.removeEventListener('abort', onAbort)
+      }
+      const onAbort = () => {
+        stop()
+        reject(signal?.reason)
+      }
+      this.#onArrival = () => {
+        stop()
+        resolve()
+      }
+      signal?.addEventListener('abort', onAbort)
+    })
+  }
+
+  #takeUnread(): Uint8Array[] {
+    const taken = this.#unread
+    this.#unread = []
+    this.#unreadBytes = 0
+    // More may come while the caller works on what it took.
+    this.#resume()
+    return taken
+  }
+
+  #pauseIfFull = () => {
+    if (this.#unreadBytes <= this.#unreadMost || this.#stream.readStatus !== 'readable') return
+    this.#stream.pause()
+  }
+
+  #resume(): void {
+    if (this.#stream.readStatus !== 'paused') return
+    try {
+      this.#stream.resume()
+    } catch {
+      // What was buffered has been handed over; telling a connection that is closing to send more is what failed.
+    }
+  }
+
+  #onMessage = ({ data }: StreamMessageEvent) => {
+    if (data instanceof Uint8Array) this.#unread.push(data)
+    else for (const piece of data) this.#unread.push(piece)
+    this.#unreadBytes += data.byteLength
+    if (this.#unreadBytes > this.#unreadMost) queueMicrotask(this.#pauseIfFull)
+    this.#onArrival?.()
+  }
+
+  #onEnd = () => {
+    this.#ended = true
+    this.#onArrival?.()
+  }
+
+  #onClose = ({ error }: StreamCloseEvent) => {
+    if (error) this.#break(error instanceof NetError ? error : broken(error))
+    else if (!this.#ended) this.#break(connectionLost())
+    else this.#onArrival?.()
+  }
+
+  #break(reason: Error): void {
+    this.#broken ??= reason
+    this.#gone.abort(this.#broken)
+    this.#onArrival?.()
+  }
+}
+
+function notTaken(): CoreError {
+  const why = `the other side has taken next to nothing for ${formatTime(times.stallMs)}`
+  return new CoreError('NOT_TAKEN', why, { retryable: true })
+}
+
+function connectionLost(): NetError {
+  return new NetError('STREAM_BROKEN', 'the connection closed in the middle', { retryable: true })
+}
+
+function broken(cause: unknown): NetError {
+  const reset = (cause as Error | undefined)?.name === 'StreamResetError'
+  const why = reset ? 'the other side dropped it' : sentenceOf(cause)
+  return new NetError('STREAM_BROKEN', `the stream broke: ${why}`, { retryable: true, cause })
+}

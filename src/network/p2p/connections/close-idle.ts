@@ -1,0 +1,120 @@
+// Closes idle connections of a private network when there are too many: every lookup opens some, and among hundreds of
+// peers everybody would end up connected to everybody. Only the side that dialed closes: it knows why it did, while the
+// other side may rely on the connection and would dial again.
+
+import type { Connection, Libp2p } from '@libp2p/interface'
+import { withDeadline } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import type { Log } from '../../../base/log.ts'
+import type { Scope } from '../../../base/scope.ts'
+import { runWorkers, type StepResult, type Worker } from '../../../base/worker.ts'
+import { sha256 } from '../../../core/block.ts'
+import { limits } from '../../../core/limits.ts'
+import { times } from '../../../core/times.ts'
+import { counted } from '../../../core/units.ts'
+import type { DhtNetwork } from '../dht/dht.ts'
+import { neededContacts } from '../dht/routing-table.ts'
+import type { Gossip } from '../libp2p/internals.ts'
+import type { AutoDialer } from './auto-dial.ts'
+
+/** The parts of a connection that are used here. */
+export type ConnectionView = Pick<Connection, 'id' | 'status' | 'direction' | 'direct'> & {
+  readonly remotePeer: { toString(): string }
+  readonly streams: readonly { readonly protocol: string }[]
+}
+
+export interface IdleCloserDeps<C extends ConnectionView> {
+  connections: () => C[]
+  /** PeerIds whose connections stay open even when idle. */
+  needed: () => ReadonlySet<string>
+  close: (connection: C, signal: AbortSignal) => Promise<void>
+  clock: Clock
+}
+
+export class IdleCloser<C extends ConnectionView> implements Worker {
+  readonly name = 'closing idle connections'
+  readonly #deps: IdleCloserDeps<C>
+  /** Monotonic time at which each was last seen new or busy, by its id. */
+  #usedMs = new Map<string, number>()
+  #closed = 0
+
+  constructor(deps: IdleCloserDeps<C>) {
+    this.#deps = deps
+  }
+
+  status(): string {
+    return `${counted(this.#usedMs.size, 'connection')}; closed ${this.#closed} that were idle`
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { connections, needed, close, clock } = this.#deps
+    const nowMs = clock.monotonicMs()
+    const open = connections().filter(({ status }) => status === 'open')
+    const before = this.#usedMs
+    this.#usedMs = new Map(
+      open.map((connection) => [connection.id, isBusy(connection) ? nowMs : (before.get(connection.id) ?? nowMs)]),
+    )
+    const surplus = open.length - limits.connectionsKept
+    if (surplus > 0) {
+      const kept = needed()
+      const idle = open.filter(
+        (connection) =>
+          connection.direction === 'outbound' &&
+          connection.direct &&
+          nowMs - this.#usedMs.get(connection.id)! >= times.connectionIdleMs &&
+          !kept.has(connection.remotePeer.toString()),
+      )
+      idle.sort((a, b) => this.#usedMs.get(a.id)! - this.#usedMs.get(b.id)!)
+      const chosen = idle.slice(0, surplus)
+      this.#closed += chosen.length
+      await Promise.all(chosen.map((connection) => close(connection, signal)))
+    }
+    return { next: 'later', delayMs: times.connectionsLookMs, idleMs: surplus > 0 ? undefined : times.idlePollMs }
+  }
+}
+
+// These run on every connection. A stream that is still being negotiated has no protocol.
+const backgroundProtocol = /^$|^\/(meshsub|ipfs\/id|ipfs\/ping)\//
+
+/** Whether a stream is open that is about more than the connection itself. */
+export function isBusy({ streams }: Pick<ConnectionView, 'streams'>): boolean {
+  return streams.some(({ protocol }) => !backgroundProtocol.test(protocol ?? ''))
+}
+
+/**
+ * Closes idle connections until the scope ends, except to bootstrap peers, gossip's mesh, peers that the DHT needs, relays, and
+ * peers that this one relays for: others reach them, or this peer, over connections that may be idle.
+ */
+export function closeIdleConnections(
+  deps: {
+    node: Libp2p
+    gossip: Gossip
+    dhts: DhtNetwork[]
+    autoDialer: Pick<AutoDialer, 'bootstrapPeers'>
+    reachable: { relayPeers(): string[] }
+    clock: Clock
+    log: Log
+  },
+  scope: Scope,
+): void {
+  const { node, gossip, dhts, autoDialer, reachable, clock } = deps
+  const own = sha256(node.peerId.toMultihash().bytes)
+  const needed = () =>
+    new Set([
+      ...autoDialer.bootstrapPeers(),
+      ...reachable.relayPeers(),
+      ...gossip.getTopics().flatMap((topic) => gossip.getMeshPeers(topic)),
+      ...dhts.flatMap(({ kad }) => [...neededContacts(own, [...kad.routingTable.kb.toIterable()])]),
+    ])
+  const close = async (connection: Connection, signal: AbortSignal) => {
+    const closing = withDeadline(
+      clock,
+      times.stopMs,
+      'closing a connection',
+      (limit) => connection.close({ signal: limit }),
+      { signal },
+    )
+    await closing.catch((error) => connection.abort(error))
+  }
+  runWorkers(scope, deps, [new IdleCloser({ connections: () => node.getConnections(), needed, close, clock })])
+}

@@ -1,0 +1,92 @@
+// Pings every connection, a new one at once, and closes those that do not answer: a peer that lost power, or was forgotten
+// by a NAT, says no goodbye. libp2p's own monitor opens a stream for each ping, which among hundreds of peers cost more
+// than all else; here the stream multiplexer pings. Relays that this peer depends on are pinged more often, and all
+// connections after the machine was asleep.
+
+import type { Connection } from '@libp2p/interface'
+import { withDeadline } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import { SleepWatch } from '../../../base/sleep.ts'
+import type { StepResult, Worker } from '../../../base/worker.ts'
+import { times } from '../../../core/times.ts'
+import { counted } from '../../../core/units.ts'
+import { pingMuxer } from '../libp2p/internals.ts'
+
+/** The parts of a connection that are used here. */
+export type ConnectionView = Pick<Connection, 'id' | 'status' | 'abort'> & { rtt?: number | undefined }
+
+export interface KeepaliveDeps<C extends ConnectionView> {
+  connections: () => C[]
+  /** Whether others reach this peer over it. */
+  isVital: (connection: C) => boolean
+  /** The round trip in milliseconds. Throws if there is no answer. */
+  ping: (connection: C, signal: AbortSignal) => Promise<number>
+  clock: Clock
+  log: Log
+}
+
+export class Keepalive<C extends ConnectionView> implements Worker {
+  readonly name = 'pinging connections'
+  readonly #deps: KeepaliveDeps<C>
+  /** Monotonic time at which each connection was last pinged, by its id. */
+  #pingedMs = new Map<string, number>()
+  readonly #pinging = new Set<string>()
+  #closed = 0
+  readonly #sleep: SleepWatch
+
+  constructor(deps: KeepaliveDeps<C>) {
+    this.#deps = deps
+    this.#sleep = new SleepWatch(deps.clock, times.sleptMs, { isPolled: true })
+  }
+
+  status(): string {
+    return `${counted(this.#pingedMs.size, 'connection')}; closed ${this.#closed} that did not answer`
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { connections, isVital, clock } = this.#deps
+    const nowMs = clock.monotonicMs()
+    const open = connections().filter(({ status }) => status === 'open')
+    const before = this.#sleep.take() ? undefined : this.#pingedMs
+    this.#pingedMs = new Map(open.map(({ id }) => [id, before?.get(id) ?? Number.NEGATIVE_INFINITY]))
+    for (const connection of open) {
+      if (this.#pinging.has(connection.id)) continue
+      const everyMs = isVital(connection) ? times.pingVitalEveryMs : times.pingEveryMs
+      if (nowMs - this.#pingedMs.get(connection.id)! < everyMs) continue
+      this.#pingedMs.set(connection.id, nowMs)
+      void this.#ping(connection, signal)
+    }
+    return { next: 'later', delayMs: times.pingLookMs, idleMs: open.some(isVital) ? undefined : times.idleLookMs }
+  }
+
+  async #ping(connection: C, signal: AbortSignal): Promise<void> {
+    const { isVital, ping, clock, log } = this.#deps
+    const limitMs = isVital(connection) ? times.pingVitalMs : times.pingMs
+    this.#pinging.add(connection.id)
+    try {
+      connection.rtt = await withDeadline(clock, limitMs, 'waiting for a ping', (each) => ping(connection, each), {
+        signal,
+      })
+    } catch (error) {
+      if (signal.aborted || connection.status !== 'open') return
+      this.#closed++
+      log.debug(`a connection that did not answer is closed: ${sentenceOf(error)}`)
+      connection.abort(error as Error)
+    } finally {
+      this.#pinging.delete(connection.id)
+    }
+  }
+}
+
+/** How many milliseconds a ping over this connection takes. */
+export async function pingOver(
+  { clock }: { clock: Clock },
+  connection: Connection,
+  signal: AbortSignal,
+): Promise<number> {
+  const sentMs = clock.monotonicMs()
+  await pingMuxer(connection, signal)
+  return clock.monotonicMs() - sentMs
+}

@@ -1,0 +1,96 @@
+// The limits on connections and on handshakes under way. Newcomers are not refused, because then silent connections could
+// keep everybody out. Instead a connection is evicted: one from the site that has more than its share, or the least useful
+// one. Members, bootstrap peers and relays are protected.
+import type { Connection, Libp2p, MultiaddrConnection } from '@libp2p/interface'
+import type { Clock } from '../../../base/clock.ts'
+import type { Scope } from '../../../base/scope.ts'
+import { limits } from '../../../core/limits.ts'
+import { times } from '../../../core/times.ts'
+import { siteOf } from '../addresses.ts'
+import { NetError } from '../errors.ts'
+import { isBusy } from './close-idle.ts'
+
+export interface Candidate {
+  /** The network that it comes from (`siteOf`). */
+  site: string
+  /** Never evicted while there are others. */
+  isProtected: boolean
+  /** Has answered something that this peer asked. */
+  isUseful: boolean
+  /** Has streams in use. */
+  isBusy: boolean
+  /** For how long it has been connected. */
+  ageMs: number
+}
+
+/** The connection to close when there are too many. Undefined only for an empty list. */
+export function toEvict<G extends Candidate>(candidates: readonly G[]): G | undefined {
+  const others = candidates.filter(({ isProtected }) => !isProtected)
+  // All are protected: the newest has to go.
+  if (others.length === 0) return candidates.toSorted((a, b) => a.ageMs - b.ageMs)[0]
+  const [largestSite] = [...Map.groupBy(others, ({ site }) => site).values()].sort((a, b) => b.length - a.length)
+  const crowd = largestSite!.length > limits.connectionsPerSite ? largestSite! : others
+  return crowd.toSorted((a, b) => worth(a) - worth(b) || b.ageMs - a.ageMs)[0]
+}
+
+function worth({ isUseful, isBusy, ageMs }: Candidate): number {
+  if (isUseful) return 3
+  if (isBusy) return 2
+  return ageMs < times.connectionIdleMs ? 1 : 0
+}
+
+/** Keeps the number of connections within its limit until the scope ends. */
+export function limitConnections(
+  deps: {
+    node: Libp2p
+    most?: number | undefined
+    /** Peers whose connections stay. */
+    protectedPeers: () => ReadonlySet<string>
+    isUseful: (connection: Connection) => boolean
+    clock: Clock
+  },
+  scope: Scope,
+): void {
+  const { node, most = limits.connectionsMax, protectedPeers, isUseful, clock } = deps
+  const openedMs = new WeakMap<Connection, number>()
+  const onOpen = ({ detail }: CustomEvent<Connection>) => {
+    openedMs.set(detail, clock.monotonicMs())
+    const open = node.getConnections().filter(({ status }) => status === 'open')
+    if (open.length <= most) return
+    const stay = protectedPeers()
+    const candidates = open.map((connection) => ({
+      connection,
+      site: siteOf(connection.remoteAddr),
+      isProtected: stay.has(connection.remotePeer.toString()),
+      isUseful: isUseful(connection),
+      isBusy: isBusy(connection),
+      ageMs: clock.monotonicMs() - (openedMs.get(connection) ?? 0),
+    }))
+    toEvict(candidates)?.connection.abort(new NetError('STREAM_BROKEN', 'there are too many connections'))
+  }
+  node.addEventListener('connection:open', onOpen)
+  scope.defer(() => node.removeEventListener('connection:open', onOpen))
+}
+
+/** Handshakes under way. */
+export class Handshakes {
+  /** With the site that each comes from, oldest first. */
+  readonly #waiting = new Map<Pick<MultiaddrConnection, 'abort'>, string>()
+  readonly #most: number
+
+  constructor(most: number = limits.handshakesMax) {
+    this.#most = most
+  }
+
+  /** When there are too many, closes the oldest from the site that has most. Call the result when the handshake ends. */
+  enter(socket: Pick<MultiaddrConnection, 'abort' | 'remoteAddr'>): () => void {
+    this.#waiting.set(socket, siteOf(socket.remoteAddr))
+    if (this.#waiting.size > this.#most) {
+      const sites = [...Map.groupBy(this.#waiting, ([, site]) => site).values()]
+      const [[oldest]] = sites.sort((a, b) => b.length - a.length)[0]! as [[Pick<MultiaddrConnection, 'abort'>, string]]
+      this.#waiting.delete(oldest)
+      oldest.abort(new NetError('STREAM_BROKEN', 'there are too many handshakes'))
+    }
+    return () => this.#waiting.delete(socket)
+  }
+}

@@ -1,0 +1,32 @@
+// Lets this peer's DHT server keep provider records for every kind of multihash. kad-dht decodes the key of ADD_PROVIDER and
+// GET_PROVIDERS as a CID, which succeeds only for SHA-256 because such a multihash is also a CIDv0. For any other it resets the
+// stream. It files records by multihash, so handing it the key wrapped in a CIDv1 is enough.
+import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
+import { codecs } from '../../../core/block.ts'
+import { dhtKeyBytesMax, isSha256Key } from '../../../core/dht-key.ts'
+import type { KadRpc } from '../libp2p/internals.ts'
+
+export function acceptAllMultihashes(rpc: KadRpc): void {
+  const handle = rpc.handleMessage.bind(rpc)
+  rpc.handleMessage = async (peer, message) => {
+    const { type, key } = message
+    const cid = (type === 'ADD_PROVIDER' || type === 'GET_PROVIDERS') && key && wrapped(key)
+    if (!cid) return await handle(peer, message)
+    const answer = await handle(peer, { ...message, key: cid })
+    if (!answer) return undefined
+    // The servers in that answer are near the CID; the lookup needs those near the key.
+    const near = await handle(peer, { ...message, type: 'FIND_NODE' })
+    return { ...answer, key, closer: near?.closer ?? [] }
+  }
+}
+
+/** Undefined for a key that kad-dht handles, or refuses with good reason. */
+function wrapped(key: Uint8Array): Uint8Array | undefined {
+  if (isSha256Key(key) || key.byteLength > dhtKeyBytesMax) return undefined
+  try {
+    return CID.createV1(codecs.raw, Digest.decode(key)).bytes
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,73 @@
+// Limits the routing table of a private DHT. kad-dht dials every peer that a response names until it knows 1,280, so among
+// hundreds of peers everybody is connected to everybody. Here each bucket has as many servers as Kademlia asks for, and
+// only the first few of them are dialed for it; others are added when they connect. A peer that disconnects is removed at
+// once, instead of when its bucket is full. kad-dht has no setting for either.
+//
+// Source: Maymounkov and Mazieres, "Kademlia: A Peer-to-peer Information System Based on the XOR Metric" (2002).
+import type { Libp2p, PeerId as Libp2pPeerId } from '@libp2p/interface'
+import { withDeadline } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { sha256 } from '../../../core/block.ts'
+import { limits } from '../../../core/limits.ts'
+import { times } from '../../../core/times.ts'
+import { compareDistance, sharedBits } from '../../../core/xor-distance.ts'
+import type { Kad, KadContact, KadTable } from '../libp2p/internals.ts'
+
+/** Keeps the table for as long as the node lives. */
+export function limitRoutingTable(
+  { node, clock }: { node: Libp2p; clock: Clock },
+  { routingTable }: Pick<Kad, 'routingTable'>,
+): void {
+  const { kb } = routingTable
+  const own = sha256(node.peerId.toMultihash().bytes)
+  // kad-dht would also ping after the handshake, which proves no more and fails on a busy machine.
+  const beingVerified = new Map<number, number>()
+  kb.verify = async (contact, options) => {
+    const distance = sharedBits(own, contact.kadId)
+    const verifying = beingVerified.get(distance) ?? 0
+    let known = verifying
+    for (const { kadId } of kb.toIterable()) if (sharedBits(own, kadId) === distance) known++
+    const isConnected = node.getConnections(contact.peerId).length > 0
+    if (known >= (isConnected ? limits.dhtServersPerDistance : limits.dhtDialedPerDistance)) return false
+    if (isConnected) {
+      routingTable.safeDispatchEvent('peer:ping', { detail: contact.peerId })
+      return true
+    }
+    beingVerified.set(distance, verifying + 1)
+    try {
+      // kad-dht verifies one contact after the other: dead ones must not hold up the rest for long.
+      const dial = (signal: AbortSignal) => node.dial(contact.peerId, { signal })
+      await withDeadline(clock, times.dialAddressMs, 'connecting to a server of the DHT', dial, options)
+      routingTable.safeDispatchEvent('peer:ping', { detail: contact.peerId })
+      return true
+    } catch {
+      return false
+    } finally {
+      beingVerified.set(distance, beingVerified.get(distance)! - 1)
+    }
+  }
+  node.addEventListener('peer:disconnect', ({ detail }) => void forget(routingTable, detail))
+}
+
+/**
+ * The contacts to which a peer at `own` stays connected: the nearest, and from each bucket the few that have been known for
+ * longest, through which every key can be found.
+ */
+export function neededContacts(own: Uint8Array, contacts: readonly KadContact[]): Set<string> {
+  const nearest = contacts.toSorted((a, b) => compareDistance(own, a.kadId, b.kadId)).slice(0, limits.dhtReplicas)
+  const needed = new Set(nearest.map(({ peerId }) => peerId.toString()))
+  const perDistance = new Map<number, number>()
+  for (const { peerId, kadId } of contacts) {
+    const distance = sharedBits(own, kadId)
+    const count = perDistance.get(distance) ?? 0
+    if (count < limits.dhtDialedPerDistance) needed.add(peerId.toString())
+    perDistance.set(distance, count + 1)
+  }
+  return needed
+}
+
+/** Takes a peer that does not answer out of the table. */
+export async function forget(table: Pick<KadTable, 'remove'>, peer: Libp2pPeerId): Promise<void> {
+  // The peer store may have forgotten it already, or be closed.
+  await table.remove(peer).catch(() => {})
+}

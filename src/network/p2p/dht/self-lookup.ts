@@ -1,0 +1,41 @@
+// Looks up this peer's own position in the DHT, so that it and the servers near it know each other: as soon as any server
+// is known, and again when peers that started at the same time have settled. kad-dht does so once, a second after the
+// start, then every five minutes: a peer whose first connection comes later would stay unknown until then.
+import { withDeadline } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import type { StepResult, Worker } from '../../../base/worker.ts'
+import { limits } from '../../../core/limits.ts'
+import type { Dht } from '../../../core/ports.ts'
+import { times } from '../../../core/times.ts'
+
+export class SelfLookup implements Worker {
+  readonly name = 'looking itself up in the DHT'
+  readonly #dht: Pick<Dht, 'size' | 'closest'>
+  readonly #self: Uint8Array
+  readonly #clock: Clock
+  #lookups = 0
+
+  /** `self` is the key whose place in the DHT is this peer's. */
+  constructor({ dht, self, clock }: { dht: Pick<Dht, 'size' | 'closest'>; self: Uint8Array; clock: Clock }) {
+    this.#dht = dht
+    this.#self = self
+    this.#clock = clock
+  }
+
+  status(): string {
+    return `knows ${this.#dht.size()} servers of the DHT`
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    if (this.#dht.size() === 0) {
+      this.#lookups = 0
+      return { next: 'later', delayMs: times.neighboursFirstMs, idleMs: times.idleLookMs }
+    }
+    if (this.#lookups < limits.neighbourLookups) {
+      const lookUp = (limited: AbortSignal) => this.#dht.closest(this.#self, { signal: limited })
+      await withDeadline(this.#clock, times.lookUpMs, 'looking itself up in the DHT', lookUp, { signal })
+      this.#lookups++
+    }
+    return { next: 'later', delayMs: times.neighboursSecondMs, idleMs: times.idlePollMs }
+  }
+}

@@ -1,0 +1,135 @@
+// The door lets a machine without any cluster key talk to one service of this peer, over its TCP port or the rendezvous. A visitor
+// never becomes a libp2p connection, so it cannot reach the DHT, identify, gossip or the relay. While no service is
+// registered, inbound sockets go to libp2p untouched.
+import type { MultiaddrConnection, Stream, StreamMuxer } from '@libp2p/interface'
+import * as multistream from '@libp2p/multistream-select'
+import { abortable, withDeadline } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import type { Channel } from '../../../core/ports.ts'
+import { times } from '../../../core/times.ts'
+import { StreamChannel } from '../channel.ts'
+import { Handshakes } from '../connections/limit.ts'
+import { NetError } from '../errors.ts'
+import { rawStream } from '../libp2p/internals.ts'
+import { doorLimits } from './limits.ts'
+import { greeting, openSession } from './session.ts'
+import { Tunnel } from './tunnel.ts'
+
+/**
+ * Serves one visitor, whose proven identity is `channel.peer`. The visitor is dropped after `doorLimits.acceptMs` unless the
+ * handler has called `accept`, which throws STREAM_BROKEN if too many are being served. The channel is closed when the handler
+ * returns, and aborted when it throws.
+ */
+export type DoorHandler = (channel: Channel, accept: () => void) => Promise<void>
+
+interface Service {
+  handler: DoorHandler
+  visitors: Set<MultiaddrConnection>
+}
+
+export class Door {
+  readonly #deps: { clock: Clock; log: Log }
+  readonly #identity: Uint8Array
+  readonly #services = new Map<string, Service>()
+  readonly #waiting = new Handshakes(doorLimits.waitingMax)
+  readonly #accepted = new Set<MultiaddrConnection>()
+
+  constructor(deps: { clock: Clock; log: Log }, identity: Uint8Array) {
+    this.#deps = deps
+    this.#identity = identity
+  }
+
+  /** `service` is a protocol name. The returned function ends the service and drops its visitors. */
+  handle(service: string, handler: DoorHandler): () => void {
+    if (this.#services.has(service)) throw new Error(`${service} already has a handler`)
+    const entry: Service = { handler, visitors: new Set() }
+    this.#services.set(service, entry)
+    return () => {
+      if (this.#services.get(service) === entry) this.#services.delete(service)
+      for (const socket of entry.visitors) socket.abort(dropped('the service has ended'))
+    }
+  }
+
+  /** Takes over an inbound socket if it begins with the greeting. Otherwise returns false, with none of its bytes consumed. */
+  async intercept(socket: MultiaddrConnection): Promise<boolean> {
+    if (this.#services.size === 0) return false
+    const first = await withDeadline(this.#deps.clock, times.handshakeMs, 'a handshake', () => peekFirstByte(socket))
+    if (first !== greeting[0]) return false
+    this.#serve(socket).catch((error) => {
+      this.#deps.log.debug(`a visitor from ${socket.remoteAddr} was dropped: ${sentenceOf(error)}`)
+      socket.abort(error)
+    })
+    return true
+  }
+
+  /** Serves a visitor that the peer at the other end of the channel forwards. Resolves when the visit is over. */
+  async receive(channel: Channel): Promise<void> {
+    const socket = new Tunnel(channel, 'inbound')
+    const closed = new Promise((resolve) => socket.addEventListener('close', resolve))
+    if (!(await this.intercept(socket))) socket.abort(dropped('it is no visitor'))
+    await closed
+  }
+
+  async #serve(socket: MultiaddrConnection): Promise<void> {
+    const { clock } = this.#deps
+    const closed = new AbortController()
+    const { signal } = closed
+    const leave = this.#waiting.enter(socket)
+    const cancel = clock.timer(doorLimits.acceptMs, () => socket.abort(dropped('it was not accepted in time')))
+    const stopWaiting = () => {
+      leave()
+      cancel()
+    }
+    const onClose = () => {
+      stopWaiting()
+      this.#accepted.delete(socket)
+      for (const { visitors } of this.#services.values()) visitors.delete(socket)
+      closed.abort(dropped('the connection closed'))
+    }
+    if (socket.status !== 'open') return onClose()
+    socket.addEventListener('close', onClose)
+    const { peer, muxer } = await openSession(socket, { identity: this.#identity, clock, signal })
+    const stream = await abortable(onlyStream(muxer, socket), signal)
+    stream.protocol = await multistream.handle(stream, [...this.#services.keys()], { signal })
+    const service = this.#services.get(stream.protocol)
+    if (!service || signal.aborted) throw dropped('the service has ended')
+    service.visitors.add(socket)
+    const channel = new StreamChannel(stream, peer, { clock })
+    await service.handler(channel, () => {
+      signal.throwIfAborted()
+      if (!this.#accepted.has(socket) && this.#accepted.size >= doorLimits.acceptedMax)
+        throw dropped('this peer is serving too many machines from outside its cluster; try again later')
+      this.#accepted.add(socket)
+      stopWaiting()
+    })
+    // The visitor closes the socket: closing it here could discard data that it has not read yet.
+    await channel.close({ signal })
+  }
+}
+
+function peekFirstByte(socket: MultiaddrConnection): Promise<number | undefined> {
+  const raw = rawStream(socket)
+  const { onData } = raw
+  return new Promise((resolve) => {
+    socket.addEventListener('close', () => resolve(undefined), { once: true })
+    raw.onData = (data) => {
+      raw.onData = onData
+      resolve(data.subarray(0, 1)[0])
+      onData.call(raw, data)
+    }
+  })
+}
+
+function onlyStream(muxer: StreamMuxer, socket: MultiaddrConnection): Promise<Stream> {
+  return new Promise((resolve) => {
+    let streams = 0
+    const onStream = (stream: Stream) => (streams++ === 0 ? resolve(stream) : socket.abort(dropped('a second stream')))
+    muxer.addEventListener('stream', ({ detail }) => onStream(detail))
+  })
+}
+
+function dropped(why: string): NetError {
+  return new NetError('STREAM_BROKEN', why, { retryable: true })
+}

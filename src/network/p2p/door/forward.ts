@@ -1,0 +1,85 @@
+// Lets a visitor reach the door of a member that it cannot dial, through one that it can. A peer forwards only to connected
+// peers that ask for it by speaking `forwardedProtocol`, and its own door is open for that only while there is one.
+import type { Libp2p } from '@libp2p/interface'
+import { withDeadline } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { ByteReader, frameOf } from '../../../base/frames.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Channel } from '../../../core/ports.ts'
+import { NetError } from '../errors.ts'
+import type { Libp2pNetwork } from '../network.ts'
+import { plainPeerId } from '../peer-id.ts'
+import type { Door } from './door.ts'
+import { doorLimits } from './limits.ts'
+
+/** At the door of the member in between: one frame with a PeerId, one byte in reply, and then the visitor's bytes. */
+export const forwardService = '/potluck/forward/1'
+/** From that member to the peer behind it, which passes the stream to `Door.receive`. */
+export const forwardedProtocol = '/potluck/forwarded/1'
+
+interface ForwardDeps {
+  node: Libp2p
+  network: Pick<Libp2pNetwork, 'speaks' | 'open'>
+  door: Pick<Door, 'handle'>
+  clock: Clock
+}
+
+/** Returns the way to stop. */
+export function forwardVisitors({ node, network, door, clock }: ForwardDeps): () => void {
+  const targets = new Set<PeerId>()
+  let close: (() => void) | undefined
+  let underWay = 0
+  const forward = async (visitor: Channel, accept: () => void, signal: AbortSignal): Promise<void> => {
+    const request = await new ByteReader((options) => visitor.read(options)).frame(doorLimits.peerBytesMax, { signal })
+    const peer = Buffer.from(request ?? []).toString() as PeerId
+    if (!targets.has(peer) || underWay >= doorLimits.forwardedMax) return
+    accept()
+    underWay++
+    try {
+      await join(visitor, await network.open(peer, [forwardedProtocol], { signal }), signal)
+    } finally {
+      underWay--
+    }
+  }
+  const update = (id: { toString(): string }): void => {
+    const peer = plainPeerId(id)
+    if (network.speaks(peer, forwardedProtocol)) targets.add(peer)
+    else targets.delete(peer)
+    if (targets.size > 0)
+      close ??= door.handle(forwardService, (visitor, accept) =>
+        withDeadline(clock, doorLimits.forwardMs, 'forwarding', (signal) => forward(visitor, accept, signal)),
+      )
+    else {
+      close?.()
+      close = undefined
+    }
+  }
+  const stop = new AbortController()
+  node.addEventListener('peer:identify', ({ detail }) => update(detail.peerId), { signal: stop.signal })
+  node.addEventListener('peer:disconnect', ({ detail }) => update(detail), { signal: stop.signal })
+  return () => {
+    stop.abort()
+    close?.()
+  }
+}
+
+async function join(visitor: Channel, target: Channel, signal: AbortSignal): Promise<void> {
+  const copy = async (from: Channel, to: Channel): Promise<void> => {
+    for (let pieces = await from.read({ signal }); pieces; pieces = await from.read({ signal }))
+      await to.write(pieces, { signal })
+    await to.close({ signal })
+  }
+  try {
+    await visitor.write([Uint8Array.of(1)], { signal })
+    await Promise.all([copy(visitor, target), copy(target, visitor)])
+  } catch (error) {
+    target.abort(error as Error)
+    throw error
+  }
+}
+
+/** The visitor's side. Afterwards the channel leads to the door of `peer`. Throws PROTOCOL_UNSUPPORTED. */
+export async function askToForward(channel: Channel, peer: PeerId, signal: AbortSignal): Promise<void> {
+  await channel.write([frameOf([Buffer.from(peer)])], { signal })
+  if (!(await channel.read({ signal }))) throw new NetError('PROTOCOL_UNSUPPORTED', 'it does not forward to that peer')
+}

@@ -1,0 +1,121 @@
+// The visitor's end of the door: a channel to one service of a peer, without a host and without any cluster key.
+import type { Connection, MultiaddrConnection, Upgrader } from '@libp2p/interface'
+import * as multistream from '@libp2p/multistream-select'
+import { tcp } from '@libp2p/tcp'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import { type Abortable, withDeadline } from '../../../base/abort.ts'
+import { type Clock, sleep } from '../../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Channel } from '../../../core/ports.ts'
+import { isRendezvous } from '../../../core/rendezvous.ts'
+import { parseAddress, peerOfAddress, relayOfAddress } from '../addresses.ts'
+import { StreamChannel } from '../channel.ts'
+import { NetError } from '../errors.ts'
+import { dialFailure } from '../failures.ts'
+import { socketOf } from '../libp2p/internals.ts'
+import { gatherReads } from '../libp2p/read-gathering.ts'
+import { coalesceWrites } from '../libp2p/write-coalescing.ts'
+import { visit } from '../rendezvous/dial.ts'
+import { rendezvousLimits } from '../rendezvous/limits.ts'
+import { askToForward, forwardService } from './forward.ts'
+import { doorLimits } from './limits.ts'
+import { openSession, silentLogger } from './session.ts'
+import { Tunnel } from './tunnel.ts'
+
+export interface KnockOptions extends Abortable {
+  identity: Uint8Array
+  /** A direct TCP multiaddr or a rendezvous address. If it ends with `/p2p/…`, only that peer is accepted. */
+  address: string
+  service: string
+}
+
+/**
+ * `signal` applies until the channel is returned. The caller aborts the channel, or closes it and reads to its end. Throws
+ * ADDRESS_INVALID, DIAL_FAILED, RENDEZVOUS_UNAVAILABLE, and PROTOCOL_UNSUPPORTED if the peer does not offer the service.
+ */
+export async function knock({ clock, log }: { clock: Clock; log: Log }, options: KnockOptions): Promise<Channel> {
+  const address = parseAddress(options.address)
+  if (relayOfAddress(address) !== undefined)
+    throw new NetError('ADDRESS_INVALID', `'${address}' leads through a relay; use a direct address of the machine`)
+  const isPunched = isRendezvous(address.toString())
+  let socket: Socket | undefined
+  const open = async (signal: AbortSignal) => {
+    socket = await (isPunched ? visit(clock, address, signal) : dial(address, signal))
+    return await openChannel(socket, { ...options, clock, signal }, peerOfAddress(address))
+  }
+  const limitMs = doorLimits.knockMs + (isPunched ? rendezvousLimits.attemptMs : 0)
+  try {
+    return await withDeadline(clock, limitMs, 'connecting', open, options)
+  } catch (error) {
+    socket?.abort(error as Error)
+    options.signal?.throwIfAborted()
+    log.debug(`knocking at ${address}: ${sentenceOf(error)}`)
+    if (error instanceof NetError)
+      throw new NetError(error.code, `cannot use ${isPunched ? 'the rendezvous' : address}: ${error.message}`)
+    throw new NetError('DIAL_FAILED', dialFailure(error, `${address}`).message, { retryable: true, cause: error })
+  }
+}
+
+/**
+ * Knocks at the door of `peer` through the member at `address`, which sees only ciphertext. Throws what `knock` throws;
+ * PROTOCOL_UNSUPPORTED only if that is the answer of `peer`.
+ */
+export async function knockThrough(
+  deps: { clock: Clock; log: Log },
+  { peer, ...options }: KnockOptions & { peer: PeerId },
+): Promise<Channel> {
+  const { clock } = deps
+  for (let tries = 1; ; tries++) {
+    let [outer, isForwarded]: [Channel | undefined, boolean] = [undefined, false]
+    const open = async (signal: AbortSignal): Promise<Channel> => {
+      await askToForward(outer!, peer, signal)
+      isForwarded = true
+      return await openChannel(new Tunnel(outer!, 'outbound'), { ...options, clock, signal }, peer)
+    }
+    try {
+      outer = await knock(deps, { ...options, service: forwardService })
+      return await withDeadline(clock, doorLimits.knockMs, 'connecting through another member', open, options)
+    } catch (error) {
+      outer?.abort(error as Error)
+      if (isForwarded || codeOf(error) !== 'PROTOCOL_UNSUPPORTED') throw error
+      if (tries >= doorLimits.forwardTries)
+        throw new NetError('DIAL_FAILED', `${options.address} answers, but cannot forward to that machine`)
+      await sleep(clock, doorLimits.forwardRetryMs, options.signal)
+    }
+  }
+}
+
+/** `end` closes only our half: closing all of the socket could reset it before the peer has read everything. */
+type Socket = MultiaddrConnection & { end(): void }
+
+/** libp2p's TCP transport returns whatever its upgrader makes of the socket. */
+async function dial(address: Multiaddr, signal: AbortSignal): Promise<Socket> {
+  const upgrader = { upgradeOutbound: async (socket: MultiaddrConnection) => socket } as unknown as Upgrader
+  const socket: Connection = await tcp()({ logger: silentLogger }).dial(address, { upgrader, signal })
+  const plain = gatherReads(coalesceWrites(socket as unknown as MultiaddrConnection))
+  return Object.assign(plain, { end: () => void socketOf(plain).end() })
+}
+
+async function openChannel(
+  socket: Socket,
+  { identity, service, clock, signal }: KnockOptions & { clock: Clock; signal: AbortSignal },
+  expected: PeerId | undefined,
+): Promise<Channel> {
+  const { peer, muxer, hasUnsent } = await openSession(socket, { identity, clock, signal })
+  if (peer !== (expected ?? peer))
+    throw new NetError('DIAL_FAILED', 'another peer answers there (its PeerId is different)')
+  const stream = await muxer.createStream({ signal })
+  stream.protocol = await multistream.select(stream, [service], { signal }).catch((cause: Error) => {
+    if (cause.name !== 'UnsupportedProtocolError') throw cause
+    throw new NetError('PROTOCOL_UNSUPPORTED', 'it accepts no such requests from outside its cluster', { cause })
+  })
+  const channel = new StreamChannel(stream, peer, { clock })
+  const end = (): void => {
+    if (socket.status === 'open' && hasUnsent()) clock.timer(doorLimits.flushPollMs, end)
+    else socket.end()
+  }
+  stream.addEventListener('close', ({ error }) => (error ? socket.abort(error) : end()))
+  return channel
+}

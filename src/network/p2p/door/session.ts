@@ -1,0 +1,65 @@
+// The layers of a door connection, shared by both ends: a greeting in each direction, Noise without a cluster key, and yamux
+// with a single stream for flow control and half-closing. The service is selected on that stream with multistream-select.
+import type { ComponentLogger, Logger, MultiaddrConnection, StreamMuxer } from '@libp2p/interface'
+import type { NoiseComponents } from '@libp2p/noise'
+import { peerIdFromPrivateKey } from '@libp2p/peer-id'
+import { byteStream } from '@libp2p/utils'
+import { sameBytes } from '../../../base/bytes.ts'
+import type { Clock } from '../../../base/clock.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { NetError } from '../errors.ts'
+import { privateKeyOf } from '../identity.ts'
+import { withBackpressure } from '../libp2p/backpressure.ts'
+import { leanNoise } from '../libp2p/lean-noise.ts'
+import { yamuxWithWindows } from '../libp2p/stream-windows.ts'
+import { remotePeerOf } from '../peer-id.ts'
+
+/** A multistream-select line, so that a peer without an open door refuses it at once. libp2p's own first byte is 0x13. */
+export const greeting: Uint8Array = Buffer.from('\x10/potluck/door/1\n', 'latin1')
+
+const ignore = () => {}
+const silent: Logger = Object.assign(() => {}, { error: ignore, trace: ignore, enabled: false, newScope: () => silent })
+export const silentLogger: ComponentLogger = { forComponent: () => silent }
+
+export interface Session {
+  /** Proven by Noise. */
+  peer: PeerId
+  muxer: StreamMuxer
+  /** True while something that was sent has not been passed to the socket. */
+  hasUnsent(): boolean
+}
+
+/** Throws PROTOCOL_UNSUPPORTED if the other end does not greet, and the errors of the handshake. */
+export async function openSession(
+  socket: MultiaddrConnection,
+  { identity, clock, signal }: { identity: Uint8Array; clock: Clock; signal: AbortSignal },
+): Promise<Session> {
+  await exchangeGreetings(socket, signal)
+  const privateKey = privateKeyOf(identity)
+  // Noise needs the upgrader only to negotiate a multiplexer, which is fixed here.
+  const components = { privateKey, peerId: peerIdFromPrivateKey(privateKey), logger: silentLogger }
+  const noise = leanNoise({ prologueBytes: greeting })(components as unknown as NoiseComponents)
+  const options = { signal, skipStreamMuxerNegotiation: true }
+  const secured = await (socket.direction === 'inbound'
+    ? noise.secureInbound(socket, options)
+    : noise.secureOutbound(socket, options))
+  const muxer = withBackpressure(yamuxWithWindows(), { clock })(undefined).createStreamMuxer(secured.connection)
+  const hasUnsent = () => secured.connection.writeBufferLength + socket.writeBufferLength > 0
+  return { peer: remotePeerOf(secured), muxer, hasUnsent }
+}
+
+async function exchangeGreetings(socket: MultiaddrConnection, signal: AbortSignal): Promise<void> {
+  const stream = byteStream(socket)
+  try {
+    await stream.write(Uint8Array.from(greeting), { signal })
+    // The first byte alone tells a refusal, which is shorter than a greeting.
+    for (const expected of [greeting.subarray(0, 1), greeting.subarray(1)]) {
+      const received = await stream.read({ bytes: expected.byteLength, signal })
+      if (!sameBytes(received.subarray(), expected)) throw new Error('another greeting')
+    }
+  } catch (cause) {
+    signal.throwIfAborted()
+    throw new NetError('PROTOCOL_UNSUPPORTED', 'it accepts no requests from outside its cluster', { cause })
+  }
+  stream.unwrap()
+}

@@ -1,0 +1,26 @@
+// What can go wrong between this peer and others. Errors of libp2p are translated here or where they are caught; no caller
+// sees one.
+import { CodedError } from '../../base/errors.ts'
+
+export type NetErrorCode =
+  | 'ADDRESS_INVALID'
+  | 'CIRCUIT_FAILED'
+  | 'DIAL_FAILED'
+  | 'GOSSIP_TOO_LARGE'
+  | 'IDENTITY_INVALID'
+  | 'INVITE_INVALID'
+  | 'LIBP2P_CHANGED'
+  | 'LISTEN_FAILED'
+  | 'NO_DHT_SERVERS'
+  | 'NOT_A_MEMBER'
+  | 'HUNG_UP'
+  | 'OTHER_NETWORK'
+  | 'PORT_IN_USE'
+  | 'PROTOCOL_UNSUPPORTED'
+  | 'RENDEZVOUS_UNAVAILABLE'
+  | 'ROTATION_REFUSED'
+  | 'SECRET_INVALID'
+  | 'STREAM_BROKEN'
+  | 'VALUE_REFUSED'
+
+export class NetError extends CodedError<NetErrorCode> {}

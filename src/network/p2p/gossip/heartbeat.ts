@@ -1,0 +1,16 @@
+// Runs gossipsub's heartbeat and the decay of its scores, in place of two timers of its own that would wake an idle peer every second.
+// Messages do not wait for a heartbeat: it only maintains the mesh and the caches.
+import type { Worker } from '../../../base/worker.ts'
+import { times } from '../../../core/times.ts'
+import { type Gossip, runHeartbeat } from '../libp2p/internals.ts'
+
+export function gossipHeartbeat(gossip: Gossip): Worker {
+  return {
+    name: 'maintaining the gossip mesh',
+    status: () => `${gossip.getPeers().length} peers gossip`,
+    async step() {
+      await runHeartbeat(gossip)
+      return { next: 'later', delayMs: times.gossipHeartbeatMs, idleMs: times.idleLookMs }
+    },
+  }
+}

@@ -1,0 +1,41 @@
+// Gossip across several connections to one peer. gossipsub opens one stream per peer, on a new connection. When that
+// connection closes and another stays (one relayed, one direct), nothing opens the stream again and messages are lost.
+// Identifying the peer again on the remaining connection does.
+import type { Connection, Libp2p } from '@libp2p/interface'
+import type { Clock } from '../../../base/clock.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import { times } from '../../../core/times.ts'
+
+export interface GossipStreamsDeps {
+  node: Libp2p
+  identify: (connection: Connection) => Promise<unknown>
+  clock: Clock
+  log: Log
+}
+
+/** Opens the stream of gossip to a peer again after its connection went; the returned function ends that. */
+export function reopenGossipStreams({ node, identify, clock, log }: GossipStreamsDeps): () => void {
+  const waiting = new Map<string, () => void>()
+  const reopen = (peer: Connection['remotePeer']) => {
+    waiting.delete(peer.toString())
+    const open = node.getConnections(peer).filter(({ status, limits }) => status === 'open' && !limits)
+    const [best] = open.sort((a, b) => Number(b.direct) - Number(a.direct))
+    if (!best) return
+    identify(best).catch((error: unknown) => log.debug(`no gossip with ${peer}: ${sentenceOf(error)}`))
+  }
+  const onClose = ({ detail: { remotePeer } }: CustomEvent<Connection>) => {
+    const key = remotePeer.toString()
+    if (waiting.has(key) || node.getConnections(remotePeer).length === 0) return
+    // Streams of the connection close a little after it.
+    waiting.set(
+      key,
+      clock.timer(times.gossipMendMs, () => reopen(remotePeer)),
+    )
+  }
+  node.addEventListener('connection:close', onClose)
+  return () => {
+    node.removeEventListener('connection:close', onClose)
+    for (const cancel of waiting.values()) cancel()
+  }
+}

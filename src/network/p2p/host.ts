@@ -1,0 +1,348 @@
+// A host is this peer on the network: a libp2p node behind the ports of core, so that nothing of libp2p shows. Identity and
+// network are part of every handshake. Closing takes seconds at most, whatever other peers do.
+import type { Connection, Libp2p } from '@libp2p/interface'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import type { Abortable } from '../../base/abort.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import type { Random } from '../../base/random.ts'
+import { Scope } from '../../base/scope.ts'
+import { runWorkers, type WorkerLoop } from '../../base/worker.ts'
+import type { ActivityDeps } from '../../core/activities.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId, PeerInfo } from '../../core/peer.ts'
+import type { Admission, Network, Signer, Table } from '../../core/ports.ts'
+import type { Envelopes } from '../../core/rights.ts'
+import { times } from '../../core/times.ts'
+import { bareAddress, dialableAddresses, parseAddress, peerOfAddress, withoutLoopback } from './addresses.ts'
+import { AutoDialer } from './connections/auto-dial.ts'
+import { closeIdleConnections } from './connections/close-idle.ts'
+import { limitConnections } from './connections/limit.ts'
+import { type DhtNetwork, Libp2pDht } from './dht/dht.ts'
+import { SelfLookup } from './dht/self-lookup.ts'
+import type { Door } from './door/door.ts'
+import { forwardVisitors } from './door/forward.ts'
+import { envelopesOf } from './envelopes.ts'
+import { NetError } from './errors.ts'
+import { listenFailure } from './failures.ts'
+import { GossipBroadcast } from './gossip/broadcast.ts'
+import { gossipHeartbeat } from './gossip/heartbeat.ts'
+import { reopenGossipStreams } from './gossip/reopen-streams.ts'
+import { peerIdOf } from './identity.ts'
+import { TableDatastore } from './libp2p/datastore.ts'
+import { createNode, type Node } from './libp2p/node.ts'
+import { LocalDiscovery, servicesOf } from './local-discovery.ts'
+import { Libp2pNetwork } from './network.ts'
+import { libp2pPeerId, plainPeerId, remotePeerOf } from './peer-id.ts'
+import { startPunching } from './punch/puncher.ts'
+import { announcedAddresses } from './reach/announced-addresses.ts'
+import { keepReachable, type Reachable, type ReachOptions } from './reach/keep-reachable.ts'
+import type { Reach } from './reach/verdict.ts'
+import type { RelayStatus } from './relay/server.ts'
+import type { RendezvousStatus } from './rendezvous/transport.ts'
+import { Keyring, noAdmission } from './secrets/keyring.ts'
+import type { Secrets } from './secrets/secrets.ts'
+import { Ed25519Signer } from './signer.ts'
+
+export interface HostDeps extends ActivityDeps {
+  clock: Clock
+  random: Random
+  log: Log
+  /** Where libp2p keeps what it knows about other peers, and the records that it keeps for the DHT. */
+  datastore: Table
+}
+
+export interface HostOptions {
+  /** As `newIdentity` made it. */
+  identity: Uint8Array
+  /** Multiaddrs; port 0 takes a free one. */
+  listen: string[]
+  /** Multiaddrs of peers to stay connected to. */
+  bootstrap: string[]
+  /** A private network is that of the cluster with these secrets; the open one is that of IPFS. */
+  network: { kind: 'private'; secrets: Secrets } | { kind: 'open' }
+  /** Whether to look for peers on the local network by multicast DNS. */
+  mdns: boolean
+  /** Whether to ask a router to map a port to this peer; not if left out. */
+  upnp?: boolean
+  /** Multiaddrs to tell others instead of those that were found. */
+  announce?: readonly string[]
+  /** The setting of that name; off if left out, and in the open network. */
+  rendezvous?: string
+  /** How this peer relays for others; without a limit once it can be reached, if left out. */
+  relay?: ReachOptions
+  /** Connections that it takes; `limits.connectionsMax` if left out. */
+  connectionsMax?: number
+  /** Version of this program, as other peers are told; none if left out. */
+  version?: string
+}
+
+export interface HostStatus {
+  listening: string[]
+  connections: number
+  dhtServers: number
+  relaying: RelayStatus
+  /** Bootstrap addresses that do not answer. */
+  unreached: string[]
+  /** Those among them that answer, and have another secret. */
+  refusing: string[]
+  clocksAheadMs: number[]
+  rendezvous: RendezvousStatus
+}
+
+export interface KnownPeer extends PeerInfo {
+  /** Protocols that identify told; none of a peer that was never met. */
+  protocols: string[]
+}
+
+export interface Host extends AsyncDisposable {
+  readonly network: Network
+  readonly dht: Libp2pDht
+  readonly broadcast: GossipBroadcast
+  readonly signer: Signer
+  readonly envelopes: Envelopes
+  /** Services for machines that have no cluster key. */
+  readonly door: Pick<Door, 'handle' | 'receive'>
+  readonly admission: Admission
+  /** What opens the index of a hub: the first is current, all of them do. Undefined in the open network, where none is needed. */
+  hubTokens(): string[] | undefined
+  /** Where a peer was last reached, or what the DHT says about it; undefined if neither knows. */
+  findPeer(peer: PeerId, options?: Abortable): Promise<KnownPeer | undefined>
+  /** Undefined in the open network. */
+  secrets(): Secrets | undefined
+  /** Puts other secrets in force, in a private network. With `only`, connections to all other peers are closed. */
+  changeSecrets(secrets: Secrets, options?: { only?: readonly PeerId[] | undefined }): void
+  /** Other settings from now on. Throws ADDRESS_INVALID or RENDEZVOUS_UNAVAILABLE, and nothing has changed. */
+  change(options: { announce: readonly string[]; relayRate: number; rendezvous?: string }): Promise<void>
+  status(): HostStatus
+  /** How others reach this peer. */
+  reach(): Reach
+  /** Hears, again and again, that another machine runs with the identity of this peer, and where. */
+  onOwnCopy(listen: (place: string) => void): () => void
+  /** Somebody with our identity was seen at these addresses. If they are not ours, it is looked whether a copy is there. */
+  suspectCopyAt(addresses: string[]): void
+  /** What keeps it reachable. */
+  readonly loops: readonly WorkerLoop[]
+}
+
+/**
+ * Starts this peer on the wire. Throws ADDRESS_INVALID, IDENTITY_INVALID, SECRET_INVALID, PORT_IN_USE, LISTEN_FAILED.
+ * Bootstrap peers are dialed in the background: that none answers yet is no failure.
+ */
+export async function openHost(deps: HostDeps, options: HostOptions): Promise<Host> {
+  const { clock, log } = deps
+  for (const address of [...options.listen, ...options.bootstrap, ...(options.announce ?? [])]) parseAddress(address)
+  const keyring = keyringOf(deps, options)
+  await using scope = new Scope()
+  scope.defer(() => keyring?.close())
+  const datastore = TableDatastore.open({ ...deps, table: deps.datastore })
+  scope.defer(() => datastore.flush())
+  const signer = new Ed25519Signer(options.identity)
+  const created = await createNode({ ...deps, datastore, signer }, { ...options, keyring })
+  const { node, gossip, dhts, ownCopy, rendezvous } = created
+  const listening = (): Multiaddr[] => created.components.transportManager.getAddrs()
+  const network = new Libp2pNetwork({ node, ownCopy, clock, log, ...(keyring && { listening }) })
+  const dht = new Libp2pDht({ node, network, networks: dhts, datastore, clock, log })
+  scope.defer(() => rendezvous.change('off'))
+  scope.defer(() => stopNode(node, clock, log))
+  if (keyring) scope.defer(forwardVisitors({ ...created, network, clock }))
+  if (keyring) await rendezvous.begin(options.rendezvous ?? 'off')
+  await startPunching({ ...created, clock, log }, scope)
+  ownCopy.suspect(await formerAddresses(node, options))
+  try {
+    await node.start()
+  } catch (error) {
+    throw listenFailure(error, options.listen)
+  }
+  scope.defer(reopenGossipStreams({ ...created, clock, log }))
+  const broadcast = new GossipBroadcast({ gossip, log, keyring })
+  const reachable = await keepReachable(
+    { ...deps, ...created, network },
+    { ...(options.relay ?? { alwaysRelay: false, relayRate: 0 }), private: keyring !== undefined },
+    scope,
+  )
+  const autoDialer = startAutoDialer({ ...deps, node, network, ownCopy, keyring, listening }, options, scope)
+  const protectedPeers = () =>
+    new Set([...autoDialer.bootstrapPeers(), ...reachable.relayPeers(), ...(keyring?.provenPeers() ?? [])])
+  const isUseful = (connection: Connection) => network.wasUseful(connection)
+  limitConnections({ node, most: options.connectionsMax, protectedPeers, isUseful, clock }, scope)
+  if (keyring) closeIdleConnections({ ...deps, ...created, autoDialer, reachable }, scope)
+  const selfLookup = new SelfLookup({ dht, self: node.peerId.toMultihash().bytes, clock })
+  runWorkers(scope, deps, [selfLookup, ownCopy, gossipHeartbeat(gossip)])
+  const closing = scope.move()
+  return {
+    network,
+    dht,
+    broadcast,
+    signer,
+    envelopes: envelopesOf(options.identity, deps.random),
+    door: created.door,
+    admission: keyring ?? noAdmission,
+    hubTokens: () => keyring?.hubTokens(),
+    findPeer: (peer, options) => findPeer(node, peer, options),
+    secrets: () => keyring?.secrets,
+    changeSecrets: (secrets, options) => keyring && changeKeys({ ...created, keyring, log }, secrets, options),
+    change: async ({ announce, relayRate, rendezvous: setting }) => {
+      const addresses = announce.map(parseAddress)
+      if (keyring && setting) await rendezvous.change(setting)
+      await created.announceOnly(addresses)
+      reachable.limitRelaying(relayRate)
+    },
+    status: () => ({
+      ...statusOf({ network, dht, autoDialer, reachable, isOpen: !keyring }),
+      rendezvous: rendezvous.status(),
+    }),
+    reach: reachable.reach,
+    onOwnCopy: (listen) => ownCopy.onMet(listen),
+    suspectCopyAt: (addresses) => ownCopy.suspect(dialableAddresses(network.self, addresses)),
+    loops: reachable.loops,
+    [Symbol.asyncDispose]: () => closing.close(),
+  }
+}
+
+function keyringOf(deps: HostDeps, { network, identity, bootstrap }: HostOptions): Keyring | undefined {
+  if (network.kind === 'open') return undefined
+  const known = bootstrap.flatMap((address) => peerOfAddress(parseAddress(address)) ?? [])
+  return new Keyring(deps, { self: peerIdOf(identity), secrets: network.secrets, bootstrap: known })
+}
+
+function changeKeys(
+  { node, keyring, dhts, log }: { node: Libp2p; keyring: Keyring; dhts: DhtNetwork[]; log: Log },
+  secrets: Secrets,
+  { only }: Parameters<Host['changeSecrets']>[1] = {},
+): void {
+  const wasStorage = keyring.isStorage
+  keyring.change(secrets)
+  if (only) closeOthers(node, new Set(only))
+  if (keyring.isStorage === wasStorage) return
+  for (const { kad } of dhts)
+    kad
+      .setMode(keyring.isStorage ? 'client' : 'server')
+      .catch((error: unknown) => log.warn(`cannot change the mode of the DHT: ${sentenceOf(error)}`))
+}
+
+function statusOf({
+  network,
+  dht,
+  autoDialer,
+  reachable,
+  isOpen,
+}: {
+  network: Network
+  dht: Libp2pDht
+  autoDialer: AutoDialer
+  reachable: Reachable
+  isOpen: boolean
+}): Omit<HostStatus, 'rendezvous'> {
+  return {
+    listening: network.addresses(),
+    connections: network.connected().length,
+    dhtServers: dht.size(),
+    relaying: reachable.relaying(),
+    unreached: autoDialer.unreached(),
+    // The open network has no secret, and busy peers there hang up too.
+    refusing: isOpen ? [] : autoDialer.refusing(),
+    clocksAheadMs: reachable.clocksAheadMs(),
+  }
+}
+
+/** Where this identity was when it last ran, which may have been on another machine. */
+async function formerAddresses(node: Libp2p, { bootstrap }: HostOptions): Promise<Multiaddr[]> {
+  const former = await node.peerStore.get(node.peerId).catch(() => undefined)
+  const self = plainPeerId(node.peerId)
+  const told = bootstrap.map(parseAddress).filter((address) => peerOfAddress(address) === self)
+  return [...(former?.addresses.map(({ multiaddr }) => multiaddr) ?? []), ...told]
+}
+
+async function findPeer(node: Libp2p, peer: PeerId, { signal }: Abortable = {}): Promise<KnownPeer | undefined> {
+  const id = libp2pPeerId(peer)
+  const stored = await node.peerStore.get(id).catch(() => undefined)
+  const known = withoutLoopback(stored?.addresses.map(({ multiaddr }) => multiaddr) ?? [])
+  const told = known.length > 0 ? known : await addressesInDht(node, id, { signal })
+  if (told.length === 0 && !stored) return undefined
+  const addresses = [...new Set(told.slice(0, limits.addressesPerPeerMax).map(bareAddress))]
+  return { peer, addresses, protocols: stored?.protocols ?? [] }
+}
+
+async function addressesInDht(node: Libp2p, id: ReturnType<typeof libp2pPeerId>, { signal }: Abortable) {
+  try {
+    return (await node.peerRouting.findPeer(id, signal ? { signal } : {})).multiaddrs
+  } catch {
+    signal?.throwIfAborted()
+    return []
+  }
+}
+
+function closeOthers(node: Libp2p, kept: ReadonlySet<PeerId>): void {
+  for (const connection of node.getConnections())
+    if (!kept.has(remotePeerOf(connection)))
+      connection.abort(new NetError('OTHER_NETWORK', 'this peer was shut out of the cluster'))
+}
+
+interface LocalParts extends Pick<Node, 'node' | 'ownCopy'> {
+  network: Network
+  keyring: Keyring | undefined
+  listening(): Multiaddr[]
+}
+
+function startLocalDiscovery(deps: HostDeps & LocalParts, onPeer: (info: PeerInfo) => void, scope: Scope): void {
+  const { network, ownCopy, keyring, listening } = deps
+  const discovery = new LocalDiscovery({
+    ...deps,
+    services: () => servicesOf(keyring?.keyIds()),
+    addresses: () => announcedAddresses({ listening: listening() }, network.self).map(String),
+    onFound(info) {
+      if (info.peer === network.self) ownCopy.suspect(dialableAddresses(info.peer, info.addresses))
+      else if (!network.connected().some(({ peer }) => peer === info.peer)) onPeer(info)
+    },
+  })
+  runWorkers(scope, deps, [scope.use(discovery)])
+}
+
+function startAutoDialer(deps: HostDeps & LocalParts, options: HostOptions, scope: Scope): AutoDialer {
+  const { node, network, clock, random, log } = deps
+  const isPrivate = options.network.kind === 'private'
+  const onOtherNetwork = (peer: PeerId) => void node.peerStore.delete(libp2pPeerId(peer)).catch(() => {})
+  const autoDialer = new AutoDialer(
+    { network, clock, random, log, onOtherNetwork },
+    {
+      bootstrap: options.bootstrap,
+      connectionsWanted: isPrivate ? limits.connectionsWantedPrivate : limits.connectionsWanted,
+    },
+  )
+  const [loop] = runWorkers(scope, deps, [autoDialer]) as [WorkerLoop]
+  const found = (id: { toString(): string }, addresses: string[]) => {
+    if (autoDialer.found({ peer: plainPeerId(id), addresses })) loop.wake()
+  }
+  if (options.mdns) startLocalDiscovery(deps, (info) => autoDialer.moved(info) && loop.wake(), scope)
+  node.addEventListener('peer:discovery', ({ detail }) => {
+    // A dial that failed makes an entry in the peer store, and libp2p calls that a discovery.
+    if (detail.multiaddrs.length > 0) found(detail.id, detail.multiaddrs.map(bareAddress))
+  })
+  node.addEventListener('peer:connect', ({ detail }) => {
+    autoDialer.connected(plainPeerId(detail))
+    loop.wake()
+  })
+  node.addEventListener('peer:disconnect', ({ detail }) => {
+    autoDialer.disconnected(plainPeerId(detail))
+    loop.wake()
+  })
+  void node.peerStore.all({ limit: limits.discoveredMax }).then(
+    (peers) => {
+      for (const { id } of peers) found(id, [])
+    },
+    (error) => log.warn(`the peers known from before could not be read: ${sentenceOf(error)}`),
+  )
+  return autoDialer
+}
+
+// libp2p closes every connection and waits for the other side; those that take too long are aborted.
+async function stopNode(node: Libp2p, clock: Clock, log: Log): Promise<void> {
+  const limit = new AbortController()
+  const stopping = node.stop()
+  const givenUp = sleep(clock, times.stopMs * 0.6, limit.signal).catch(() => {})
+  await Promise.race([stopping, givenUp]).catch((error) => log.debug(`stopping the network: ${sentenceOf(error)}`))
+  limit.abort()
+  for (const connection of node.getConnections()) connection.abort(new Error('this peer stops'))
+}

@@ -1,0 +1,47 @@
+// The identity of a peer: an Ed25519 private key in libp2p's protobuf form (68 bytes). Its public half is the PeerId. Where
+// it is stored is decided elsewhere.
+import { createPrivateKey, generateKeyPairSync, type KeyObject } from 'node:crypto'
+import { privateKeyFromProtobuf, privateKeyFromRaw, privateKeyToProtobuf } from '@libp2p/crypto/keys'
+import type { Ed25519PrivateKey } from '@libp2p/interface'
+import { peerIdFromPrivateKey } from '@libp2p/peer-id'
+import type { PeerId } from '../../core/peer.ts'
+import { NetError } from './errors.ts'
+
+/** A new identity, as the bytes to keep. Whoever has them is this peer. */
+export function newIdentity(): Uint8Array {
+  return identityOf(generateKeyPairSync('ed25519').privateKey)
+}
+
+/** The PKCS #8 header of an Ed25519 private key (RFC 8410). */
+const pkcs8Header = Buffer.from('302e020100300506032b657004220420', 'hex')
+
+/** The identity whose Ed25519 seed is these 32 bytes. Throws IDENTITY_INVALID. */
+export function identityFromSeed(seed: Uint8Array): Uint8Array {
+  if (seed.byteLength !== 32) throw new NetError('IDENTITY_INVALID', 'the seed of an identity must have 32 bytes')
+  return identityOf(createPrivateKey({ key: Buffer.concat([pkcs8Header, seed]), format: 'der', type: 'pkcs8' }))
+}
+
+function identityOf(key: KeyObject): Uint8Array {
+  const { d = '', x = '' } = key.export({ format: 'jwk' })
+  const raw = Buffer.concat([Buffer.from(d, 'base64url'), Buffer.from(x, 'base64url')])
+  return privateKeyToProtobuf(privateKeyFromRaw(new Uint8Array(raw)))
+}
+
+/** The PeerId of an identity. Throws IDENTITY_INVALID. */
+export function peerIdOf(identity: Uint8Array): PeerId {
+  return peerIdFromPrivateKey(privateKeyOf(identity)).toString() as PeerId
+}
+
+/** libp2p's form of an identity. Throws IDENTITY_INVALID. */
+export function privateKeyOf(identity: Uint8Array): Ed25519PrivateKey {
+  try {
+    const key = privateKeyFromProtobuf(identity)
+    if (key.type === 'Ed25519') return key
+  } catch {
+    // Falls through to the one sentence that helps.
+  }
+  throw new NetError(
+    'IDENTITY_INVALID',
+    "the identity key is damaged (it must hold an Ed25519 key, 68 bytes); restore 'identity.key' from a backup, or move it away to become a new peer",
+  )
+}

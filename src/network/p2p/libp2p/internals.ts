@@ -1,0 +1,306 @@
+// The parts of libp2p that its types hide, and that any release may change. No other file uses such parts. They are tried once
+// when the host opens: a missing one would otherwise show much later, for example as connections that close for no reason.
+import { createPrivateKey, createPublicKey } from 'node:crypto'
+import { Socket } from 'node:net'
+import type { GossipSub } from '@libp2p/gossipsub'
+import type {
+  ComponentLogger,
+  Connection,
+  DialTransportOptions,
+  PeerId as Libp2pPeerId,
+  MessageStream,
+  MultiaddrConnection,
+  PeerInfo,
+  SecuredConnection,
+  StreamMuxer,
+  Transport,
+  Upgrader,
+  UpgraderOptions,
+} from '@libp2p/interface'
+import type { KadDHT } from '@libp2p/kad-dht'
+import { tcp } from '@libp2p/tcp'
+import type { AbstractMessageStream } from '@libp2p/utils'
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import type { Uint8ArrayList } from 'uint8arraylist'
+import type { Abortable } from '../../../base/abort.ts'
+import { NetError } from '../errors.ts'
+import { newIdentity, peerIdOf } from '../identity.ts'
+import { libp2pPeerId } from '../peer-id.ts'
+
+/** Where bytes enter (`onData`) and leave (`sendData`) a stream or a connection: both can be replaced. */
+export type RawStream = Pick<AbstractMessageStream, 'onData' | 'sendData' | 'readStatus'>
+
+export function rawStream<S extends MessageStream>(stream: S): S & RawStream {
+  return stream as S & RawStream
+}
+
+/** The socket of a connection over TCP. */
+export function socketOf(connection: MultiaddrConnection): Socket {
+  return (connection as MultiaddrConnection & { socket: Socket }).socket
+}
+
+/** How a connection that Noise has secured opens what comes; both steps can be replaced. */
+export interface NoiseRecords {
+  /** Cuts messages out of what comes. */
+  decoder: { decode(bytes: Uint8Array | Uint8ArrayList): Iterable<Uint8ArrayList> }
+  decrypt(message: Uint8ArrayList): Uint8Array | Uint8ArrayList
+  readonly handshake: { decrypt(message: Uint8ArrayList): Uint8Array | Uint8ArrayList }
+}
+
+/** Undefined where it works in another way, which is as good, only slower. */
+export function recordsOf({ connection }: SecuredConnection): NoiseRecords | undefined {
+  const records = connection as typeof connection & Partial<NoiseRecords>
+  const used = [records.decrypt, records.handshake?.decrypt, records.decoder?.decode]
+  const isKnown = used.every((method) => typeof method === 'function')
+  return isKnown ? (records as typeof connection & NoiseRecords) : undefined
+}
+
+type Cipher = (bytes: Uint8Array | Uint8ArrayList) => Uint8Array | Uint8ArrayList
+
+interface Handshake extends Record<'encrypt' | 'decrypt', Cipher> {
+  readonly payload: { extensions?: { streamMuxers: string[] } }
+}
+
+interface HandshakeHooks {
+  /** The names that the handshake lists as stream muxers. */
+  offers: () => string[]
+  /** Runs before the first transport message. After `takeKeys`, it must replace both ciphers. */
+  onDone: (handshake: Handshake, takeKeys: () => Record<'sending' | 'receiving', Uint8Array>) => void
+}
+
+const handshakeRoles = ['performHandshakeInitiator', 'performHandshakeResponder'] as const
+
+interface NoiseInside extends Record<(typeof handshakeRoles)[number], (...given: unknown[]) => Promise<Handshake>> {
+  extensions: { streamMuxers?: string[] }
+  crypto: Record<'encrypt' | 'decrypt', (bytes: unknown, nonce: unknown, data: unknown, key: Uint8Array) => unknown>
+}
+
+/** Does nothing where Noise works in another way. */
+export function afterHandshakes(encrypter: object, { offers, onDone }: HandshakeHooks): void {
+  const inside = encrypter as NoiseInside
+  const { crypto, extensions } = inside
+  if (!extensions || !crypto?.encrypt || !crypto.decrypt || !handshakeRoles.every((role) => role in inside)) return
+  // Noise shows a transport key only to its cipher.
+  const keyOf = (handshake: Handshake, direction: 'encrypt' | 'decrypt'): Uint8Array => {
+    const cipher = crypto[direction]
+    let found: Uint8Array | undefined
+    crypto[direction] = (_bytes, _nonce, _data, key) => {
+      found = key
+    }
+    try {
+      handshake[direction](new Uint8Array(0))
+    } finally {
+      crypto[direction] = cipher
+    }
+    if (found?.byteLength !== 32) throw new Error('Noise has no transport key')
+    return found
+  }
+  for (const role of handshakeRoles) {
+    const perform = inside[role].bind(inside)
+    inside[role] = async (...given) => {
+      extensions.streamMuxers = offers()
+      const handshake = await perform(...given)
+      onDone(handshake, () => ({ sending: keyOf(handshake, 'encrypt'), receiving: keyOf(handshake, 'decrypt') }))
+      return handshake
+    }
+  }
+}
+
+/** What the identity at the other end has signed for Noise: another thing for each process. */
+export function noiseSignatureOf(connection: SecuredConnection['connection']): Uint8Array | undefined {
+  const { handshake } = connection as typeof connection & { handshake?: { payload?: { identitySig?: Uint8Array } } }
+  return handshake?.payload?.identitySig
+}
+
+/** What comes before the 32 bytes of a private key of X25519 in PKCS #8 (RFC 8410). */
+const beforeX25519Key = Buffer.from('302e020100300506032b656e04220420', 'hex')
+
+/** What an identity signs for a process whose Noise has this private key. */
+export function signedByNoise(noiseKey: Uint8Array): Uint8Array {
+  // The crypto in JavaScript that Noise exports would first make tables, which took a tenth of a start.
+  const key = createPrivateKey({ key: Buffer.concat([beforeX25519Key, noiseKey]), format: 'der', type: 'pkcs8' })
+  const { x } = createPublicKey(key).export({ format: 'jwk' })
+  return new Uint8Array(Buffer.concat([Buffer.from('noise-libp2p-static-key:'), Buffer.from(x!, 'base64url')]))
+}
+
+/** Has libp2p's TCP transport make a connection of this socket, instead of dialing. */
+export function dialOver(
+  transport: Transport,
+  socket: Socket,
+  to: Multiaddr,
+  options: DialTransportOptions,
+): Promise<Connection> {
+  const connected: Transport = Object.create(transport, { _connect: { value: async () => socket } })
+  return connected.dial(to, options)
+}
+
+/** A ping of the stream multiplexer: twelve bytes each way, and no stream. */
+export async function pingMuxer(connection: Connection, signal: AbortSignal): Promise<void> {
+  await muxerOf(connection).ping({ signal })
+}
+
+/** A frame of the stream multiplexer, as the specification of yamux has it. */
+export interface FrameHeader {
+  type: number
+  flag: number
+  streamID: number
+  length: number
+}
+
+export interface Frame {
+  header: FrameHeader
+  data?: Uint8ArrayList
+}
+
+interface FrameDecoder {
+  emitFrames(bytes: Uint8Array | Uint8ArrayList): Iterable<Frame>
+}
+
+/** Gives a new muxer another way to cut frames out of what comes. */
+export function decodeFramesWith(muxer: StreamMuxer, decoder: FrameDecoder): void {
+  const decoding = muxer as StreamMuxer & { decoder?: FrameDecoder }
+  expectMethods('yamux', decoding.decoder, ['emitFrames'])
+  decoding.decoder = decoder
+}
+
+/** How a stream sends its frames: it can be replaced. */
+export interface FramedStream {
+  sendFrame: (header: FrameHeader, data?: Uint8ArrayList) => boolean
+}
+
+/** Shows every stream of a connection, whoever opens it, before anything is sent on it. */
+export function onNewStream(muxer: StreamMuxer, show: (stream: FramedStream) => void): void {
+  expectMethods('yamux', muxer, ['_newStream'])
+  const making = muxer as StreamMuxer & { _newStream: (...how: unknown[]) => FramedStream }
+  const make = making._newStream.bind(muxer)
+  making._newStream = (...how) => {
+    const stream = make(...how)
+    expectMethods('yamux', stream, ['sendFrame'])
+    show(stream)
+    return stream
+  }
+}
+
+interface PingingMuxer extends StreamMuxer {
+  ping(options: { signal: AbortSignal }): Promise<number>
+}
+
+function muxerOf(connection: Connection): PingingMuxer {
+  return (connection as Connection & { muxer: PingingMuxer }).muxer
+}
+
+/** What a muxer takes for the time of a round trip, in milliseconds; less than 0 while it does not know. Can be replaced. */
+export function roundTripsOf(muxer: StreamMuxer): { getRTT: () => number } {
+  return muxer as StreamMuxer & { getRTT: () => number }
+}
+
+export interface KadContact {
+  peerId: Libp2pPeerId
+  /** SHA-256 of the PeerId. */
+  kadId: Uint8Array
+}
+
+/** The routing table of kad-dht. */
+export interface KadTable {
+  readonly size: number
+  remove(peer: Libp2pPeerId): Promise<void>
+  /** 'peer:ping' tells who has been seen alive, so that connections to the nearest are kept. */
+  safeDispatchEvent(type: 'peer:ping', init: { detail: Libp2pPeerId }): boolean
+  readonly kb: {
+    /** Whether a contact that a bucket has room for is alive: kad-dht dials and pings it. */
+    verify: (contact: KadContact, options?: Abortable) => Promise<boolean>
+    toIterable(): Iterable<KadContact>
+  }
+}
+
+/** Where kad-dht reports the peers that are named in an answer, as events of the type 'peer'. */
+export interface KadResponses {
+  safeDispatchEvent(type: string, init: { detail: PeerInfo }): boolean
+}
+
+interface KadMessage {
+  type: string
+  key?: Uint8Array
+  closer?: unknown[]
+}
+
+/** Where kad-dht answers a request of another peer; it can be replaced. */
+export interface KadRpc {
+  handleMessage(peer: Libp2pPeerId, message: KadMessage): Promise<KadMessage | undefined>
+}
+
+export type Kad = KadDHT & { readonly routingTable: KadTable; readonly network: KadResponses; readonly rpc: KadRpc }
+
+export type Gossip = GossipSub & {
+  getMeshPeers(topic: string): string[]
+  heartbeat(): Promise<void>
+  readonly score: { background(): void; _backgroundInterval?: NodeJS.Timeout }
+  readonly status: { heartbeatTimeout?: NodeJS.Timeout }
+}
+
+/** Does gossipsub's periodic work once. Its own timers for that are stopped. */
+export async function runHeartbeat(gossip: Gossip): Promise<void> {
+  clearTimeout(gossip.status.heartbeatTimeout)
+  clearInterval(gossip.score._backgroundInterval)
+  gossip.score.background()
+  await gossip.heartbeat()
+}
+
+export interface Internals {
+  logger: ComponentLogger
+  upgrader: Upgrader
+  kads: Kad[]
+  gossip: Gossip
+}
+
+/** Throws LIBP2P_CHANGED if a part is not as this file expects it. To be called before the node starts. */
+export async function checkInternals({ logger, upgrader, kads, gossip }: Internals): Promise<void> {
+  for (const { routingTable, network, rpc } of kads) {
+    expectMethods('kad-dht', rpc, ['handleMessage'])
+    expectMethods('kad-dht', network, ['safeDispatchEvent'])
+    expectMethods('kad-dht', routingTable, ['remove', 'safeDispatchEvent'])
+    expectMethods('kad-dht', routingTable.kb, ['verify', 'toIterable'])
+  }
+  expectMethods('gossipsub', gossip, ['getMeshPeers', 'heartbeat'])
+  expectMethods('gossipsub', gossip.score, ['background'])
+  // The keyring changes this map: were it a copy, secrets that have been replaced would go on connecting.
+  const encrypters = upgrader.getConnectionEncrypters()
+  if (encrypters !== upgrader.getConnectionEncrypters()) throw changed('libp2p', 'encrypters')
+  await checkConnection(tcp()({ logger }), upgrader)
+}
+
+const rawMethods = ['onData', 'sendData']
+
+/** Makes a connection as any other, on a socket that leads nowhere. */
+async function checkConnection(transport: Transport, upgrader: Upgrader): Promise<void> {
+  const socket = new Socket()
+  const [muxerFactory] = upgrader.getStreamMuxers().values()
+  const remotePeer = libp2pPeerId(peerIdOf(newIdentity()))
+  const upgradeOutbound = (raw: MultiaddrConnection, options: UpgraderOptions) => {
+    if (socketOf(raw) !== socket) throw changed('tcp', 'socket')
+    if (rawStream(raw).readStatus !== 'readable') throw changed('utils', 'readStatus')
+    expectMethods('tcp', raw, rawMethods)
+    return upgrader.upgradeOutbound(raw, { ...options, muxerFactory: muxerFactory!, skipEncryption: true, remotePeer })
+  }
+  const { signal } = new AbortController()
+  const options = { signal, upgrader: Object.create(upgrader, { upgradeOutbound: { value: upgradeOutbound } }) }
+  try {
+    const muxer = muxerOf(await dialOver(transport, socket, multiaddr('/ip4/127.0.0.1/tcp/1'), options))
+    expectMethods('yamux', muxer, ['ping', 'getRTT'])
+    expectMethods('yamux', await muxer.createStream({ signal }), rawMethods)
+  } finally {
+    socket.destroy()
+  }
+}
+
+function expectMethods(where: string, part: object | undefined, names: string[]): void {
+  const missing = names.find((name) => typeof (part as Record<string, unknown> | undefined)?.[name] !== 'function')
+  if (missing !== undefined) throw changed(where, missing)
+}
+
+function changed(where: string, part: string): NetError {
+  return new NetError(
+    'LIBP2P_CHANGED',
+    `potluck does not work with the installed version of libp2p ('${part}' of ${where} has changed): install potluck anew with the versions in its package-lock.json ('npm ci'), or adapt src/network/p2p/libp2p/internals.ts`,
+  )
+}

@@ -1,0 +1,182 @@
+// libp2p's TCP transport with known local ports, as hole punching needs: a NAT that mapped a port for one connection lets
+// another peer reach the same port. A socket that is bound before it connects allows others on its port, as long as nobody
+// listens there.
+//
+// Each dial takes a random port. A single port for all dials would keep this peer from dialing the same address again for a
+// minute after a connection has closed.
+
+import { createServer, isIP, type Socket } from 'node:net'
+import type { Connection, MultiaddrConnection, Transport, Upgrader, UpgraderOptions } from '@libp2p/interface'
+import { type TCPComponents, type TCPDialOptions, tcp } from '@libp2p/tcp'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import { abortable, linkedController } from '../../../base/abort.ts'
+import { codeOf } from '../../../base/errors.ts'
+import { platform } from '../../../base/platform.ts'
+import type { Random } from '../../../base/random.ts'
+import { limits } from '../../../core/limits.ts'
+import { tcpEndpoint } from '../addresses.ts'
+import { Handshakes } from '../connections/limit.ts'
+import type { Door } from '../door/door.ts'
+import { NetError } from '../errors.ts'
+import { dialOver } from './internals.ts'
+import { secureOptimistically } from './optimistic-negotiation.ts'
+import { gatherReads } from './read-gathering.ts'
+import { coalesceWrites } from './write-coalescing.ts'
+
+type Components = TCPComponents & { upgrader: Upgrader }
+
+// Of the ports that IANA leaves to programs for the moment, those that Linux, too, gives to nobody else but connections.
+const ports = { first: 49_152, count: 11_848 }
+
+export class TcpTransport {
+  readonly #random: Random
+  readonly #door: Pick<Door, 'intercept'> | undefined
+  readonly #ports = new WeakMap<Connection, number>()
+  readonly #handshakes = new Handshakes()
+  #components: Components | undefined
+  #tcp: Transport | undefined
+
+  constructor(deps: { random: Random; door?: Pick<Door, 'intercept'> }) {
+    this.#door = deps.door
+    this.#random = deps.random
+  }
+
+  /** What libp2p is given as a transport. */
+  attach(components: Components): Transport {
+    const plain = tcp()(components)
+    this.#components = components
+    this.#tcp = plain
+    // The original, with other dials: libp2p knows transports by their symbols.
+    const transport: Transport = Object.create(plain)
+    transport.createListener = (options) =>
+      plain.createListener({ ...options, upgrader: withFewerRoundTrips(this.#limitingHandshakes(options.upgrader)) })
+    transport.dial = (to, options) => this.#dial(to, options)
+    return transport
+  }
+
+  /** The local port of a connection that was dialed here; undefined if it is not known. */
+  portOf(connection: Connection): number | undefined {
+    return this.#ports.get(connection)
+  }
+
+  /** A local port to dial from. It may be in use. */
+  randomPort(): number {
+    return ports.first + Math.floor(this.#random.unit() * ports.count)
+  }
+
+  /**
+   * Dials an address with `/p2p/` tail from this local port. As `server` this side waits for the other to speak first in
+   * everything above TCP: two that dialed each other at once must agree about that, at the latest when they connect.
+   */
+  async dialFrom(
+    localPort: number,
+    to: Multiaddr,
+    { roleNow, signal }: { roleNow: () => 'client' | 'server'; signal: AbortSignal },
+  ): Promise<Connection> {
+    if (!this.#components) throw new NetError('DIAL_FAILED', 'this peer is not on the network yet')
+    const { upgrader } = this.#components
+    // Node.js destroys a socket when its signal aborts, however long it has been connected.
+    const { controller, detach } = linkedController(signal)
+    const how = { signal: controller.signal, upgrader: withRole(withFewerRoundTrips(upgrader), roleNow) }
+    try {
+      return await this.#dialAs(to, how, localPort)
+    } finally {
+      detach()
+    }
+  }
+
+  /**
+   * Waits at this local port until the host of the address comes, instead of dialing it, and is the server then. Rejects
+   * with the signal's reason, or with why it cannot listen there.
+   */
+  async acceptAt(localPort: number, from: Multiaddr, signal: AbortSignal): Promise<Connection> {
+    if (!this.#components) throw new NetError('DIAL_FAILED', 'this peer is not on the network yet')
+    const socket = await acceptOne(localPort, tcpEndpoint(from)?.host, signal)
+    return await dialOver(this.#tcp!, socket, from, {
+      signal,
+      upgrader: withRole(withFewerRoundTrips(this.#components.upgrader), () => 'server'),
+    })
+  }
+
+  #limitingHandshakes(upgrader: Upgrader): Upgrader {
+    const upgradeInbound = async (socket: MultiaddrConnection, options: UpgraderOptions) => {
+      const leave = this.#handshakes.enter(socket)
+      try {
+        if (!(await this.#door?.intercept(socket))) await upgrader.upgradeInbound(socket, options)
+      } finally {
+        leave()
+      }
+    }
+    return Object.create(upgrader, { upgradeInbound: { value: upgradeInbound } })
+  }
+
+  async #dial(to: Multiaddr, options: TCPDialOptions): Promise<Connection> {
+    const more = { ...options, upgrader: withFewerRoundTrips(options.upgrader) }
+    for (let tries = 0; platform.sharesDialPorts && tries < limits.dialPortsTried; tries++) {
+      try {
+        return await this.#dialAs(to, more, this.randomPort())
+      } catch (error) {
+        if (!isPortTaken(error)) throw error
+      }
+    }
+    return await this.#tcp!.dial(to, more)
+  }
+
+  async #dialAs(to: Multiaddr, options: TCPDialOptions, localPort: number): Promise<Connection> {
+    // Whatever it does not know itself, the transport gives to net.connect.
+    const more: TCPDialOptions & { localPort: number } = { ...options, localPort }
+    const connection = await this.#tcp!.dial(to, more)
+    this.#ports.set(connection, localPort)
+    return connection
+  }
+}
+
+/** An upgrader that saves a round trip of negotiation, and small writes and reads. */
+function withFewerRoundTrips(upgrader: Upgrader): Upgrader {
+  const upgradeInbound = (socket: MultiaddrConnection, options: UpgraderOptions) =>
+    upgrader.upgradeInbound(gatherReads(coalesceWrites(socket)), options)
+  const upgradeOutbound = (socket: MultiaddrConnection, options: UpgraderOptions) => {
+    gatherReads(coalesceWrites(socket))
+    return upgrader.upgradeOutbound(
+      options.initiator === false ? socket : secureOptimistically(socket, upgrader),
+      options,
+    )
+  }
+  return Object.create(upgrader, {
+    upgradeInbound: { value: upgradeInbound },
+    upgradeOutbound: { value: upgradeOutbound },
+  })
+}
+
+/** An upgrader for a simultaneous open: both sides dialed, so their roles are agreed on beforehand. */
+function withRole(upgrader: Upgrader, roleNow: () => 'client' | 'server'): Upgrader {
+  const upgradeOutbound = (socket: MultiaddrConnection, options: UpgraderOptions) => {
+    if (roleNow() === 'client') return upgrader.upgradeOutbound(socket, options)
+    // The multiplexer numbers its streams by this.
+    socket.direction = 'inbound'
+    return upgrader.upgradeOutbound(socket, { ...options, initiator: false })
+  }
+  return Object.create(upgrader, { upgradeOutbound: { value: upgradeOutbound } })
+}
+
+/** The first socket from this host. Others are closed. */
+async function acceptOne(localPort: number, host: string | undefined, signal: AbortSignal): Promise<Socket> {
+  const server = createServer({ noDelay: true, keepAlive: true })
+  const coming = Promise.withResolvers<Socket>()
+  server.on('error', coming.reject)
+  server.on('connection', (socket) => {
+    if (socket.remoteAddress === host) coming.resolve(socket)
+    else socket.destroy()
+  })
+  try {
+    server.listen({ host: isIP(host ?? '') === 6 ? '::' : '0.0.0.0', port: localPort, exclusive: true })
+    return await abortable(coming.promise, signal)
+  } finally {
+    server.close()
+  }
+}
+
+// Somebody listens on the port, uses it exclusively, or has just had a connection from it to the same address.
+export function isPortTaken(error: unknown): boolean {
+  return ['EADDRINUSE', 'EADDRNOTAVAIL', 'EACCES'].includes(codeOf(error) ?? '')
+}

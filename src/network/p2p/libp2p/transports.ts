@@ -1,0 +1,86 @@
+// The transports of the node, and the addresses that are announced. libp2p hands its components only to
+// modules that it creates itself; the relay transport is one, and passes them on to the rest of potluck.
+import type { Libp2p, Transport, Upgrader } from '@libp2p/interface'
+import type { AddressManager, ConnectionManager, Registrar, TransportManager } from '@libp2p/interface-internal'
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import type { Clock } from '../../../base/clock.ts'
+import type { Log } from '../../../base/log.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { bareAddress } from '../addresses.ts'
+import type { DialOrder } from '../connections/dial-order.ts'
+import { libp2pPeerId } from '../peer-id.ts'
+import { announcedAddresses } from '../reach/announced-addresses.ts'
+import { CircuitTransport } from '../relay/transport.ts'
+import type { RendezvousTransport } from '../rendezvous/transport.ts'
+import type { TcpTransport } from './tcp.ts'
+
+/** Components that libp2p hands only to modules that it creates. */
+export interface Libp2pComponents {
+  registrar: Registrar
+  connectionManager: ConnectionManager
+  transportManager: TransportManager
+  addressManager: AddressManager
+  upgrader: Upgrader
+}
+
+/** The relay transport, with what needs the components that libp2p hands to it. */
+export function createTransports(
+  deps: { order: DialOrder; rendezvous: Pick<RendezvousTransport, 'addresses'>; clock: Clock; log: Log },
+  options: { self: PeerId; private: boolean; announce: readonly string[] },
+) {
+  const { self } = options
+  let set = options.announce.map((address) => multiaddr(address))
+  let made: { circuit: CircuitTransport; components: Libp2pComponents } | undefined
+  const confirmed: Multiaddr[] = []
+  return {
+    confirmed,
+    /** These are told from now on instead of those that were found; if there are none, those are. */
+    tell: (addresses: Multiaddr[]) => {
+      set = addresses
+    },
+    made: () => made!,
+    isConnected: (peer: PeerId) =>
+      (made?.components.connectionManager.getConnections(libp2pPeerId(peer)).length ?? 0) > 0,
+    transport: (components: Libp2pComponents) => {
+      const circuit = withDialOrder(deps.order, new CircuitTransport(components, deps))
+      made = { circuit, components }
+      return circuit
+    },
+    announced: (believed: Multiaddr[]) => {
+      const relayed = [...(made?.circuit.addresses() ?? []), ...deps.rendezvous.addresses()]
+      if (set.length > 0) return announcedAddresses({ believed: set, confirmed: [], listening: [], relayed }, self)
+      // Public addresses count for libp2p only once its AutoNAT has verified them; in a cluster there may be nobody to ask.
+      const listening = options.private ? (made?.components.transportManager.getAddrs() ?? []) : []
+      return announcedAddresses({ believed, confirmed, listening, relayed }, self)
+    },
+  }
+}
+
+/** TCP that remembers which addresses have failed. */
+export function tcpWithDialOrder(
+  order: DialOrder,
+  tcp: TcpTransport,
+): (components: Parameters<TcpTransport['attach']>[0]) => Transport {
+  return (components) => withDialOrder(order, tcp.attach(components))
+}
+
+function withDialOrder<T extends Transport>(order: DialOrder, transport: T): T {
+  const dial = transport.dial.bind(transport)
+  transport.dial = async (address, options) => {
+    try {
+      const connection = await dial(address, options)
+      order.worked(address)
+      return connection
+    } catch (error) {
+      order.failed(address)
+      throw error
+    }
+  }
+  return transport
+}
+
+// Identify tells others when libp2p's own entry of this peer changes.
+export async function pushAddresses(node: Libp2p): Promise<void> {
+  const multiaddrs = node.getMultiaddrs().map((address) => multiaddr(bareAddress(address)))
+  await node.peerStore.patch(node.peerId, { multiaddrs })
+}

@@ -1,0 +1,180 @@
+// Finds peers on the local network by multicast DNS, over IPv4 and IPv6, in the format of libp2p's specification. The service names
+// and the addresses are read at each use, so a new cluster secret or a new address needs no restart.
+import { networkInterfaces } from 'node:os'
+import makeSocket, { type MulticastDNS, type QueryPacket, type ResponsePacket } from 'multicast-dns'
+import { isBridgePort } from '../../base/bridge-port.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import { platform } from '../../base/platform.ts'
+import type { Random } from '../../base/random.ts'
+import type { StepResult, Worker } from '../../base/worker.ts'
+import { withoutPeerId } from '../../core/address.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId, PeerInfo } from '../../core/peer.ts'
+import { times } from '../../core/times.ts'
+import { isAddress, parseAddress, peerOfAddress } from './addresses.ts'
+import { type LocalLink, localLinks } from './local-links.ts'
+
+export interface LocalDiscoveryDeps {
+  /** The service names to ask for and to answer. */
+  services(): string[]
+  /** Where this peer listens, with `/p2p/` tail. */
+  addresses(): string[]
+  /** Called for every answer, also of a peer that has this one's identity. */
+  onFound(info: PeerInfo): void
+  clock: Clock
+  random: Random
+  log: Log
+}
+
+type Answers = NonNullable<ResponsePacket['answers']>
+
+const addressKey = 'dnsaddr='
+const textBytesMax = 255
+const ttl = 120
+/** On one link, as RFC 6762 requires in section 6. */
+const answerEveryMs = 1_000
+
+/** One for each valid secret, so that a member which has missed a rotation still finds the others. */
+export function servicesOf(keyIds: readonly string[] | undefined): string[] {
+  return keyIds?.map((keyId) => `_potluck-${keyId}._udp.local`) ?? ['_p2p._udp.local']
+}
+
+export function answersFor(service: string, instance: string, addresses: readonly string[]): Answers {
+  const name = `${instance}.${service}`
+  const texts = addresses.map((address) => addressKey + address).filter(({ length }) => length <= textBytesMax)
+  return [
+    { name: service, type: 'PTR', ttl, data: name },
+    ...texts.map((data) => ({ name, type: 'TXT', ttl, data }) as const),
+  ]
+}
+
+/** The peers that a response names for these services, except the instance `own`. */
+export function peersIn(records: Answers, services: readonly string[], own: string): PeerInfo[] {
+  const isWanted = ({ name, type }: Answers[number]): boolean => type === 'PTR' && services.includes(name)
+  if (!records.some(isWanted) || records.some(({ name }) => name.startsWith(`${own}.`))) return []
+  const addresses = records
+    .flatMap((record) => (record.type === 'TXT' ? [record.data].flat().map(String) : []))
+    .flatMap((text) => (text.startsWith(addressKey) ? [text.slice(addressKey.length)] : []))
+    .slice(0, limits.addressesPerPeerMax)
+    .filter(isAddress)
+  const byPeer = Map.groupBy(addresses, (address): PeerId | undefined => peerOfAddress(parseAddress(address)))
+  return [...byPeer].flatMap(([peer, some]) => (peer ? [{ peer, addresses: some.map(withoutPeerId) }] : []))
+}
+
+interface Link extends LocalLink {
+  socket: MulticastDNS
+  /** The services that wait for an answer. */
+  asked: Set<string>
+  /** Set while the link rests after an answer. */
+  cancelRest?: (() => void) | undefined
+  failure?: string | undefined
+}
+
+/** The system passes a group's packets to every socket on the wildcard address, so for IPv4 one socket listens and the links only send. */
+export class LocalDiscovery implements Worker, Disposable {
+  readonly name = 'looking for peers on the local network'
+  readonly #deps: LocalDiscoveryDeps
+  readonly #instance: string
+  readonly #links = new Map<string, Link>()
+  #listener: MulticastDNS | undefined
+
+  constructor(deps: LocalDiscoveryDeps) {
+    this.#deps = deps
+    this.#instance = Buffer.from(deps.random.bytes(16)).toString('hex')
+  }
+
+  status(): string {
+    const links = Array.from(this.#links.values(), ({ key, failure }) =>
+      failure ? `${key}, which fails: ${failure}` : key,
+    )
+    return links.length > 0 ? `asks over ${links.join('; ')}` : 'has no network to ask'
+  }
+
+  async step(): Promise<StepResult> {
+    this.#listener ??= this.#listen()
+    this.#followInterfaces()
+    // Earlier releases read only the first question of a query. The known answer keeps this peer from answering itself.
+    for (const link of this.#links.values())
+      for (const name of this.#deps.services()) {
+        const query = { questions: [{ name, type: 'PTR' as const }], answers: answersFor(name, this.#instance, []) }
+        link.socket.query(query, (error) => {
+          link.failure = error?.message
+        })
+      }
+    return { next: 'later', delayMs: times.mdnsEveryMs, idleMs: times.idleDiscoveryMs }
+  }
+
+  [Symbol.dispose](): void {
+    this.#listener?.destroy()
+    for (const link of this.#links.values()) this.#close(link)
+  }
+
+  #listen(): MulticastDNS {
+    const socket = makeSocket()
+    socket.on('response', (response) => this.#hear(response))
+    socket.on('query', (query, { address }) => {
+      const asked = this.#askedIn(query)
+      if (asked.length === 0) return
+      if (!this.#links.values().some((link) => link.hasSender(address))) this.#followInterfaces()
+      const all = [...this.#links.values()].filter(({ family }) => family === 'IPv4')
+      // A reflector, or a second subnet on one cable, brings queries from unknown networks.
+      const near = all.filter((link) => link.hasSender(address))
+      for (const link of near.length > 0 ? near : all) this.#answer(link, asked)
+    })
+    socket.on('error', ({ message }) => {
+      this.#deps.log.debug(`multicast DNS cannot listen: ${message}`)
+      if (this.#listener === socket) this.#listener = undefined
+      socket.destroy()
+    })
+    return socket
+  }
+
+  #followInterfaces(): void {
+    const wanted = localLinks(networkInterfaces(), { name: platform.name, isBridgePort })
+    for (const link of this.#links.values())
+      if (link.failure || !wanted.some(({ key }) => key === link.key)) this.#close(link)
+    for (const link of wanted) if (!this.#links.has(link.key)) this.#open(link)
+  }
+
+  #open(local: LocalLink): void {
+    const link: Link = { ...local, socket: makeSocket(local.options), asked: new Set() }
+    const { key, socket, hasSender } = link
+    this.#links.set(key, link)
+    socket.on('error', ({ message }) => {
+      link.failure = message
+    })
+    if (link.family === 'IPv4') return
+    socket.on('query', (query, { address }) => hasSender(address) && this.#answer(link, this.#askedIn(query)))
+    socket.on('response', (response, { address }) => hasSender(address) && this.#hear(response))
+  }
+
+  #close({ key, socket, cancelRest }: Link): void {
+    this.#links.delete(key)
+    cancelRest?.()
+    socket.destroy()
+  }
+
+  #hear({ answers = [], additionals = [] }: ResponsePacket): void {
+    const { services, onFound } = this.#deps
+    for (const info of peersIn([...answers, ...additionals], services(), this.#instance)) onFound(info)
+  }
+
+  #askedIn({ questions = [], answers = [] }: QueryPacket): string[] {
+    if (answers.some((known) => known.type === 'PTR' && known.data.startsWith(`${this.#instance}.`))) return []
+    return this.#deps.services().filter((service) => questions.some(({ name }) => name === service))
+  }
+
+  #answer(link: Link, services: readonly string[]): void {
+    for (const service of services) link.asked.add(service)
+    if (link.cancelRest || link.asked.size === 0) return
+    const addresses = this.#deps.addresses()
+    if (addresses.length > 0)
+      for (const service of link.asked) link.socket.respond(answersFor(service, this.#instance, addresses))
+    link.asked.clear()
+    link.cancelRest = this.#deps.clock.timer(answerEveryMs, () => {
+      link.cancelRest = undefined
+      this.#answer(link, [])
+    })
+  }
+}

@@ -1,0 +1,327 @@
+// The Network port over a libp2p node: connected peers, dialing, and streams as Channels. It has no queue: libp2p joins
+// dials to one peer, and limits connections and streams.
+import type { Connection, IdentifyResult, Libp2p, Peer } from '@libp2p/interface'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { Listeners } from '../../base/listeners.ts'
+import type { Log } from '../../base/log.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId, PeerInfo } from '../../core/peer.ts'
+import type { Channel, Connected, HandlerOptions, Network } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import {
+  bareAddress,
+  dialableAddresses,
+  parseAddress,
+  peerOfAddress,
+  reachableFrom,
+  relayOfAddress,
+} from './addresses.ts'
+import { StreamChannel } from './channel.ts'
+import { NetError } from './errors.ts'
+import { dialFailure } from './failures.ts'
+import { optimistic } from './libp2p/optimistic-negotiation.ts'
+import type { OwnCopy } from './own-copy.ts'
+import { libp2pPeerId, plainPeerId, remotePeerOf } from './peer-id.ts'
+import { announcedAddresses } from './reach/announced-addresses.ts'
+
+/** What a peer says of itself. */
+interface Identity {
+  protocols: string[]
+  addresses: Multiaddr[]
+}
+
+interface PeerEvent {
+  peer: PeerId
+  connected: boolean
+}
+
+export class Libp2pNetwork implements Network {
+  readonly self: PeerId
+  readonly #node: Libp2p
+  readonly #ownCopy: Pick<OwnCopy, 'ask'> | undefined
+  readonly #listening: (() => Multiaddr[]) | undefined
+  readonly #clock: Clock
+  readonly #log: Log
+  readonly #listeners: Listeners<PeerEvent>
+  readonly #directListeners: Listeners<PeerId>
+  /** Peers that identify has told about: exactly those that listeners think connected. */
+  readonly #identified = new Map<PeerId, Identity>()
+  readonly #useful = new WeakSet<Connection>()
+
+  /** `listening`: for a private cluster, whose members are told these addresses whatever else is announced. */
+  constructor(deps: {
+    node: Libp2p
+    ownCopy?: Pick<OwnCopy, 'ask'>
+    listening?: () => Multiaddr[]
+    clock: Clock
+    log: Log
+  }) {
+    this.#listening = deps.listening
+    this.#node = deps.node
+    this.#ownCopy = deps.ownCopy
+    this.#clock = deps.clock
+    this.#log = deps.log
+    this.#listeners = new Listeners(deps.log, 'peers')
+    this.#directListeners = new Listeners(deps.log, 'direct connections')
+    this.self = plainPeerId(deps.node.peerId)
+    this.#node.addEventListener('peer:identify', ({ detail }) => this.#onIdentify(detail))
+    this.#node.addEventListener('connection:open', ({ detail }) => this.#onConnection(detail))
+    this.#node.addEventListener('peer:update', ({ detail }) => this.#onUpdate(detail.peer))
+    this.#node.addEventListener('peer:disconnect', ({ detail }) => this.#onDisconnect(plainPeerId(detail)))
+  }
+
+  addresses(): string[] {
+    return announcedAddresses(
+      { believed: this.#node.getMultiaddrs(), listening: this.#listening?.() ?? [] },
+      this.self,
+    ).map(String)
+  }
+
+  connected(): Connected[] {
+    const first = new Map<PeerId, Connection>()
+    for (const connection of this.#node.getConnections()) {
+      const peer = remotePeerOf(connection)
+      const known = first.get(peer)
+      if (connection.status === 'open' && (!known || (!known.direct && connection.direct))) first.set(peer, connection)
+    }
+    return [...first].map(([peer, { remoteAddr, direction, direct, rtt }]) => ({
+      peer,
+      addresses: this.#dialable(peer, { remoteAddr, direction }),
+      remote: bareAddress(remoteAddr),
+      direction: direction === 'inbound' ? 'in' : 'out',
+      relayed: !direct,
+      latencyMs: rtt,
+      protocols: this.#identified.get(peer)?.protocols ?? [],
+    }))
+  }
+
+  /** Whether a connected peer said that it speaks this protocol. */
+  speaks(peer: PeerId, protocol: string): boolean {
+    return this.#identified.get(peer)?.protocols.includes(protocol) ?? false
+  }
+
+  /** Whether anything that this peer asked over the connection was answered. */
+  wasUseful(connection: Connection): boolean {
+    return this.#useful.has(connection)
+  }
+
+  /** Also throws ADDRESS_INVALID, and OTHER_NETWORK if the peer refuses us for our network. */
+  async connect(target: string | PeerInfo, options: Abortable = {}): Promise<PeerId> {
+    if (typeof target !== 'string') return await this.#identify(await this.#dial(target, options), options)
+    const address = parseAddress(target)
+    const peer = peerOfAddress(address)
+    if (peer === this.self) {
+      const isCopy = (await this.#ownCopy?.ask(address, options.signal)) === 'copy'
+      const whose = isCopy
+        ? "answers as this peer itself: a copy of this home runs there; 'potluck doctor' says more"
+        : 'is the address of this peer itself'
+      throw new NetError('DIAL_FAILED', `${target} ${whose}`)
+    }
+    return await this.#identify(await this.#dialAddresses([address], target, options), options)
+  }
+
+  async open(peer: PeerId | PeerInfo, protocols: string[], options: Abortable = {}): Promise<Channel> {
+    const info = typeof peer === 'string' ? { peer, addresses: [] } : peer
+    const before = this.#best(libp2pPeerId(info.peer))
+    const connection = await this.#dial(info, options)
+    try {
+      const isNew = connection !== before && !connection.direct
+      return await this.#openOn(connection, isNew ? await this.#agreed(info.peer, protocols) : protocols, options)
+    } catch (error) {
+      // A connection may have died without anybody noticing until now; one that is gone is worth a second dial.
+      if (options.signal?.aborted || connection.status === 'open') throw error
+      return await this.#openOn(await this.#dial(info, options), protocols, options)
+    }
+  }
+
+  openStreams(peer: PeerId, protocol: string): number {
+    const streams = this.#node.getConnections(libp2pPeerId(peer)).flatMap((connection) => connection.streams)
+    return streams.filter((stream) => stream.direction === 'outbound' && stream.protocol === protocol).length
+  }
+
+  async handle(
+    protocol: string,
+    { streamsMax }: HandlerOptions,
+    handler: (channel: Channel) => Promise<void>,
+  ): Promise<() => Promise<void>> {
+    await this.#node.handle(
+      protocol,
+      (stream, connection) => {
+        const channel = new StreamChannel(stream, remotePeerOf(connection), {
+          clock: this.#clock,
+          unreadMost: limits.servedUnreadBytesMax,
+        })
+        void this.#serve(channel, handler)
+      },
+      { maxInboundStreams: streamsMax, maxOutboundStreams: limits.streamsOutMax },
+    )
+    return () => this.#node.unhandle(protocol)
+  }
+
+  onPeer(listen: (event: PeerEvent) => void): () => void {
+    return this.#listeners.add(listen)
+  }
+
+  onDirect(listen: (peer: PeerId) => void): () => void {
+    return this.#directListeners.add(listen)
+  }
+
+  // A peer that does not admit us can only say so by hanging up after the handshake, when the dial has already succeeded.
+  async #identify(connection: Connection, { signal }: Abortable): Promise<PeerId> {
+    const peer = remotePeerOf(connection)
+    const done = Promise.withResolvers<void>()
+    const onClose = () => done.reject(hungUp(peer))
+    const stop = this.onPeer((event) => {
+      if (event.peer === peer && event.connected) done.resolve()
+    })
+    // A peer that does not identify itself still counts as connected.
+    const cancel = this.#clock.timer(times.handshakeMs, done.resolve)
+    connection.addEventListener('close', onClose)
+    try {
+      if (connection.status !== 'open') throw hungUp(peer)
+      if (!this.#identified.has(peer)) await abortable(done.promise, signal)
+      return peer
+    } finally {
+      stop()
+      cancel()
+      connection.removeEventListener('close', onClose)
+    }
+  }
+
+  async #serve(channel: StreamChannel, handler: (channel: Channel) => Promise<void>): Promise<void> {
+    try {
+      await handler(channel)
+    } catch (error) {
+      this.#log.debug(`${channel.protocol} from ${channel.peer}: ${sentenceOf(error)}`)
+      channel.abort(error instanceof Error ? error : new Error(String(error)))
+    }
+  }
+
+  // A new connection is alive, and a round trip through a relay is long: a protocol that the peer spoke last time is used
+  // without negotiation.
+  async #agreed(peer: PeerId, protocols: string[]): Promise<string[] | { optimistic: string }> {
+    const stored = await this.#node.peerStore.get(libp2pPeerId(peer)).catch(() => undefined)
+    const known = protocols.find((protocol) => stored?.protocols.includes(protocol))
+    return known === undefined ? protocols : { optimistic: known }
+  }
+
+  async #openOn(
+    connection: Connection,
+    asked: string[] | { optimistic: string },
+    options: Abortable,
+  ): Promise<StreamChannel> {
+    const protocols = Array.isArray(asked) ? asked : [asked.optimistic]
+    const how = Array.isArray(asked) ? {} : optimistic
+    const peer = remotePeerOf(connection)
+    try {
+      const stream = await withDeadline(
+        this.#clock,
+        times.dialMs,
+        `opening a stream to ${peer}`,
+        (signal) => connection.newStream(protocols, { ...how, signal, maxOutboundStreams: limits.streamsOutMax }),
+        options,
+      )
+      const channel = new StreamChannel(stream, peer, { clock: this.#clock })
+      stream.addEventListener('message', () => this.#useful.add(connection), { once: true })
+      return channel
+    } catch (error) {
+      options.signal?.throwIfAborted()
+      if ((error as Error).name === 'UnsupportedProtocolError')
+        throw new NetError('PROTOCOL_UNSUPPORTED', `${peer} does not speak ${protocols.join(' or ')}`, { cause: error })
+      throw dialFailure(error, peer)
+    }
+  }
+
+  async #dial({ peer, addresses }: PeerInfo, options: Abortable): Promise<Connection> {
+    const id = libp2pPeerId(peer)
+    const open = this.#best(id)
+    if (open && !open.limits) return open
+    const stored = await this.#node.peerStore.get(id).catch(() => undefined)
+    const known = stored?.addresses.map(({ multiaddr }) => multiaddr.toString()) ?? []
+    const dialable = dialableAddresses(peer, [...addresses, ...known])
+    if (!open) return await this.#dialAddresses(dialable, peer, options)
+    // Relays of strangers allow too little data: a direct connection is better, if there can be one.
+    const direct = dialable.filter((address) => relayOfAddress(address) === undefined)
+    if (direct.length === 0) return open
+    return await this.#dialAddresses(direct, peer, options).catch(() => {
+      options.signal?.throwIfAborted()
+      return open
+    })
+  }
+
+  // A direct connection first, one through a relay with limits last.
+  #best(id: ReturnType<typeof libp2pPeerId>): Connection | undefined {
+    const open = this.#node.getConnections(id).filter(({ status }) => status === 'open')
+    const rank = ({ direct, limits: most }: Connection) => (direct ? 0 : most ? 2 : 1)
+    return open.sort((a, b) => rank(a) - rank(b))[0]
+  }
+
+  async #dialAddresses(addresses: Multiaddr[], target: string, options: Abortable): Promise<Connection> {
+    try {
+      return await withDeadline(
+        this.#clock,
+        times.dialMs,
+        `connecting to ${target}`,
+        // Without an address the DHT is asked for one.
+        (signal) => this.#node.dial(addresses.length > 0 ? addresses : libp2pPeerId(target as PeerId), { signal }),
+        options,
+      )
+    } catch (error) {
+      options.signal?.throwIfAborted()
+      // The hang-up can arrive before libp2p has returned the connection.
+      if ((error as Error).name === 'ConnectionClosedError') throw hungUp(target)
+      throw dialFailure(error, target)
+    }
+  }
+
+  // An inbound connection comes from a port at which nobody listens.
+  #dialable(peer: PeerId, { remoteAddr, direction }: Pick<Connection, 'remoteAddr' | 'direction'>): string[] {
+    const told = reachableFrom(remoteAddr, this.#identified.get(peer)?.addresses ?? [])
+    const all = direction === 'inbound' ? told : [remoteAddr, ...told]
+    return [...new Set(all.map(bareAddress))].slice(0, limits.addressesPerPeerMax)
+  }
+
+  #onIdentify({ peerId: id, protocols, listenAddrs, signedPeerRecord }: IdentifyResult): void {
+    // Identify may end after the connection did.
+    if (this.#node.getConnections(id).length === 0) return
+    const peer = plainPeerId(id)
+    const known = this.#identified.has(peer)
+    this.#identified.set(peer, { protocols, addresses: signedPeerRecord?.addresses ?? listenAddrs })
+    if (!known) this.#listeners.tell({ peer, connected: true })
+  }
+
+  #onConnection(connection: Connection): void {
+    this.#expectIdentity(connection)
+    const others = this.#node.getConnections(connection.remotePeer).filter((other) => other !== connection)
+    if (!connection.direct || others.length === 0 || others.some(({ direct }) => direct)) return
+    this.#directListeners.tell(remotePeerOf(connection))
+  }
+
+  // libp2p identifies a peer once. If that fails, potluck does not know of the connection, which would still keep libp2p from
+  // making another one.
+  #expectIdentity(connection: Connection): void {
+    const cancel = this.#clock.timer(times.identifyMs + times.identifySlackMs, () => {
+      if (!this.#identified.has(remotePeerOf(connection)))
+        connection.abort(new NetError('STREAM_BROKEN', 'it did not say what it speaks'))
+    })
+    connection.addEventListener('close', cancel)
+  }
+
+  #onUpdate({ id, protocols, addresses }: Peer): void {
+    const peer = plainPeerId(id)
+    if (!this.#identified.has(peer)) return
+    this.#identified.set(peer, { protocols, addresses: addresses.map(({ multiaddr }) => multiaddr) })
+  }
+
+  #onDisconnect(peer: PeerId): void {
+    if (this.#identified.delete(peer)) this.#listeners.tell({ peer, connected: false })
+  }
+}
+
+function hungUp(peer: string): NetError {
+  const why = 'it may be of a cluster whose secret was replaced, and a new invite line is needed then'
+  return new NetError('HUNG_UP', `${peer} hung up right after the handshake: ${why}`, { retryable: true })
+}

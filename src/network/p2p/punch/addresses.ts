@@ -1,0 +1,40 @@
+// The addresses of a hole punch: the one that we announce, and those of another peer that may be dialed. Without that
+// filter anybody could have us dial any machine of our network. Pure.
+import { isIP } from 'node:net'
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import { limits } from '../../../core/limits.ts'
+import { tcpEndpoint } from '../addresses.ts'
+import { IpNetworks, isLocalIp } from '../ip.ts'
+
+/**
+ * Of the addresses those for a direct TCP connection that are public, or in one of our own networks (`networks`), each
+ * once, at most `limits.punchAddressesMax`.
+ */
+export function allowedAddresses(addresses: readonly Multiaddr[], networks: readonly string[]): Multiaddr[] {
+  const own = new IpNetworks(networks)
+  const found = new Map<string, Multiaddr>()
+  for (const address of addresses) {
+    if (found.size >= limits.punchAddressesMax) break
+    const endpoint = tcpEndpoint(address)
+    if (!endpoint) continue
+    const { host, port } = endpoint
+    if (!isLocalIp(host) || own.has(host)) found.set(`${host} ${port}`, address)
+  }
+  return [...found.values()]
+}
+
+/** How others see a connection of ours, and the local port that it uses. */
+export interface Observed {
+  address: Multiaddr
+  localPort: number
+}
+
+/**
+ * Moves a retry to another local port. A NAT remembers a failed attempt for minutes, and drops a new one between the same
+ * ports. The outer port is predictable only where the NAT preserves ports, so elsewhere nothing changes.
+ */
+export function movedToPort(observed: Observed, port: number | undefined): Observed {
+  const outer = tcpEndpoint(observed.address)
+  if (port === undefined || outer?.port !== observed.localPort) return observed
+  return { address: multiaddr(`/ip${isIP(outer.host)}/${outer.host}/tcp/${port}`), localPort: port }
+}

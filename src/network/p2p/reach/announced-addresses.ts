@@ -1,0 +1,51 @@
+// Puts together the addresses that this peer announces, in the order in which others dial them: direct ones that work from
+// anywhere, those of its own network, IPv6, which home routers mostly block, then its relays and the rendezvous.
+import type { Multiaddr } from '@multiformats/multiaddr'
+import { isRendezvous } from '../../../core/rendezvous.ts'
+import { ipOfAddress, isLocalAddress, tcpEndpoint } from '../addresses.ts'
+import { isSameIpv6Network } from '../ip.ts'
+
+export interface AnnouncedParts {
+  /** What libp2p would announce, which is without unverified addresses. With `/p2p/` tail. */
+  believed: readonly Multiaddr[]
+  /** Where it listens, reachable or not. */
+  listening: readonly Multiaddr[]
+  /** Where others have reached it. */
+  confirmed: readonly Multiaddr[]
+  /** By way of relays or the rendezvous. */
+  relayed: readonly Multiaddr[]
+}
+
+/** Each address once, with the `/p2p/` tail of this peer. */
+export function announcedAddresses(
+  { believed = [], listening = [], confirmed = [], relayed = [] }: Partial<AnnouncedParts>,
+  self: string,
+): Multiaddr[] {
+  const found = new Map<string, Multiaddr>()
+  for (const address of [...believed, ...confirmed, ...listening, ...relayed]) {
+    const tail = `/p2p/${self}`
+    const whole = address.toString().endsWith(tail) ? address : address.encapsulate(tail)
+    found.set(whole.toString(), whole)
+  }
+  const rendezvous = [...found.values()].filter((address) => isRendezvous(address.toString()))
+  const direct = [...found.values()].filter((address) => !isRelayed(address) && !rendezvous.includes(address))
+  const { ipv6 = [], other = [] } = Object.groupBy(direct, (one) =>
+    ipOfAddress(one)?.includes(':') ? 'ipv6' : 'other',
+  )
+  return [
+    ...other.filter((address) => !isLocalAddress(address)),
+    ...other.filter(isLocalAddress),
+    // An interface has many temporary addresses in one network, which would crowd the relays out of invites and claims.
+    ...ipv6.filter((address, at) => !ipv6.slice(0, at).some((before) => isAlias(before, address))),
+    ...[...found.values()].filter(isRelayed),
+    ...rendezvous,
+  ]
+}
+
+function isRelayed(address: Multiaddr): boolean {
+  return address.getComponents().some(({ name }) => name === 'p2p-circuit')
+}
+
+function isAlias(a: Multiaddr, b: Multiaddr): boolean {
+  return tcpEndpoint(a)?.port === tcpEndpoint(b)?.port && isSameIpv6Network(ipOfAddress(a)!, ipOfAddress(b)!)
+}

@@ -1,0 +1,107 @@
+// AutoNAT, by which peers of the open network ask each other whether they can be dialed. We dial whoever asks, on a new
+// connection and only at the IP address that the request came from. libp2p's own service takes the existing connection for
+// the new one and closes it, so that whoever asks loses a peer. Peers that do this to us are not asked again.
+
+import type { Connection } from '@libp2p/interface'
+import { multiaddr } from '@multiformats/multiaddr'
+import { equals } from 'uint8arrays/equals'
+import { Lru } from '../../../base/lru.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { bareAddress, ipOfAddress } from '../addresses.ts'
+import { NetError } from '../errors.ts'
+import { isLocalIp } from '../ip.ts'
+import { remotePeerOf } from '../peer-id.ts'
+import {
+  autonatProtocol,
+  autonatStatus,
+  type DialResult,
+  decodeQuestion,
+  decodeResult,
+  encodeQuestion,
+  encodeResult,
+} from './autonat-messages.ts'
+import {
+  type DialBackAnswer,
+  type DialBackDeps,
+  DialBackLimiter,
+  isReachableAt,
+  ownAddresses,
+  trustedAddresses,
+} from './dial-back.ts'
+import { sendRequest, serveRequests } from './request.ts'
+
+/** The server side; the returned function stops it. */
+export function serveAutonat(deps: DialBackDeps): Promise<() => Promise<void>> {
+  const limiter = new DialBackLimiter(deps.clock)
+  return serveRequests(deps, autonatProtocol, async (request, connection, signal) =>
+    encodeResult(await resultOf(deps, limiter, { request, connection, signal })),
+  )
+}
+
+async function resultOf(
+  deps: DialBackDeps,
+  limiter: DialBackLimiter,
+  { request, connection, signal }: { request: Uint8Array; connection: Connection; signal: AbortSignal },
+): Promise<DialResult> {
+  const { peer, addresses } = decodeQuestion(request)
+  if (!equals(peer, connection.remotePeer.toMultihash().bytes)) return { status: autonatStatus.badRequest }
+  const observed = connection.direct ? ipOfAddress(connection.remoteAddr) : undefined
+  // A neighbour can say nothing about what the internet sees.
+  if (observed === undefined || isLocalIp(observed)) return { status: autonatStatus.dialRefused }
+  const tried = ownAddresses(addresses.flatMap(textOf), observed, [])
+  if (tried.length === 0) return { status: autonatStatus.dialRefused }
+  using turn = limiter.tryTake(remotePeerOf(connection))
+  if (!turn) return { status: autonatStatus.dialRefused }
+  const dials = tried.map((address) => isReachableAt(deps, remotePeerOf(connection), address, { signal }))
+  const works = (await Promise.all(dials)).indexOf(true)
+  if (works === -1) return { status: autonatStatus.dialError }
+  return { status: autonatStatus.ok, address: multiaddr(tried[works]!).bytes }
+}
+
+/** The client side. */
+export class Autonat {
+  readonly #self: Uint8Array
+  readonly #speaks: (peer: PeerId, protocol: string) => boolean
+  readonly #hungUp = new Lru<PeerId, true>(limits.dialBackPeersMax)
+
+  /** `self` is this peer's id as a multihash. */
+  constructor(self: Uint8Array, speaks: (peer: PeerId, protocol: string) => boolean) {
+    this.#self = self
+    this.#speaks = speaks
+  }
+
+  canDialBack(peer: PeerId): boolean {
+    return this.#speaks(peer, autonatProtocol) && !this.#hungUp.get(peer)
+  }
+
+  /** Asks the peer at the other end to try these addresses of ours. Throws STREAM_BROKEN and what libp2p throws. */
+  async ask(connection: Connection, asked: readonly string[], signal: AbortSignal): Promise<DialBackAnswer> {
+    const addresses = asked.slice(0, limits.dialBackAddressesMax)
+    const request = encodeQuestion({ peer: this.#self, addresses: addresses.map((each) => multiaddr(each).bytes) })
+    try {
+      const { status, address } = decodeResult(await sendRequest(connection, autonatProtocol, request, signal))
+      return answerOf({ status, found: address ? textOf(address)[0] : undefined }, addresses)
+    } finally {
+      if (connection.status !== 'open') this.#hungUp.set(remotePeerOf(connection), true)
+    }
+  }
+}
+
+function answerOf({ status, found }: { status: number; found: string | undefined }, asked: string[]): DialBackAnswer {
+  if (status === autonatStatus.dialError) return { observed: '', worked: [] }
+  const observed = found && ipOfAddress(multiaddr(found))
+  if (status !== autonatStatus.ok || !found || !observed) throw new NetError('STREAM_BROKEN', 'it did not try')
+  const worked = trustedAddresses([found], observed, asked)
+  if (worked.length === 0) throw new NetError('STREAM_BROKEN', 'it names an address that is not of this peer')
+  return { observed, worked }
+}
+
+/** An address as text, without its tail; none if it is no address. */
+function textOf(bytes: Uint8Array): string[] {
+  try {
+    return [bareAddress(multiaddr(bytes))]
+  } catch {
+    return []
+  }
+}

@@ -1,0 +1,157 @@
+// Dials another peer on its request to tell whether it is reachable. Only its own addresses are dialed: the one that the
+// request came from, and those in a local network that both are in. Otherwise others could have us dial anybody. Requests
+// are limited in number and rate.
+import { isIP } from 'node:net'
+import * as dagCbor from '@ipld/dag-cbor'
+import type { Connection } from '@libp2p/interface'
+import type { Registrar } from '@libp2p/interface-internal'
+import { multiaddr } from '@multiformats/multiaddr'
+import { type Abortable, withDeadline } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import type { Log } from '../../../base/log.ts'
+import { RateLimiter } from '../../../base/token-bucket.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { times } from '../../../core/times.ts'
+import { ipOfAddress, peerOfAddress, tcpEndpoint } from '../addresses.ts'
+import { NetError } from '../errors.ts'
+import { type Interfaces, isLocalIp, shareNetwork } from '../ip.ts'
+import { remotePeerOf } from '../peer-id.ts'
+import { type ProbeDeps, probeAddress } from './probe.ts'
+import { sendRequest, serveRequests } from './request.ts'
+
+export const dialBackProtocol = '/potluck/dial-back/1.0.0'
+
+export interface DialBackAnswer {
+  /** The IP address that the question came from, as the other side saw it. */
+  observed: string
+  /** The other's clock, wall time, if it told that. */
+  nowMs?: number
+  /** Those that led to us, without `/p2p/` tail. */
+  worked: string[]
+}
+
+export interface DialBackDeps extends ProbeDeps {
+  registrar: Registrar
+  interfaces: Interfaces
+  clock: Clock
+  log: Log
+}
+
+/** The server side; the returned function stops it. */
+export function serveDialBack(deps: DialBackDeps): Promise<() => Promise<void>> {
+  const limiter = new DialBackLimiter(deps.clock)
+  return serveRequests(deps, dialBackProtocol, async (request, connection, signal) => {
+    const peer = remotePeerOf(connection)
+    const observed = ipOfAddress(connection.remoteAddr)
+    if (!connection.direct || !observed)
+      throw new NetError('STREAM_BROKEN', 'only a direct connection tells where a peer is')
+    const { addresses } = dagCbor.decode<Record<string, unknown>>(request)
+    if (!isTexts(addresses)) throw malformed()
+    using turn = limiter.tryTake(peer)
+    if (!turn) throw new NetError('STREAM_BROKEN', 'asked too often', { retryable: true })
+    const tried = ownAddresses(addresses, observed, deps.interfaces())
+    const results = await Promise.all(tried.map((address) => isReachableAt(deps, peer, address, { signal })))
+    const worked = tried.filter((_, index) => results[index])
+    return dagCbor.encode({ observed, worked, nowMs: deps.clock.nowMs() })
+  })
+}
+
+/** Asks the peer at the other end to dial these addresses of ours. Throws STREAM_BROKEN and what libp2p throws. */
+export async function askDialBack(
+  connection: Connection,
+  addresses: readonly string[],
+  { signal }: { signal: AbortSignal },
+): Promise<DialBackAnswer> {
+  const request = dagCbor.encode({ addresses: addresses.slice(0, limits.dialBackAddressesMax) })
+  const response = await sendRequest(connection, dialBackProtocol, request, signal)
+  const { observed, worked, nowMs } = dagCbor.decode<Record<string, unknown>>(response)
+  if (typeof observed !== 'string' || isIP(observed) === 0 || !isTexts(worked) || typeof nowMs !== 'number')
+    throw malformed()
+  return { observed, nowMs, worked: trustedAddresses(worked, observed, addresses) }
+}
+
+/** Of the addresses that worked, those that were asked about, and our port at the IP address that the other side saw. */
+export function trustedAddresses(worked: readonly string[], observed: string, asked: readonly string[]): string[] {
+  const ports = new Set(asked.map((address) => tcpEndpoint(multiaddr(address))?.port))
+  const isOurs = (text: string) => {
+    if (asked.includes(text)) return true
+    const endpoint = tcpEndpoint(multiaddr(text))
+    return endpoint !== undefined && ports.has(endpoint.port) && endpoint.host === observed
+  }
+  return worked.slice(0, limits.dialBackAddressesMax).filter(isOurs)
+}
+
+/** Which of the addresses that a peer names may be dialed for it, given where its question came from. At most a few. */
+export function ownAddresses(named: readonly string[], observed: string, interfaces: readonly string[]): string[] {
+  const found = new Set<string>()
+  const ports = new Set<number>()
+  for (const text of named.slice(0, limits.dialBackAddressesMax)) {
+    const endpoint = readEndpoint(text)
+    if (!endpoint) continue
+    const { host, port } = endpoint
+    ports.add(port)
+    const isNear = isLocalIp(host) && isLocalIp(observed) && shareNetwork(interfaces, host, observed)
+    if (host === observed || isNear) found.add(text)
+  }
+  // A router may forward the same port to the peer.
+  const family = observed.includes(':') ? 'ip6' : 'ip4'
+  for (const port of ports) found.add(`/${family}/${observed}/tcp/${port}`)
+  return [...found].slice(0, limits.dialBackAddressesMax)
+}
+
+// By a new dial: an existing connection does not show that another can be made.
+export async function isReachableAt(
+  deps: DialBackDeps,
+  peer: PeerId,
+  address: string,
+  options: Abortable,
+): Promise<boolean> {
+  const dial = (signal: AbortSignal) => probeAddress(deps, { peer, address }, { signal })
+  try {
+    await withDeadline(deps.clock, times.dialAddressMs, 'dialing back', dial, options)
+    return true
+  } catch {
+    options.signal?.throwIfAborted()
+    return false
+  }
+}
+
+/** Limits dial-backs: how many at once, and how many per minute for each peer. */
+export class DialBackLimiter {
+  readonly #limiter: RateLimiter<PeerId>
+  #running = 0
+
+  constructor(clock: Clock) {
+    const rate = { perSecond: limits.dialBacksPerMinute / 60, burst: limits.dialBacksPerMinute }
+    this.#limiter = new RateLimiter(clock, rate, limits.dialBackPeersMax)
+  }
+
+  /** Undefined if it is too much now. */
+  tryTake(peer: PeerId): Disposable | undefined {
+    if (this.#running >= limits.dialBacksAtATime || this.#limiter.request(peer) > 0) return undefined
+    this.#running++
+    return {
+      [Symbol.dispose]: () => {
+        this.#running--
+      },
+    }
+  }
+}
+
+function readEndpoint(text: string): ReturnType<typeof tcpEndpoint> {
+  try {
+    const address = multiaddr(text)
+    return peerOfAddress(address) === undefined ? tcpEndpoint(address) : undefined
+  } catch {
+    return undefined
+  }
+}
+
+function isTexts(value: unknown): value is string[] {
+  return Array.isArray(value) && value.every((item) => typeof item === 'string')
+}
+
+function malformed(): NetError {
+  return new NetError('STREAM_BROKEN', 'what came is no question or answer about addresses')
+}

@@ -1,0 +1,206 @@
+// Starts what keeps this peer reachable: finding out who can dial it, relaying for others if they can, reservations at
+// relays if they cannot, and pings. It connects these to the events of libp2p and decides nothing itself.
+import type { Connection, Libp2p, PeerId as Libp2pPeerId } from '@libp2p/interface'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import type { Clock } from '../../../base/clock.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import type { Random } from '../../../base/random.ts'
+import type { Scope } from '../../../base/scope.ts'
+import { runWorkers, type WorkerLoop } from '../../../base/worker.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { bareAddress, isLocalAddress, isLoopbackAddress, relayOfAddress, tcpEndpoint } from '../addresses.ts'
+import { Keepalive, pingOver } from '../connections/keepalive.ts'
+import { machineInterfaces } from '../ip.ts'
+import type { Node } from '../libp2p/node.ts'
+import type { Libp2pNetwork } from '../network.ts'
+import { plainPeerId } from '../peer-id.ts'
+import { hopProtocol } from '../relay/messages.ts'
+import { RelayRateLimit } from '../relay/rate-limit.ts'
+import { Reservations, requestReservation } from '../relay/reservations.ts'
+import { memberTerms, RelayServer, type RelayStatus, strangerTerms } from '../relay/server.ts'
+import { isThroughRendezvous } from '../rendezvous/transport.ts'
+import { Autonat, serveAutonat } from './autonat.ts'
+import { askDialBack, dialBackProtocol, serveDialBack } from './dial-back.ts'
+import { Reachability } from './reachability.ts'
+import { kindOf, type Reach, type ReachFacts, troubleOf, whyOf } from './verdict.ts'
+
+export interface ReachOptions {
+  /** Relay even if nobody has shown that this peer can be dialed: for a hub. */
+  alwaysRelay: boolean
+  /** Bytes per second that this peer relays at most; 0 is no limit. */
+  relayRate: number
+}
+
+export interface Reachable {
+  reach(): Reach
+  /** Bytes per second that this peer relays from now on; 0 is no limit. */
+  limitRelaying(bytesPerSecond: number): void
+  /** What this peer does for others as their relay. */
+  relaying(): RelayStatus
+  /** Relays that this peer uses, and peers that it relays for: a reservation ends with its connection. */
+  relayPeers(): PeerId[]
+  /** How far the clocks of peers that were asked are ahead of ours. */
+  clocksAheadMs(): number[]
+  loops: WorkerLoop[]
+}
+
+export interface ReachableDeps
+  extends Pick<Node, 'node' | 'circuit' | 'components' | 'confirmed' | 'announce' | 'rendezvous'> {
+  network: Libp2pNetwork
+  clock: Clock
+  random: Random
+  log: Log
+}
+
+type Options = ReachOptions & { private: boolean }
+
+export async function keepReachable(deps: ReachableDeps, options: Options, scope: Scope): Promise<Reachable> {
+  const { node, circuit, components, network, clock, log } = deps
+  const { registrar, transportManager, upgrader } = components
+  const dialBack = { registrar, transportManager, upgrader, interfaces: machineInterfaces, clock, log }
+  scope.defer(await (options.private ? serveDialBack(dialBack) : serveAutonat(dialBack)))
+  const autonat = new Autonat(node.peerId.toMultihash().bytes, (peer, protocol) => network.speaks(peer, protocol))
+  const rateLimit = new RelayRateLimit({ clock }, { bytesPerSecond: options.relayRate })
+  const relay = relayServerOf(deps, options, rateLimit)
+  scope.defer(() => relay.close())
+  if (options.alwaysRelay) await relay.serve(true)
+  const tell = () => void deps.announce().catch((error) => log.warn(`addresses were not told: ${sentenceOf(error)}`))
+  const overTcp = () => node.getConnections().filter((connection) => !isThroughRendezvous(connection))
+  const reachability: Reachability = new Reachability({
+    candidates: () => candidatesOf(deps),
+    connections: overTcp,
+    canDialBack: (peer) => (options.private ? network.speaks(peer, dialBackProtocol) : autonat.canDialBack(peer)),
+    ask: (connection, addresses, signal) =>
+      options.private ? askDialBack(connection, addresses, { signal }) : autonat.ask(connection, addresses, signal),
+    strangers: !options.private,
+    confirmed: deps.confirmed,
+    onChange: (change) => {
+      if (change.addresses) tell()
+      const serving = relay.serve(options.alwaysRelay || reachability.verdict === 'dialable')
+      void serving.catch((error) => log.warn(`relaying: ${sentenceOf(error)}`))
+      reservations.wake()
+    },
+    clock,
+    log,
+  })
+  // In the open network there may be nobody to ask for a while, and most peers are behind a NAT.
+  const isAmongStrangers = () =>
+    !options.private && node.getConnections().some(({ direct, remoteAddr }) => direct && !isLocalAddress(remoteAddr))
+  const reservations = new Reservations({
+    reservations: circuit.reservations,
+    connections: overTcp,
+    isRelay: (peer) => network.speaks(peer, hopProtocol),
+    isNeeded: () => reachability.verdict === 'undialable' || (reachability.verdict === 'unknown' && isAmongStrangers()),
+    onChange: tell,
+    request: requestReservation,
+    clock,
+    random: deps.random,
+    log,
+  })
+  listen(node, scope, { reservations, reachability, relay })
+  const keepalive = new Keepalive<Connection>({
+    connections: () => node.getConnections(),
+    isVital: ({ id }) => [...circuit.reservations.values()].some(({ connection }) => connection === id),
+    ping: (connection, signal) => pingOver(deps, connection, signal),
+    clock,
+    log,
+  })
+  const loops = runWorkers(scope, deps, [reachability, reservations, keepalive])
+  const reach = () => reachOf(deps, { verdict: reachability.verdict, results: reachability.results }, options)
+  const relayPeers = () => [...circuit.reservations.keys(), ...relay.reservedPeers()]
+  return {
+    reach,
+    limitRelaying: (bytesPerSecond) => {
+      rateLimit.bytesPerSecond = bytesPerSecond
+    },
+    relaying: () => relay.status(),
+    relayPeers,
+    clocksAheadMs: () => reachability.clocksAheadMs,
+    loops,
+  }
+}
+
+function reachOf(
+  { node, network, circuit, components, rendezvous }: ReachableDeps,
+  known: Pick<ReachFacts, 'verdict' | 'results'>,
+  options: Options,
+): Reach {
+  const listening = listeningOf(components)
+  const mappings = new Set(mappedOf(components).map(bareAddress))
+  const facts: ReachFacts = {
+    ...known,
+    listens: listening.length > 0,
+    port: listening.map(tcpEndpoint).find((endpoint) => endpoint !== undefined)?.port,
+    relayCount: circuit.reservations.size,
+    mapped: mappings.size > 0,
+    private: options.private,
+    atRendezvous: rendezvous.status().state === 'ready',
+    connections: node.getConnections().length,
+  }
+  return {
+    kind: kindOf(facts),
+    addresses: network.addresses(),
+    relays: [...circuit.reservations.keys()],
+    mapped: facts.mapped,
+    why: whyOf(facts),
+    ...(kindOf(facts) === 'unreachable' && { trouble: troubleOf(facts) }),
+  }
+}
+
+/** Addresses that others may dial back: mapped ones, then those on which this peer listens, public ones first. */
+function candidatesOf({ components }: ReachableDeps): string[] {
+  const listening = listeningOf(components)
+  const far = listening.filter((address) => !isLocalAddress(address))
+  const here = listening.filter(isLoopbackAddress)
+  const near = listening.filter((address) => !far.includes(address) && !here.includes(address))
+  return [...new Set([...mappedOf(components), ...far, ...near, ...here].map(bareAddress))]
+}
+
+function listeningOf(components: ReachableDeps['components']): Multiaddr[] {
+  return components.transportManager.getAddrs().filter((address) => relayOfAddress(address) === undefined)
+}
+
+function mappedOf(components: ReachableDeps['components']): Multiaddr[] {
+  const all = components.addressManager.getAddressesWithMetadata()
+  return all.filter(({ type }) => type === 'ip-mapping').map(({ multiaddr }) => multiaddr)
+}
+
+function relayServerOf(
+  { components, node, clock, log }: ReachableDeps,
+  options: Options,
+  rateLimit: RelayRateLimit,
+): RelayServer {
+  const { registrar, connectionManager } = components
+  const addresses = () => node.getMultiaddrs().filter((address) => relayOfAddress(address) === undefined)
+  const terms = options.private ? memberTerms : strangerTerms
+  return new RelayServer({ registrar, connectionManager, addresses, rateLimit, clock, log }, terms)
+}
+
+interface Parts {
+  reservations: Reservations
+  reachability: Reachability
+  relay: RelayServer
+}
+
+function listen(node: Libp2p, scope: Scope, { reservations, reachability, relay }: Parts): void {
+  const onNews = () => {
+    reservations.wake()
+    reachability.wake()
+  }
+  const onClose = ({ detail }: CustomEvent) => {
+    reservations.lost(detail)
+    reachability.wake()
+  }
+  const onGone = ({ detail }: CustomEvent<Libp2pPeerId>) => relay.lost(plainPeerId(detail))
+  node.addEventListener('peer:identify', onNews)
+  node.addEventListener('peer:update', onNews)
+  node.addEventListener('connection:close', onClose)
+  node.addEventListener('peer:disconnect', onGone)
+  scope.defer(() => {
+    node.removeEventListener('peer:identify', onNews)
+    node.removeEventListener('peer:update', onNews)
+    node.removeEventListener('connection:close', onClose)
+    node.removeEventListener('peer:disconnect', onGone)
+  })
+}

@@ -1,0 +1,186 @@
+// Finds out whether this peer can be dialed: a Worker that asks some connected peers to dial back, again when addresses or
+// networks change, and now and then. Addresses that worked are announced, which makes manually forwarded ports usable. The
+// latest result of each connected peer counts.
+import type { Connection } from '@libp2p/interface'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import { multiaddr } from '@multiformats/multiaddr'
+import { withDeadline } from '../../../base/abort.ts'
+import { backOffMs } from '../../../base/backoff.ts'
+import { type Clock, sleep } from '../../../base/clock.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { times } from '../../../core/times.ts'
+import { ipOfAddress, isLocalAddress } from '../addresses.ts'
+import { isSameIpv6Network } from '../ip.ts'
+import { remotePeerOf } from '../peer-id.ts'
+import type { DialBackAnswer } from './dial-back.ts'
+import { confirmedAddresses, type DialBackResult, type Verdict, verdictOf } from './verdict.ts'
+
+export interface ReachabilityDeps {
+  /** Addresses to be dialed back, without `/p2p/` tail; none if this peer listens nowhere. */
+  candidates: () => string[]
+  connections: () => Connection[]
+  /** Whether a peer offers to dial back. */
+  canDialBack: (peer: PeerId) => boolean
+  /** Asks the other side to dial these addresses. Throws if it did not. */
+  ask: (connection: Connection, addresses: readonly string[], signal: AbortSignal) => Promise<DialBackAnswer>
+  /** Whether the peers that are asked may lie: in the open network. */
+  strangers: boolean
+  /** Filled with the addresses at which others reached this peer. */
+  confirmed: Multiaddr[]
+  onChange: (change: { verdict: boolean; addresses: boolean }) => void
+  clock: Clock
+  log: Log
+}
+
+interface Answer extends DialBackResult {
+  /** How far the other's clock is ahead of ours, if it told the time. */
+  aheadMs: number | undefined
+  dueMs: number
+  /** Failures in a row. */
+  failures: number
+}
+
+export class Reachability extends WakeableWorker {
+  readonly name = 'finding out whether others can dial this peer'
+  readonly #deps: ReachabilityDeps
+  readonly #answers = new Map<PeerId, Answer>()
+  /** Peers that could not dial back, mostly because a whole cluster asked at once, with the time at which to ask again. */
+  readonly #busy = new Map<PeerId, number>()
+  #steppedMs = Number.NEGATIVE_INFINITY
+  #asked = ''
+  #verdict: Verdict = 'unknown'
+
+  constructor(deps: ReachabilityDeps) {
+    super()
+    this.#deps = deps
+  }
+
+  get verdict(): Verdict {
+    return this.#verdict
+  }
+
+  get results(): DialBackResult[] {
+    return [...this.#answers.values()]
+  }
+
+  get clocksAheadMs(): number[] {
+    return [...this.#answers.values()].flatMap(({ aheadMs }) => aheadMs ?? [])
+  }
+
+  status(): string {
+    const count = this.results.length
+    const says = { dialable: 'it can be dialed', undialable: 'it cannot be dialed', unknown: 'not known yet' }[
+      this.#verdict
+    ]
+    return count === 0 ? says : `${count} ${count === 1 ? 'peer' : 'peers'} tried: ${says}`
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { clock, candidates, connections } = this.#deps
+    // Every peer that connects or disconnects wakes this worker: changes within a moment are handled together.
+    const everyMs = this.#answers.size < limits.dialBackAskedMax ? times.reachLookMs : times.reachLookAgainMs
+    const waitMs = this.#steppedMs + everyMs - clock.monotonicMs()
+    if (waitMs > 0) await sleep(clock, waitMs, signal)
+    this.#steppedMs = clock.monotonicMs()
+    const addresses = candidates()
+    if (addresses.join() !== this.#asked) {
+      this.#asked = addresses.join()
+      for (const answer of this.#answers.values()) answer.dueMs = 0
+    }
+    const open = new Map<PeerId, Connection>()
+    for (const connection of connections())
+      if (connection.direct && connection.status === 'open') open.set(remotePeerOf(connection), connection)
+    for (const peer of [...this.#answers.keys()]) if (!open.has(peer)) this.#answers.delete(peer)
+    for (const [peer, dueMs] of this.#busy) if (!open.has(peer) || dueMs <= clock.monotonicMs()) this.#busy.delete(peer)
+    if (addresses.length > 0)
+      await Promise.all(this.#toAsk(open).map((connection) => this.#ask(connection, addresses, signal)))
+    else this.#answers.clear()
+    this.#judge(addresses)
+    return { next: 'later', delayMs: times.relaysPollMs, idleMs: times.idlePollMs }
+  }
+
+  // One peer of each network first, public networks before local ones: three neighbours know no more than one, and must not
+  // take all the room.
+  #toAsk(open: ReadonlyMap<PeerId, Connection>): Connection[] {
+    const { clock, canDialBack } = this.#deps
+    const answered = this.#answers.size
+    const due = [...open].filter(([peer]) => (this.#answers.get(peer)?.dueMs ?? Infinity) <= clock.monotonicMs())
+    const fresh = [...open].filter(([peer]) => !this.#answers.has(peer) && !this.#busy.has(peer) && canDialBack(peer))
+    const seen = new Set([...this.#answers.keys()].map((peer) => networkOf(open.get(peer))))
+    const isNew = ([, connection]: [PeerId, Connection]) => {
+      const network = networkOf(connection)
+      return !seen.has(network) && seen.add(network) !== undefined
+    }
+    const first = fresh.sort(([, a], [, b]) => nearness(a) - nearness(b)).filter(isNew)
+    const rest = fresh.filter((entry) => !first.includes(entry))
+    const room = (most: number) => Math.max(0, most - answered)
+    const chosen = [
+      ...first.slice(0, room(limits.dialBackAskedMax + limits.dialBackNetworksMax)),
+      ...rest.slice(0, Math.max(0, room(limits.dialBackAskedMax) - first.length)),
+    ]
+    return [...due, ...chosen].map(([, connection]) => connection)
+  }
+
+  async #ask(connection: Connection, addresses: string[], signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#deps
+    const peer = remotePeerOf(connection)
+    try {
+      const ask = (each: AbortSignal) => this.#deps.ask(connection, addresses, each)
+      const {
+        observed: seen,
+        worked,
+        nowMs,
+      } = await withDeadline(clock, times.dialBackMs, `asking ${peer}`, ask, { signal })
+      // A neighbour sees a public IPv6 address too, and knows nothing about the router's firewall.
+      const observed = isSameIpv6Network(seen, ipOfAddress(connection.remoteAddr) ?? '') ? 'fe80::' : seen
+      const before = this.#answers.get(peer)
+      const failures = worked.length > 0 ? 0 : (before?.failures ?? 0) + 1
+      const waitMs = failures === 0 ? times.reachEveryMs : againMs(failures)
+      const aheadMs = nowMs === undefined ? undefined : nowMs - clock.nowMs()
+      const known = { aheadMs, dueMs: clock.monotonicMs() + waitMs, failures }
+      // One failure after a success may only mean that a machine was busy. Believing it at once would make all peers that
+      // this one relays for look for other relays.
+      const isFirstFailure = failures === 1 && before !== undefined && before.worked.length > 0
+      this.#answers.set(peer, isFirstFailure ? { ...before, ...known } : { observed, worked, ...known })
+    } catch (error) {
+      if (signal.aborted) return
+      log.debug(`${peer} did not try to dial this peer: ${sentenceOf(error)}`)
+      const answer = this.#answers.get(peer)
+      if (answer) answer.dueMs = clock.monotonicMs() + againMs(answer.failures + 1)
+      else this.#busy.set(peer, clock.monotonicMs() + times.dialBackBusyMs)
+    }
+  }
+
+  #judge(own: string[]): void {
+    const { confirmed, onChange, strangers } = this.#deps
+    const { results } = this
+    const listens = own.length > 0
+    // Without connections the last verdict stays: this peer needs a relay again as soon as one is back.
+    const verdict = results.length === 0 && listens ? this.#verdict : verdictOf(results, { listens, strangers })
+    const worked = confirmedAddresses(results, { own, strangers }).slice(0, limits.confirmedAddressesMax)
+    const change = { verdict: verdict !== this.#verdict, addresses: worked.join() !== confirmed.join() }
+    if (change.addresses) confirmed.splice(0, confirmed.length, ...worked.map((address) => multiaddr(address)))
+    this.#verdict = verdict
+    if (change.verdict || change.addresses) onChange(change)
+  }
+}
+
+/** Soon: on a busy machine a dial may fail once, and until the next success this peer relays for nobody. */
+function againMs(failures: number): number {
+  return backOffMs(failures, { firstMs: times.reachRetryFirstMs, mostMs: times.reachRetryMs })
+}
+
+function nearness({ remoteAddr }: Connection): number {
+  return isLocalAddress(remoteAddr) ? 1 : 0
+}
+
+/** The first half of an IPv4 address, or of the network part of an IPv6 one. */
+function networkOf(connection: Connection | undefined): string {
+  const ip = connection && ipOfAddress(connection.remoteAddr)
+  if (!ip) return ''
+  return ip.includes(':') ? ip.split(':').slice(0, 2).join(':') : ip.split('.').slice(0, 2).join('.')
+}

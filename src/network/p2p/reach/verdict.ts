@@ -1,0 +1,130 @@
+// Decides how others reach this peer (directly, through relays, or not at all) and says so in a sentence. Pure. What peers
+// found when they dialed back counts for more than the addresses that this peer believes it has.
+import { platform } from '../../../base/platform.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { isLocalIp } from '../ip.ts'
+
+export interface Reach {
+  /** `unknown` until somebody has dialed back. */
+  kind: 'direct' | 'relayed' | 'unreachable' | 'unknown'
+  /** What this peer announces. */
+  addresses: string[]
+  /** Where it has a reservation now. */
+  relays: PeerId[]
+  /** Whether a router maps a port to it. */
+  mapped: boolean
+  /** A sentence: how this peer is reached, and what to do about it if it is not. */
+  why: string
+  /** The two halves of `why`, for a peer that is `unreachable`. */
+  trouble?: { what: string; mend: string }
+}
+
+/** The result of one peer that dialed back. */
+export interface DialBackResult {
+  /** The IP address of this peer as the other saw it. */
+  observed: string
+  /** Addresses that led here. */
+  worked: readonly string[]
+}
+
+export type Verdict = 'dialable' | 'undialable' | 'unknown'
+
+/**
+ * Whether this peer can be dialed. One success from a public IPv4 network is enough. Otherwise one is needed for every IP address
+ * at which peers saw this one: neighbours do not know what a router lets in. If some that saw the same address failed, that is
+ * their own problem. Strangers may lie, so most of them must agree.
+ */
+export function verdictOf(
+  results: readonly DialBackResult[],
+  { listens, strangers }: { listens: boolean; strangers: boolean },
+): Verdict {
+  if (!listens) return 'undialable'
+  if (results.length === 0) return 'unknown'
+  if (strangers)
+    return 2 * results.filter(({ worked }) => worked.length > 0).length > results.length ? 'dialable' : 'undialable'
+  const reached = new Set(results.filter(({ worked }) => worked.length > 0).map(({ observed }) => observed))
+  if ([...reached].some((ip) => !isLocalIp(ip) && !ip.includes(':'))) return 'dialable'
+  return results.every(({ observed }) => reached.has(observed)) ? 'dialable' : 'undialable'
+}
+
+/**
+ * Where others have reached this peer, sorted. Strangers are believed about an address that is not in `own` only if half of
+ * those that reached this peer name it.
+ */
+export function confirmedAddresses(
+  results: readonly DialBackResult[],
+  { own, strangers }: { own: readonly string[]; strangers: boolean },
+): string[] {
+  const succeeded = results.filter(({ worked }) => worked.length > 0)
+  const found = new Set(succeeded.flatMap(({ worked }) => worked))
+  const named = (address: string) => succeeded.filter(({ worked }) => worked.includes(address)).length
+  const isBelieved = (address: string) => !strangers || own.includes(address) || 2 * named(address) >= succeeded.length
+  return [...found].filter(isBelieved).sort()
+}
+
+export interface ReachFacts {
+  verdict: Verdict
+  results: readonly DialBackResult[]
+  listens: boolean
+  /** The port to open, if this peer listens on one. */
+  port: number | undefined
+  relayCount: number
+  mapped: boolean
+  private: boolean
+  connections: number
+  /** Whether nodes of the rendezvous answer. */
+  atRendezvous?: boolean
+}
+
+export function kindOf({ verdict, relayCount, connections, listens, atRendezvous }: ReachFacts): Reach['kind'] {
+  if (connections === 0 && listens) return 'unknown'
+  if (verdict === 'dialable') return 'direct'
+  if (relayCount > 0) return 'relayed'
+  if (atRendezvous) return 'direct'
+  return verdict === 'undialable' ? 'unreachable' : 'unknown'
+}
+
+/** One or two sentences: how this peer is reached, and what to do if it is not. */
+export function whyOf(facts: ReachFacts): string {
+  const { verdict, results, relayCount, mapped, connections, listens } = facts
+  const succeeded = results.filter(({ worked }) => worked.length > 0)
+  if (connections === 0 && listens)
+    return 'no other peer is connected, so it is not known whether others can reach this one'
+  if (verdict === 'dialable') {
+    if (!succeeded.some(({ observed }) => !isLocalIp(observed)))
+      return 'the peers of its own network reach this peer directly; nobody outside has tried yet'
+    return `others reach this peer directly${mapped ? ': the router maps a port to it (UPnP)' : ''}`
+  }
+  if (facts.atRendezvous && relayCount === 0) return 'members that use the rendezvous reach this peer through it'
+  if (verdict === 'unknown') return 'it is not known yet whether others can reach this peer: none has tried'
+  const { what, mend } = troubleOf(facts)
+  return `${what}. ${mend}`
+}
+
+/** Of a peer that cannot be dialed. */
+export function troubleOf(facts: ReachFacts): NonNullable<Reach['trouble']> {
+  const [hidden, { relayCount }] = [whyUndialable(facts), facts]
+  if (relayCount === 0) return { what: `${hidden}, and no connected peer acts as a relay`, mend: noRelayAdvice(facts) }
+  const noPunching = platform.sharesDialPorts ? '' : ', and hole punching is not available on this system'
+  const relays = `${relayCount} ${relayCount === 1 ? 'relay' : 'relays'}`
+  return { what: `${hidden}; others reach it through ${relays}${noPunching}`, mend: portAdvice(facts) }
+}
+
+function whyUndialable({ listens, results, mapped }: ReachFacts): string {
+  if (!listens) return 'this peer has no listening address'
+  const failed = results.filter(({ worked }) => worked.length === 0).length
+  const who = failed === 0 ? 'others' : failed === 1 ? 'a peer that tried' : `${failed} peers that tried`
+  const router = mapped ? ' although the router maps a port to it' : ''
+  return `this peer is behind a NAT or a firewall: ${who} could not dial it${router}`
+}
+
+function portAdvice({ listens, port }: ReachFacts): string {
+  if (!listens) return "To be dialed directly it needs an address to listen on ('potluck start --listen')"
+  return `To be dialed directly, switch UPnP on in the router, or forward TCP port ${port ?? 4101} to this machine`
+}
+
+function noRelayAdvice(facts: ReachFacts): string {
+  if (!facts.private) return `${portAdvice(facts)}; or connect to peers that relay`
+  const port = facts.port ?? 4101
+  return `A private cluster without one reachable machine of its own cannot cross NATs: forward TCP port ${port} to one of its machines, or start a hub on a machine with an open port ('potluck invite --hub' prints the line for it). 'potluck config rendezvous' explains a way without an open port`
+}

@@ -1,0 +1,33 @@
+// HOP and STOP messages on a stream, each with its length in front and limited in size. Afterwards the stream is taken
+// back, with any bytes after the last message still unread.
+import type { Stream } from '@libp2p/interface'
+import { lpStream } from '@libp2p/utils'
+import { limits } from '../../../core/limits.ts'
+import { type CircuitMessage, decodeCircuit, encodeCircuit, hopTypes, stopTypes } from './messages.ts'
+
+interface Signalled {
+  signal: AbortSignal
+}
+
+export interface CircuitStream {
+  read(options: Signalled): Promise<CircuitMessage>
+  write(message: CircuitMessage, options: Signalled): Promise<void>
+  /** Answers with a status, and nothing else of it. */
+  refuse(status: number, options: Signalled): Promise<void>
+  /** The stream itself; there are no messages after this. */
+  take(): Stream
+}
+
+export function circuitStream(stream: Stream, kind: 'hop' | 'stop'): CircuitStream {
+  const messages = lpStream(stream, { maxDataLength: limits.circuitMessageBytesMax })
+  const write = (message: CircuitMessage, options: Signalled) => messages.write(encodeCircuit(kind, message), options)
+  return {
+    read: async (options) => decodeCircuit(kind, (await messages.read(options)).subarray()),
+    write,
+    async refuse(status, options) {
+      await write({ type: kind === 'hop' ? hopTypes.status : stopTypes.status, status }, options)
+      await stream.close(options)
+    },
+    take: () => messages.unwrap(),
+  }
+}

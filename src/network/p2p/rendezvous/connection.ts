@@ -1,0 +1,58 @@
+// A stream of hyperdht as a connection, so that the door and libp2p treat it like a TCP socket. hyperdht's own encryption
+// proves nothing to potluck: the Noise handshake with the cluster secret runs inside it.
+import type { AbortOptions, MessageStreamDirection } from '@libp2p/interface'
+import { AbstractMultiaddrConnection } from '@libp2p/utils'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import type { Uint8ArrayList } from 'uint8arraylist'
+import { abortable } from '../../../base/abort.ts'
+import { limits } from '../../../core/limits.ts'
+import { silentLogger } from '../door/session.ts'
+import { NetError } from '../errors.ts'
+import type { DhtStream } from './hyperdht.ts'
+
+export class RendezvousConnection extends AbstractMultiaddrConnection {
+  readonly #stream: DhtStream
+
+  constructor(stream: DhtStream, remoteAddr: Multiaddr, direction: MessageStreamDirection) {
+    const log = silentLogger.forComponent('rendezvous')
+    super({ remoteAddr, direction, log, maxMessageSize: limits.socketWriteBytesMax })
+    this.#stream = stream
+    stream.on('data', (bytes) => this.onData(bytes))
+    stream.on('drain', () => this.safeDispatchEvent('drain'))
+    stream.on('error', (error) => this.abort(error))
+    stream.on('close', () => this.abort(new NetError('STREAM_BROKEN', 'the connection was lost')))
+    stream.on('end', () => {
+      stream.end()
+      this.onTransportClosed()
+    })
+  }
+
+  /** Ends this side only; the other side then ends its own. */
+  end(): void {
+    this.#stream.end()
+  }
+
+  sendData(data: Uint8ArrayList): { sentBytes: number; canSendMore: boolean } {
+    return { sentBytes: data.byteLength, canSendMore: this.#stream.write(data.subarray()) }
+  }
+
+  async sendClose(options?: AbortOptions): Promise<void> {
+    try {
+      await abortable(this.#stream.flush(), options?.signal)
+    } finally {
+      this.#stream.destroy()
+    }
+  }
+
+  sendReset(): void {
+    this.#stream.destroy()
+  }
+
+  sendPause(): void {
+    this.#stream.pause()
+  }
+
+  sendResume(): void {
+    this.#stream.resume()
+  }
+}

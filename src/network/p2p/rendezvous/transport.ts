@@ -1,0 +1,215 @@
+// The libp2p transport for rendezvous addresses. While it is off it dials nothing and hyperdht is not loaded. It uses only the
+// bootstrap nodes of this machine's setting, whichever ones another peer's address names.
+import { createHmac } from 'node:crypto'
+import {
+  type Connection,
+  type DialTransportOptions,
+  type Listener,
+  type Transport,
+  transportSymbol,
+  type Upgrader,
+} from '@libp2p/interface'
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import { abortable, withDeadline } from '../../../base/abort.ts'
+import { backOffMs } from '../../../base/backoff.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import { Lru } from '../../../base/lru.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { isRendezvous, parseRendezvous, rendezvousAddress } from '../../../core/rendezvous.ts'
+import { times } from '../../../core/times.ts'
+import { peerOfAddress } from '../addresses.ts'
+import { Handshakes } from '../connections/limit.ts'
+import type { Door } from '../door/door.ts'
+import { NetError } from '../errors.ts'
+import { RendezvousConnection } from './connection.ts'
+import { dialThrough, isCutOff, RendezvousFailure } from './dial.ts'
+import { type DhtNode, type DhtServer, type DhtStream, loadHyperDht, openDhtNode } from './hyperdht.ts'
+import { rendezvousLimits } from './limits.ts'
+
+export type RendezvousStatus =
+  | { state: 'off' | 'starting' | 'blocked' }
+  | { state: 'unavailable'; why: string }
+  | {
+      state: 'ready'
+      /** Too few nodes answer to cross this machine's NAT. */
+      lacksNodes: boolean
+      isSymmetric: boolean
+      /** Peers whose attempts keep failing as they do between two symmetric NATs. A single one may have lost packets. */
+      uncrossable: PeerId[]
+    }
+
+interface Session {
+  dht: DhtNode
+  server: DhtServer
+  address: Multiaddr
+  stop: AbortController
+  attempts: Map<string, Promise<Connection>>
+  failed: Lru<string, { error: unknown; failures: number; untilMs: number; peer: PeerId | undefined }>
+}
+
+interface RendezvousDeps {
+  clock: Clock
+  log: Log
+  door: Pick<Door, 'intercept'>
+}
+
+/** Whether a connection came through the rendezvous. It says nothing about who can dial this peer's TCP port. */
+export function isThroughRendezvous({ remoteAddr }: Pick<Connection, 'remoteAddr'>): boolean {
+  return remoteAddr.getComponents().some(({ name }) => name === 'memory' || name === 'udp')
+}
+
+export class RendezvousTransport implements Transport {
+  readonly [transportSymbol] = true
+  readonly [Symbol.toStringTag] = 'potluck-rendezvous'
+  readonly #deps: RendezvousDeps
+  /** Derived from the identity, so that the address outlives restarts and rotations, and the DHT never sees the PeerId. */
+  readonly #seed: Uint8Array
+  readonly #handshakes = new Handshakes()
+  #upgrader: Upgrader | undefined
+  #setting = 'off'
+  #session: Session | undefined
+  #unavailable: string | undefined
+
+  constructor(deps: RendezvousDeps, identity: Uint8Array) {
+    this.#deps = deps
+    this.#seed = createHmac('sha256', identity).update('potluck rendezvous 1').digest()
+  }
+
+  attach({ upgrader }: { upgrader: Upgrader }): this {
+    this.#upgrader = upgrader
+    return this
+  }
+
+  /** For the start of a peer, which must not fail because hyperdht does not load. */
+  async begin(setting: string): Promise<void> {
+    await this.change(setting).catch((error) => {
+      this.#setting = setting
+      this.#unavailable = sentenceOf(error)
+      this.#deps.log.warn(this.#unavailable)
+    })
+  }
+
+  /** Ends the connections that were made under another setting. Throws RENDEZVOUS_UNAVAILABLE, and nothing has changed. */
+  async change(setting: string): Promise<void> {
+    if (setting === this.#setting) return
+    if (setting !== 'off') loadHyperDht()
+    const before = this.#session
+    this.#setting = setting
+    this.#session = undefined
+    this.#unavailable = undefined
+    if (before) await this.#close(before)
+    if (setting !== 'off' && setting === this.#setting) this.#session ??= this.#open(setting)
+  }
+
+  /** Without the `/p2p/` tail. */
+  addresses(): Multiaddr[] {
+    return this.#session ? [this.#session.address] : []
+  }
+
+  status(): RendezvousStatus {
+    if (this.#unavailable !== undefined) return { state: 'unavailable', why: this.#unavailable }
+    if (!this.#session) return { state: 'off' }
+    const { dht, failed } = this.#session
+    if (!dht.bootstrapped) return { state: 'starting' }
+    if (isCutOff(dht)) return { state: 'blocked' }
+    const uncrossable = [...failed].flatMap(([, { error, peer, failures }]) =>
+      peer && failures > 1 && error instanceof RendezvousFailure && error.why === 'symmetric' ? [peer] : [],
+    )
+    const lacksNodes = dht.firewalled && dht.nodes.length < rendezvousLimits.nodesMin
+    return { state: 'ready', lacksNodes, isSymmetric: dht.randomized, uncrossable }
+  }
+
+  dialFilter(addresses: Multiaddr[]): Multiaddr[] {
+    return this.#session ? addresses.filter((address) => isRendezvous(address.toString())) : []
+  }
+
+  listenFilter(): Multiaddr[] {
+    return []
+  }
+
+  createListener(): Listener {
+    throw new NetError('LISTEN_FAILED', "a rendezvous is no address to listen on; see 'potluck config rendezvous'")
+  }
+
+  /** The attempt goes on when the dial gives up, and libp2p then learns of the connection as of one that came in. */
+  async dial(address: Multiaddr, { signal }: DialTransportOptions): Promise<Connection> {
+    const session = this.#session
+    const key = parseRendezvous(address.toString())?.key
+    if (!session || !key) throw new NetError('DIAL_FAILED', 'the rendezvous is off on this machine')
+    if (key === parseRendezvous(session.address.toString())!.key)
+      throw new NetError('DIAL_FAILED', 'that is this peer itself')
+    const { attempts, failed } = session
+    const last = failed.get(key)
+    if (last && last.untilMs > this.#deps.clock.monotonicMs()) throw last.error
+    if (!attempts.has(key)) {
+      if (attempts.size >= rendezvousLimits.attemptsMax)
+        throw new NetError('DIAL_FAILED', 'too many machines are being dialed at the rendezvous', { retryable: true })
+      attempts.set(
+        key,
+        this.#attempt(session, key, address).finally(() => attempts.delete(key)),
+      )
+    }
+    return await abortable(attempts.get(key)!, signal)
+  }
+
+  async #attempt({ dht, stop, failed }: Session, key: string, address: Multiaddr): Promise<Connection> {
+    const { clock, log } = this.#deps
+    let socket: RendezvousConnection | undefined
+    const connect = async (signal: AbortSignal): Promise<Connection> => {
+      socket = await dialThrough(dht, address, signal)
+      return await this.#upgrader!.upgradeOutbound(socket, { signal })
+    }
+    try {
+      const connection = await withDeadline(clock, rendezvousLimits.attemptMs, 'the rendezvous', connect, stop)
+      failed.delete(key)
+      return connection
+    } catch (error) {
+      socket?.abort(error as Error)
+      log.debug(`${address}: ${sentenceOf(error)}`)
+      const failures = (failed.get(key)?.failures ?? 0) + 1
+      const untilMs = clock.monotonicMs() + backOffMs(failures, rendezvousLimits.retry)
+      failed.set(key, { error, failures, untilMs, peer: peerOfAddress(address) })
+      throw error
+    }
+  }
+
+  #open(nodes: string): Session {
+    const keyPair = loadHyperDht().keyPair(this.#seed)
+    const dht = openDhtNode(nodes)
+    const stop = new AbortController()
+    const server = dht.createServer({ shareLocalAddress: false }, (stream) => void this.#accept(stream, stop))
+    server.listen(keyPair).catch((error) => {
+      if (!stop.signal.aborted) this.#deps.log.warn(`the rendezvous did not start: ${sentenceOf(error)}`)
+    })
+    // A machine that started without a network would otherwise be announced only five minutes after it has one.
+    dht.on('add-node', () => server.relayAddresses.length === 0 && server.refresh())
+    const address = multiaddr(rendezvousAddress(Buffer.from(keyPair.publicKey).toString('base64url'), nodes))
+    return { dht, server, address, stop, attempts: new Map(), failed: new Lru(limits.membersMax) }
+  }
+
+  async #accept(stream: DhtStream, { signal }: AbortController): Promise<void> {
+    const { clock, door, log } = this.#deps
+    const { remoteHost, remotePort } = stream.rawStream
+    const socket = new RendezvousConnection(stream, multiaddr(`/ip4/${remoteHost}/udp/${remotePort}`), 'inbound')
+    const leave = this.#handshakes.enter(socket)
+    const upgrade = (limit: AbortSignal) => this.#upgrader!.upgradeInbound(socket, { signal: limit })
+    try {
+      if (!(await door.intercept(socket)))
+        await withDeadline(clock, times.handshakeMs, 'a handshake', upgrade, { signal })
+    } catch (error) {
+      log.debug(`a connection from ${remoteHost} through the rendezvous: ${sentenceOf(error)}`)
+      socket.abort(error as Error)
+    } finally {
+      leave()
+    }
+  }
+
+  async #close({ dht, server, stop }: Session): Promise<void> {
+    stop.abort(new NetError('DIAL_FAILED', 'the rendezvous was turned off'))
+    await withDeadline(this.#deps.clock, rendezvousLimits.closeMs, 'leaving', () => server.close()).catch(() => {})
+    await dht.destroy({ force: true })
+  }
+}

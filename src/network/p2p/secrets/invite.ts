@@ -1,0 +1,192 @@
+// Invite lines, which are all that another machine needs to join: `potluck1-`, then base64url of dag-cbor and a checksum, so
+// that a damaged line is refused. A cluster with roles uses tickets instead: `potluck2-`, with a token in place of the secret.
+import { createHash } from 'node:crypto'
+import * as dagCbor from '@ipld/dag-cbor'
+import { isLoopback } from '../../../core/address.ts'
+import { limits } from '../../../core/limits.ts'
+import { isRendezvous } from '../../../core/rendezvous.ts'
+import { type Role, roles } from '../../../core/rights.ts'
+import { exactBytes, list, map, maybe, message, text, word } from '../../../core/shapes.ts'
+import { NetError } from '../errors.ts'
+import { secretBytes } from './keys.ts'
+
+export interface Invite {
+  /** The cluster's secret, or for a hub its network key; 32 bytes either way. */
+  key: { kind: 'member' | 'hub'; bytes: Uint8Array }
+  /** How often the secret had been replaced. */
+  generation: number
+  /** Multiaddrs, with `/p2p/` tail, of peers to meet the others through. */
+  addresses: string[]
+  /** More of them, which earlier releases ignore; see invite-addresses.ts. */
+  further?: readonly string[] | undefined
+  /** The zone that the joining machine takes. */
+  zone?: string | undefined
+}
+
+/** An invite that its issuer redeems. */
+export interface Ticket {
+  token: Uint8Array
+  /** For the joining machine to know beforehand; the issuer goes by what it has stored. */
+  role: Role
+  /** Multiaddrs of the issuer, with `/p2p/` tail. */
+  addresses: readonly string[]
+  /** Only if an address is relayed, since a relay serves nobody without it. */
+  networkKey: Uint8Array | undefined
+  /** The issuer's rendezvous, and members that forward to the issuer. */
+  further?: readonly string[] | undefined
+  zone?: string | undefined
+  /** The start of the ID of the ledger's first statement. By it a storage machine knows its cluster, even from a new issuer. */
+  cluster?: string | undefined
+  /** The ends of the IDs of the private folders that it grants, so that a member can tell whether it needs the ticket. */
+  grants?: readonly string[] | undefined
+}
+
+export const clusterCharacters = 12
+export const grantCharacters = 6
+/** Each makes the line longer, and adds two statements to the ledger while the new machine waits. */
+export const grantsMax = 100
+export const tokenBytes = 16
+const checksumBytes = 4
+
+const refuse = (what: string): NetError => invalid(`this invite line was made by another program: it has ${what}`)
+const addressList = list('list of addresses', text('address', limits.inviteCharactersMax), limits.inviteAddressesMax)
+
+const tickets = message(
+  map('form', {
+    token: exactBytes('token', tokenBytes),
+    role: word('role', roles),
+    addresses: addressList,
+    networkKey: maybe(exactBytes('key', secretBytes)),
+    zone: maybe(text('zone', limits.zoneBytesMax)),
+    further: maybe(addressList),
+    cluster: maybe(text('cluster', clusterCharacters)),
+    grants: maybe(list('list of folders', text('folder', grantCharacters), grantsMax)),
+  }),
+  { refuse },
+)
+
+export function encodeTicket({ addresses: all, networkKey, zone, further, cluster, grants, ...rest }: Ticket): string {
+  const shown = addressesToShow(all)
+  // The addresses also say who the issuer is.
+  const addresses = shown.length > 0 ? shown : all
+  const isRelayed = addresses.some((address) => address.includes('/p2p-circuit'))
+  const body = tickets.encode({
+    ...rest,
+    addresses,
+    zone,
+    cluster,
+    grants,
+    further: further?.length ? further : undefined,
+    networkKey: isRelayed ? networkKey : undefined,
+  })
+  return `potluck2-${textOfBody(body)}`
+}
+
+function addressesToShow(all: readonly string[]): string[] {
+  const addresses = all.filter((address) => !isRendezvous(address))
+  const reachable = addresses.filter((address) => !isLoopback(address))
+  return (reachable.length > 0 ? reachable : addresses).slice(0, limits.inviteAddressesMax)
+}
+
+/** The line for `potluck join`. Loopback addresses are in it only if there are no others: they mean another peer there. */
+export function encodeInvite({ key, generation, addresses, zone, further = [] }: Invite): string {
+  const shown = addressesToShow(addresses)
+  const field = key.kind === 'hub' ? { networkKey: key.bytes } : { secret: key.bytes }
+  const body = dagCbor.encode({
+    addresses: shown,
+    ...field,
+    ...(generation > 0 && { generation }),
+    ...(zone && { zone }),
+    ...(further.length > 0 && { further }),
+  })
+  decodeBody(key.kind, body)
+  return `${prefixes[key.kind]}1-${textOfBody(body)}`
+}
+
+function textOfBody(body: Uint8Array): string {
+  const text = Buffer.concat([body, checksumOf(body)]).toString('base64url')
+  if (text.length > limits.inviteCharactersMax)
+    throw invalid("this machine's addresses are too long for an invite line")
+  return text
+}
+
+const prefixes = { member: 'potluck', hub: 'potluckhub' }
+
+/** Reads the invite in a line or a pasted message. Throws INVITE_INVALID with what is wrong with it. */
+export function decodeInvite(message: string): Invite | Ticket {
+  if (message.length > limits.inviteMessageCharactersMax) throw invalid(tooLong)
+  const text = withoutMarkup(message)
+  const starts = [...text.matchAll(/[Pp]otluck(hub)?(\d+)\s*[\p{Pd}−](?!…|\.\.\.|')/gu)]
+  if (starts.length > limits.invitesInMessageMax) throw invalid(several)
+  const [first, ...others] = starts.map(({ 0: prefix, 1: hub, 2: version, index }) => {
+    if (version === '2' && !hub) return tickets.decode(findBody(text.slice(index + prefix.length)))
+    if (version !== '1') throw invalid(`this invite line is of version ${version}: update potluck on this machine`)
+    return decodeBody(hub ? 'hub' : 'member', findBody(text.slice(index + prefix.length)))
+  })
+  if (!first)
+    throw invalid("this is not an invite line: one starts with 'potluck1-' or 'potluck2-'; 'potluck invite' prints it")
+  if (others.some((other) => lineOf(other) !== lineOf(first))) throw invalid(several)
+  return first
+}
+
+const lineOf = (invite: Invite | Ticket): string => ('token' in invite ? encodeTicket(invite) : encodeInvite(invite))
+
+const tooLong = 'this invite line is too long to be one'
+const several = 'this text has several invite lines: paste only the one to use'
+
+/** Removes quoted-printable breaks, HTML, invisible characters and quote marks such as `> ` and `Anna> `. */
+function withoutMarkup(message: string): string {
+  return message
+    .replace(/=\r?\n|<wbr ?\/?>|&shy;|\p{Cf}/gu, '')
+    .replace(/<\/?(br|p|div|span|code|pre|blockquote)\b[^<>]*>|&(gt|lt|nbsp|quot);|[=%](20|0A|0D|3E)|\\r\\n|\\n/g, '\n')
+    .replace(/^[ \t]*(\p{L}{1,12}> (?=[\w-])|[>|][>| ]*)/gmu, '')
+}
+
+/** Joins pieces of base64url until the checksum matches, which also shows where the invite ends and other text begins. */
+function findBody(text: string): Uint8Array {
+  if (/^[\w-]*/.exec(text)![0].length > limits.inviteCharactersMax) throw invalid(tooLong)
+  // Typography turns `-` or `--` into a dash, and some programs add a hyphen where they wrap a line.
+  const repairs = [text.replace(/—/g, '--'), text.replace(/[–—]/g, '--'), text, text.replace(/-[\r\n]/g, '\n')]
+  for (const repaired of new Set(repairs)) {
+    let joined = ''
+    for (const [piece] of repaired.replace(/[\p{Pd}−]/gu, '-').matchAll(/[\w-]+/g)) {
+      joined += piece
+      if (joined.length > limits.inviteCharactersMax) break
+      const body = checkedBody(joined)
+      if (body) return body
+    }
+  }
+  throw invalid('this invite line is damaged or not complete: copy all of it again, or send it as a file')
+}
+
+function checkedBody(text: string): Uint8Array | undefined {
+  const bytes = Buffer.from(text, 'base64url')
+  const body = new Uint8Array(bytes.subarray(0, -checksumBytes))
+  // Node's decoder ignores spare bits: encoding again shows them.
+  const whole = bytes.toString('base64url') === text && bytes.byteLength > checksumBytes
+  return whole && checksumOf(body).equals(bytes.subarray(-checksumBytes)) ? body : undefined
+}
+
+function decodeBody(kind: Invite['key']['kind'], body: Uint8Array): Invite {
+  const { secret, networkKey, addresses, zone, further, generation = 0 } = dagCbor.decode<Record<string, unknown>>(body)
+  const key = kind === 'hub' ? networkKey : secret
+  const listed = Array.isArray(addresses) && addresses.every((address) => typeof address === 'string')
+  const counted = Number.isSafeInteger(generation) && (generation as number) >= 0
+  if (!(key instanceof Uint8Array) || key.byteLength !== secretBytes || !listed || !counted)
+    throw invalid('this invite line was made by another program: it has no secret and addresses')
+  return {
+    key: { kind, bytes: key },
+    generation: generation as number,
+    addresses,
+    ...(typeof zone === 'string' && { zone }),
+    ...(further !== undefined && { further: addressList.read(further, refuse) }),
+  }
+}
+
+function checksumOf(body: Uint8Array): Buffer {
+  return createHash('sha256').update('potluck invite').update(body).digest().subarray(0, checksumBytes)
+}
+
+function invalid(sentence: string): NetError {
+  return new NetError('INVITE_INVALID', sentence)
+}

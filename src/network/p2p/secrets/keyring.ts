@@ -1,0 +1,152 @@
+// The keys that a running host accepts: one security protocol for each valid secret. Changing them does not affect open
+// connections. Whether a previous secret still admits a peer is checked once Noise has proven its PeerId.
+import type { ConnectionEncrypter, MessageStream, SecuredConnection } from '@libp2p/interface'
+import type { NoiseComponents } from '@libp2p/noise'
+import type { Clock } from '../../../base/clock.ts'
+import { Lru } from '../../../base/lru.ts'
+import { hasAesInstructions } from '../../../base/processor.ts'
+import type { Random } from '../../../base/random.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Admission } from '../../../core/ports.ts'
+import { times } from '../../../core/times.ts'
+import { NetError } from '../errors.ts'
+import { seal, unseal } from '../gossip/seal.ts'
+import { leanNoise, type Onlooker } from '../libp2p/lean-noise.ts'
+import { remotePeerOf } from '../peer-id.ts'
+import { hubToken, securityProtocol } from './keys.ts'
+import type { Secrets } from './secrets.ts'
+import { type ValidSecret, ValidSecrets } from './valid-secrets.ts'
+
+/** In the open network nobody is a member of anything: each peer is a cluster of one. */
+export const noAdmission: Admission = { proof: () => undefined, proves: () => false }
+
+export class Keyring implements Admission {
+  readonly #clock: Clock
+  readonly #random: Random
+  readonly #self: PeerId
+  readonly #valid: ValidSecrets
+  readonly #proven = new Lru<PeerId, true>(limits.membersMax)
+  #components: NoiseComponents | undefined
+  #onlooker: Onlooker | undefined
+  #cancelTimer = () => {}
+
+  /** `bootstrap`: peers whose addresses the user has set. Throws SECRET_INVALID. */
+  constructor(
+    deps: { clock: Clock; random: Random },
+    options: { self: PeerId; secrets: Secrets; bootstrap: PeerId[] },
+  ) {
+    this.#clock = deps.clock
+    this.#random = deps.random
+    this.#self = options.self
+    this.#valid = new ValidSecrets(deps.clock, options)
+  }
+
+  get secrets(): Secrets {
+    return this.#valid.secrets
+  }
+
+  /** A storage machine has no gossip key, and does not serve the DHT, whose records name plain content. */
+  get isStorage(): boolean {
+    return this.secrets.current.kind === 'storage'
+  }
+
+  /** What tells apart the secrets that connect now. */
+  keyIds(): string[] {
+    return this.#valid.list().map(({ keys }) => keys.keyId)
+  }
+
+  /** What libp2p is given; the other encrypters follow with `apply`, once there is an upgrader. */
+  attach(components: NoiseComponents, onlooker?: Onlooker): ConnectionEncrypter {
+    this.#components = components
+    this.#onlooker = onlooker
+    return this.#encrypter(this.#valid.current, components)
+  }
+
+  /** From now on these secrets connect, and no others. */
+  change(secrets: Secrets): void {
+    this.#valid.change(secrets)
+    this.apply()
+  }
+
+  /** Gives libp2p an encrypter for each secret that connects now, and again when one of them ends. */
+  apply(): void {
+    const components = this.#components
+    if (!components) return
+    this.close()
+    const ends = this.#valid.list().flatMap(({ old }) => old?.untilMs ?? [])
+    if (ends.length > 0) {
+      const delayMs = Math.min(...ends) - this.#clock.nowMs()
+      this.#cancelTimer = this.#clock.timer(Math.min(delayMs, times.rotationOverlapMs), () => this.apply())
+    }
+    // In order: a dialer asks for the newest first.
+    const encrypters = components.upgrader.getConnectionEncrypters()
+    encrypters.clear()
+    for (const secret of this.#valid.list()) {
+      const encrypter = this.#encrypter(secret, components)
+      if (!encrypters.has(encrypter.protocol)) encrypters.set(encrypter.protocol, encrypter)
+    }
+  }
+
+  /** Ends the timer. */
+  close(): void {
+    this.#cancelTimer()
+  }
+
+  proof(to?: PeerId): Uint8Array | undefined {
+    return this.#valid.proof(to)
+  }
+
+  proves(peer: PeerId, proof: Uint8Array): boolean {
+    const proven = this.#valid.proves(peer, proof)
+    if (proven) this.#proven.set(peer, true)
+    return proven
+  }
+
+  /** Peers that have shown that they are members, the last of them. Noise proves a PeerId anew with each connection. */
+  provenPeers(): PeerId[] {
+    return [...this.#proven].map(([peer]) => peer)
+  }
+
+  /** What opens the index of a hub of this network: of all secrets that connect now, that of the current one first. */
+  hubTokens(): string[] {
+    return this.#valid.list().map(({ keys }) => hubToken(keys.networkKey))
+  }
+
+  /** Seals a broadcast for the members. Throws NOT_A_MEMBER for a hub. */
+  seal(topic: string, plain: Uint8Array): Uint8Array {
+    const { gossipKey } = this.#valid.current.keys
+    if (!gossipKey) throw new NetError('NOT_A_MEMBER', 'a hub passes broadcasts on and has none of its own')
+    return seal(gossipKey, this.#random.bytes(12), { topic, from: this.#self }, plain)
+  }
+
+  /** The bytes of a broadcast; undefined unless its author is a member. */
+  unseal(topic: string, from: PeerId, sealed: Uint8Array): Uint8Array | undefined {
+    for (const { keys, old } of this.#valid.list()) {
+      if (!keys.gossipKey || (old && !old.members.has(from))) continue
+      const plain = unseal(keys.gossipKey, { topic, from }, sealed)
+      if (plain) return plain
+    }
+    return undefined
+  }
+
+  #encrypter(secret: ValidSecret, components: NoiseComponents): ConnectionEncrypter {
+    const plain = leanNoise({
+      prologueBytes: secret.keys.networkKey,
+      onlooker: this.#onlooker,
+      offersAes: hasAesInstructions(),
+    })(components)
+    const checked = async (stream: MessageStream, securing: Promise<SecuredConnection>) => {
+      const secured = await securing
+      if (this.#valid.connects(secret, remotePeerOf(secured))) return secured
+      const refusal = new NetError('OTHER_NETWORK', 'not admitted: this peer comes with a secret that was replaced')
+      stream.abort(refusal)
+      throw refusal
+    }
+    return {
+      protocol: securityProtocol(secret.keys.keyId),
+      secureInbound: (stream, options) => checked(stream, plain.secureInbound(stream, options)),
+      secureOutbound: (stream, options) => checked(stream, plain.secureOutbound(stream, options)),
+    }
+  }
+}

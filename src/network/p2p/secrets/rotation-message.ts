@@ -1,0 +1,87 @@
+// A rotation as it is sent and stored: its body, and the signature of the member that made it. Once roles are in use the author
+// also signs a form for storage machines, which has the network key in place of the secret. That form follows from the full
+// one, so only its signature is carried along.
+import { sha256 } from '../../../core/block.ts'
+import type { Signer } from '../../../core/ports.ts'
+import { bytes, count, exactBytes, map, maybe, message, peerId } from '../../../core/shapes.ts'
+import { NetError } from '../errors.ts'
+import { deriveKeys } from './keys.ts'
+import { peers, type Rotation, type Secrets, secretShape, withoutNulls } from './secrets.ts'
+
+const refuse = (what: string) => new NetError('ROTATION_REFUSED', `another member sent a new secret with ${what}`)
+
+const bodyMessage = message<Rotation>(
+  withoutNulls(
+    map('body', {
+      by: peerId,
+      generation: count('generation'),
+      secret: secretShape,
+      members: peers('list of members'),
+      excluded: peers('list of excluded members'),
+      startedMs: count('time'),
+      roles: maybe(map('roles', { storage: peers('list of storage machines'), ticketsSince: count('generation') })),
+      secretHash: maybe(exactBytes('hash', 32)),
+    }),
+  ),
+  { refuse },
+)
+const anyBytes = (what: string) => bytes(what, Number.POSITIVE_INFINITY)
+const signedMessage = message(
+  withoutNulls(
+    map('form', {
+      body: anyBytes('body'),
+      signature: anyBytes('signature'),
+      storageSignature: maybe(anyBytes('signature')),
+    }),
+  ),
+  { refuse },
+)
+
+// So that no other signed message of a peer can be taken for a rotation.
+const purpose = new TextEncoder().encode('potluck rotation 1\n')
+const toSign = (body: Uint8Array): Uint8Array => Buffer.concat([purpose, body])
+
+export function signRotation(signer: Signer, rotation: Rotation): Uint8Array {
+  const body = bodyMessage.encode(rotation)
+  const storageSignature = rotation.roles && signer.sign(toSign(storageBodyOf(rotation)))
+  return signedMessage.encode({ body, signature: signer.sign(toSign(body)), storageSignature })
+}
+
+/** Reads a rotation that another peer sent. Throws ROTATION_REFUSED unless the member that made it has signed it. */
+export function openRotation(signer: Signer, signed: Uint8Array): Rotation {
+  const { body, signature, storageSignature = new Uint8Array(0) } = signedMessage.decode(signed)
+  const rotation = bodyMessage.decode(body)
+  const hasTwoForms = rotation.roles && !rotation.secretHash
+  const isSigned =
+    signer.verify(rotation.by, toSign(body), signature) &&
+    (!hasTwoForms || signer.verify(rotation.by, toSign(storageBodyOf(rotation)), storageSignature))
+  if (!isSigned) throw new NetError('ROTATION_REFUSED', 'this new secret is not signed by the member who made it')
+  return rotation
+}
+
+/** A rotation whose signature was checked when it came. Undefined for anything else. */
+export function decodeRotation(signed: Uint8Array): Rotation | undefined {
+  try {
+    return bodyMessage.decode(signedMessage.decode(signed).body)
+  } catch {
+    return undefined
+  }
+}
+
+/** The rotation that brought the current key, if one did. */
+export function rotationOf({ rotation }: Secrets): Rotation | undefined {
+  return rotation && decodeRotation(rotation)
+}
+
+/** The form for storage machines of a rotation that was checked. Undefined for one from before the first use of roles. */
+export function storageFormOf(signed: Uint8Array): Uint8Array | undefined {
+  const { body, storageSignature: signature } = signedMessage.decode(signed)
+  const rotation = bodyMessage.decode(body)
+  if (rotation.secretHash) return signed
+  return signature && signedMessage.encode({ body: storageBodyOf(rotation), signature, storageSignature: undefined })
+}
+
+function storageBodyOf(rotation: Rotation): Uint8Array {
+  const { secret } = rotation
+  return bodyMessage.encode({ ...rotation, secret: deriveKeys(secret).networkKey, secretHash: sha256(secret) })
+}

@@ -1,0 +1,347 @@
+// Rotation of the cluster secret. The member that rotates creates a secret, signs who shall have it, uses it and offers it
+// to the others. Every member offers it on, so those who were offline get it from anybody. A secret is sent only to proven
+// members that the rotation names, over an encrypted connection.
+//
+// Of two concurrent rotations one wins everywhere (`outranks`). If the other one excluded somebody whom the winner did not,
+// its author rotates again. With roles only admins rotate, and rotation-rights.ts says who gets which form.
+
+import * as dagCbor from '@ipld/dag-cbor'
+import type { Abortable } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import { eachOf } from '../../../base/parallel.ts'
+import type { Random } from '../../../base/random.ts'
+import { Turns } from '../../../base/turns.ts'
+import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
+import { openCalls } from '../../../core/calls/calls.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Calls, Membership, Network, Signer } from '../../../core/ports.ts'
+import { equalRights, may, type Rights, requireRight } from '../../../core/rights.ts'
+import { bytes, count, exactBytes, flag, map, maybe, message } from '../../../core/shapes.ts'
+import { times } from '../../../core/times.ts'
+import { counted } from '../../../core/units.ts'
+import { NetError } from '../errors.ts'
+import { newSecret } from './keys.ts'
+import { rotationLimits } from './limits.ts'
+import { decodeRotation, openRotation, rotationOf, signRotation, storageFormOf } from './rotation-message.ts'
+import { formFor, leftUndone, needsReplacing, type RotateRequest, refusalOf } from './rotation-rights.ts'
+import { outranks, type Rank, type Rotation, rankOf, rotated, type Secrets } from './secrets.ts'
+
+/** What rotations need of the ledger. */
+export interface RotationLedger extends Pick<Rights, 'hasRoles' | 'roleOf' | 'wasAdmin' | 'onChange'> {
+  admitted(): PeerId[]
+  syncWith(peer: PeerId, options: Abortable): Promise<void>
+}
+
+const noLedger: RotationLedger = { ...equalRights, admitted: () => [], syncWith: async () => {} }
+
+export interface RotationDeps {
+  ledger?: RotationLedger
+  network: Network
+  membership: Membership
+  signer: Signer
+  clock: Clock
+  random: Random
+  log: Log
+  /** The secrets in force; undefined in the open network. */
+  secrets: () => Secrets | undefined
+  /**
+   * Makes secrets durable, then puts them in force. With `only`, connections to all other peers are closed. When it throws,
+   * the old ones must still be in force.
+   */
+  adopt: (secrets: Secrets, options: { only: readonly PeerId[] | undefined }) => Promise<void>
+}
+
+export interface Rotated {
+  generation: number
+  /** Members that have the new secret. */
+  reached: PeerId[]
+  /** Members that did not answer; unless somebody was shut out, they get it when they come back in time. */
+  missed: PeerId[]
+}
+
+const protocol = '/potluck/secret/1'
+
+const rankShape = map('rank', { generation: count('generation'), excludes: flag, hash: exactBytes('hash', 32) })
+const signedRotation = bytes('rotation', Number.POSITIVE_INFINITY)
+/**
+ * A request says which secret its sender has, or brings the rotation to a newer one. A response asks for the sender's
+ * rotation, or brings the newer one that its own sender has.
+ */
+const offers = message(map('form', { have: maybe(rankShape), want: flag, take: maybe(signedRotation) }), {
+  refuse: (what) => refused(`this is no offer of a secret: it has ${what}`),
+})
+
+/** What is not said is left out, not null. */
+function encodeOffer(offer: { have?: Rank; want?: true; take?: Uint8Array }): Uint8Array {
+  return dagCbor.encode(offer)
+}
+
+/** Answers offers of other members. The worker that it is offers the secret to members that come back. */
+export async function openRotations(deps: RotationDeps): Promise<Rotations> {
+  const rotations = new Rotations(deps)
+  await rotations.open()
+  return rotations
+}
+
+export class Rotations extends WakeableWorker implements AsyncDisposable {
+  readonly name = 'passing on the cluster secret'
+  readonly #deps: RotationDeps
+  readonly #ledger: RotationLedger
+  #calls: Calls | undefined
+  #stopListening = () => {}
+  /** Members that are known to have the current secret. */
+  readonly #upToDate = new Set<PeerId>()
+  /** What a rotation of ours was for, if it lost against one that does not do the same. */
+  #toRepeat: RotateRequest | undefined
+  /** The generation of a refused rotation by each former admin. Machines that adopted it in time need a higher one. */
+  readonly #refused = new Map<PeerId, number>()
+  /** Since when the secret has not matched the roles. */
+  #mismatchSinceMs: number | undefined
+  readonly #turns = new Turns()
+  #isClosed = false
+
+  constructor(deps: RotationDeps) {
+    super()
+    this.#deps = deps
+    this.#ledger = deps.ledger ?? noLedger
+  }
+
+  async open(): Promise<void> {
+    const answer = (request: Uint8Array, from: PeerId) => this.#answer(request, from)
+    this.#calls = await openCalls(this.#deps, { protocol, answer })
+    const stopPeers = this.#deps.network.onPeer(({ peer, connected }) => {
+      // It may come back from a backup, with what it had then.
+      if (connected && (this.#upToDate.delete(peer) || this.#ledger.hasRoles)) this.wake()
+    })
+    const stopLedger = this.#ledger.onChange(() => this.wake())
+    this.#stopListening = () => {
+      stopPeers()
+      stopLedger()
+    }
+  }
+
+  /**
+   * Makes a new secret and hands it to all members but those excluded. Throws NOT_A_MEMBER for a hub or in the open network,
+   * ROTATION_REFUSED for its own exclusion, ROLE_REFUSED. Whoever is excluded need not be a member any more.
+   */
+  async rotate(request: RotateRequest, options: Abortable = {}): Promise<Rotated> {
+    const rotation = await this.#inTurn(() => this.#begin(request))
+    const others = this.#receivers(rotation).filter((peer) => peer !== this.#deps.network.self)
+    const reached = await this.#offerAll(others, options)
+    this.wake()
+    const missed = others.filter((peer) => !reached.includes(peer))
+    return { generation: rotation.generation, reached, missed }
+  }
+
+  status(): string {
+    const waiting = this.#waiting().length
+    if (waiting === 0) return 'every member has the current secret'
+    return `${counted(waiting, 'member has', 'members have')} not been seen since the secret was replaced`
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const request = this.#toRepeat ?? (this.#isRepairDue() ? { exclude: [], keepsTickets: true } : undefined)
+    this.#toRepeat = undefined
+    if (request && may(this.#ledger, this.#deps.network.self, 'replaceSecret')) await this.rotate(request, { signal })
+    const waiting = this.#waiting()
+    const { membership, network } = this.#deps
+    const proven = waiting.filter((peer) => membership.proven(peer))
+    await this.#offerAll(proven, { signal })
+    const isArriving = ({ peer }: { peer: PeerId }): boolean => waiting.includes(peer) && !proven.includes(peer)
+    if (this.#ledger.hasRoles && network.connected().some(isArriving))
+      return { next: 'later', delayMs: rotationLimits.arrivalMs }
+    const isBusy = waiting.length > 0 || this.#mismatchSinceMs !== undefined
+    return { next: 'later', delayMs: isBusy ? times.rotationOfferMs : times.rotationOverlapMs }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#stopListening()
+    await this.#calls?.[Symbol.asyncDispose]()
+    // Whoever closes this may replace the secret by another cluster's next.
+    this.#isClosed = true
+    await this.#turns.run(async () => {})
+  }
+
+  /** An admin that is cut off may only have missed the rotation that is needed, so its wait starts when it meets somebody. */
+  #isRepairDue(): boolean {
+    const { membership, clock } = this.#deps
+    const held = this.#held()
+    const others = this.#ledger.admitted().filter((peer) => peer !== membership.self)
+    const isMismatch =
+      held?.current.kind === 'member' &&
+      may(this.#ledger, membership.self, 'replaceSecret') &&
+      (needsReplacing(this.#ledger, rotationOf(held), this.#waiting().length > 0) ||
+        this.#refused.values().some((generation) => generation >= held.generation))
+    const nowMs = clock.monotonicMs()
+    const isCutOff = others.length > 0 && !others.some((peer) => membership.proven(peer))
+    this.#mismatchSinceMs = isMismatch ? (isCutOff ? nowMs : (this.#mismatchSinceMs ?? nowMs)) : undefined
+    return nowMs - (this.#mismatchSinceMs ?? nowMs) >= rotationLimits.repairDelayMs
+  }
+
+  async #begin({ exclude, keepsTickets }: RotateRequest): Promise<Rotation> {
+    const { membership, random, clock, signer } = this.#deps
+    const [held, ledger] = [this.#held(), this.#ledger]
+    requireRight(ledger, membership.self, 'replaceSecret')
+    if (held?.current.kind !== 'member')
+      throw new NetError('NOT_A_MEMBER', 'only a member of a private cluster can replace its secret')
+    if (exclude.includes(membership.self))
+      throw refused("a peer cannot shut itself out; 'potluck leave' leaves the cluster")
+    const members = membership.members().filter(({ state, peer }) => state !== 'left' || peer === membership.self)
+    const all = (ledger.hasRoles ? ledger.admitted() : members.map(({ peer }) => peer)).filter(
+      (peer) => !exclude.includes(peer),
+    )
+    const isStorage = (peer: PeerId): boolean => ledger.roleOf(peer) === 'storage'
+    const generation = Math.max(held.generation, ...this.#refused.values()) + 1
+    const ticketsSince = (keepsTickets ? rotationOf(held)?.roles?.ticketsSince : undefined) ?? generation
+    const rotation: Rotation = {
+      by: membership.self,
+      generation,
+      secret: newSecret(random),
+      members: all.filter((peer) => !isStorage(peer)),
+      ...(ledger.hasRoles && { roles: { storage: all.filter(isStorage), ticketsSince } }),
+      excluded: exclude,
+      startedMs: Math.round(clock.nowMs()),
+    }
+    await this.#adopt(held, rotation, signRotation(signer, rotation))
+    return rotation
+  }
+
+  async #adopt(held: Secrets, rotation: Rotation, signed: Uint8Array): Promise<void> {
+    const receivers = this.#receivers(rotation)
+    const next = rotated(held, rotation, signed, Math.round(this.#deps.clock.nowMs()), receivers)
+    const only = rotation.excluded.length > 0 ? receivers : undefined
+    await this.#deps.adopt(next, { only })
+    this.#upToDate.clear()
+    this.#mismatchSinceMs = undefined
+    const lost = rotationOf(held)
+    if (lost?.by === this.#deps.network.self) this.#toRepeat = leftUndone(lost, rotation) ?? this.#toRepeat
+    this.#deps.log.info(`the cluster has a new secret (generation ${rotation.generation}), made by ${rotation.by}`)
+    this.wake()
+  }
+
+  async #answer(request: Uint8Array, from: PeerId): Promise<Uint8Array> {
+    if (!this.#deps.membership.proven(from))
+      throw new NetError('NOT_A_MEMBER', 'only members are told of the cluster secret', { retryable: true })
+    const { have: theirs, take } = offers.decode(request)
+    if (take) {
+      await this.#consider(take)
+      return encodeOffer({})
+    }
+    if (!theirs) throw refused('this is no offer of a secret')
+    const held = this.#held()
+    if (!held) return encodeOffer({})
+    const own = ownRank(held)
+    if (outranks(theirs, own)) return encodeOffer({ want: true })
+    if (!outranks(own, theirs)) this.#upToDate.add(from)
+    const given = outranks(own, theirs) && this.#rotationFor(from)
+    return encodeOffer(given ? { take: given } : {})
+  }
+
+  /** Takes over a rotation if it is newer, sound, and meant for this peer. Throws ROTATION_REFUSED. */
+  #consider(signed: Uint8Array): Promise<void> {
+    return this.#inTurn(async () => {
+      const { membership, signer, network } = this.#deps
+      const rotation = openRotation(signer, signed)
+      const held = this.#held()
+      if (!held || held.current.kind === 'hub') throw refused('this peer is no member and takes no secrets')
+      if (!outranks(rankOf(rotation), ownRank(held))) return
+      if (rotation.generation > held.generation + limits.generationsAheadMax)
+        throw refused('this secret is too many generations ahead')
+      if (!this.#ledger.hasRoles && !membership.member(rotation.by))
+        throw refused(`${rotation.by}, who made this secret, is not a known member`)
+      this.#noteFormerAdmin(rotation, held)
+      const refusal = refusalOf(this.#ledger, rotation, network.self)
+      if (refusal) throw refused(refusal)
+      await this.#adopt(held, rotation, signed)
+    })
+  }
+
+  /** Once for each author, or a former admin could force any number of rotations. */
+  #noteFormerAdmin({ by, generation }: Rotation, held: Secrets): void {
+    const isFormer = this.#ledger.roleOf(by) !== 'admin' && this.#ledger.wasAdmin(by, 0)
+    if (!isFormer || this.#refused.has(by) || generation > held.generation + rotationLimits.generationsSkippedMax)
+      return
+    this.#refused.set(by, generation)
+    this.wake()
+  }
+
+  /** Those who have the current secret afterwards. */
+  async #offerAll(peers: readonly PeerId[], options: Abortable): Promise<PeerId[]> {
+    const reached: PeerId[] = []
+    await eachOf(peers, limits.rotationCallsMax, async (peer) => {
+      if (!options.signal?.aborted && (await this.#offer(peer, options))) reached.push(peer)
+    })
+    return reached
+  }
+
+  async #offer(peer: PeerId, options: Abortable): Promise<boolean> {
+    const calls = this.#calls
+    if (!calls || !this.#rotationFor(peer)) return false
+    try {
+      // The peer needs the roles to check the author, and to know whom it may give the secret.
+      if (this.#ledger.hasRoles) await this.#ledger.syncWith(peer, options)
+      const [held, signed] = [this.#held(), this.#rotationFor(peer)]
+      if (!held || !signed) return false
+      const { want, take } = offers.decode(await calls.call(peer, encodeOffer({ have: ownRank(held) }), options))
+      if (take) await this.#consider(take)
+      else if (want) await calls.call(peer, encodeOffer({ take: signed }), options)
+      this.#upToDate.add(peer)
+      return true
+    } catch (error) {
+      this.#deps.log.debug(`offering the new secret to ${peer}: ${sentenceOf(error)}`)
+      return false
+    }
+  }
+
+  /** Members who shall have the current secret and may still be without it. */
+  #waiting(): PeerId[] {
+    const held = this.#held()
+    const nowMs = this.#deps.clock.nowMs()
+    if (!held?.rotation || !held.previous.some(({ untilMs }) => untilMs > nowMs)) return []
+    const rotation = rotationOf(held)
+    const receivers = rotation ? this.#receivers(rotation) : []
+    const canGive = (peer: PeerId): boolean => !rotation?.secretHash || this.#ledger.roleOf(peer) === 'storage'
+    return receivers.filter((peer) => peer !== this.#deps.network.self && !this.#upToDate.has(peer) && canGive(peer))
+  }
+
+  /** With roles, everybody who is admitted, whether or not this peer or the author has seen them. */
+  #receivers({ members, excluded, roles }: Rotation): readonly PeerId[] {
+    if (!this.#ledger.hasRoles) return [...members, ...(roles?.storage ?? [])]
+    return this.#ledger
+      .admitted()
+      .filter((peer) => !excluded.includes(peer))
+      .slice(0, limits.membersMax)
+  }
+
+  #rotationFor(peer: PeerId): Uint8Array | undefined {
+    const signed = this.#held()?.rotation
+    const rotation = signed && decodeRotation(signed)
+    const form = rotation && formFor(this.#ledger, rotation, peer)
+    if (form === 'storage') return storageFormOf(signed!)
+    return form && !rotation?.secretHash ? signed : undefined
+  }
+
+  #held(): Secrets | undefined {
+    return this.#deps.secrets()
+  }
+
+  // One change at a time: each decides by what the one before it has left. As many wait as offers are being answered.
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    return this.#turns.run(() => {
+      if (this.#isClosed) throw refused('this peer stops')
+      return work()
+    })
+  }
+}
+
+function ownRank(held: Secrets): Rank {
+  const { excluded = [], secretHash } = rotationOf(held) ?? {}
+  return rankOf({ generation: held.generation, secret: held.current.bytes, excluded, secretHash })
+}
+
+function refused(sentence: string): NetError {
+  return new NetError('ROTATION_REFUSED', sentence)
+}

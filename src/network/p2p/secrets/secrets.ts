@@ -1,0 +1,229 @@
+// The secrets of a cluster as one peer holds them: the current one, and previous ones that are still accepted for a while.
+// Rotation replaces the current secret. The previous one then connects only peers that were members at that time, until it
+// expires. A hub has the network key alone: it completes handshakes and relays, and proves no membership. A storage
+// machine has the same key, and is a member because the ledger says so.
+//
+// Secrets are immutable values. Stored are the bare 32 bytes as long as there is nothing else, as in older homes, or a tag
+// and dag-cbor.
+import { compare as compareBytes } from 'uint8arrays/compare'
+import { sameBytes } from '../../../base/bytes.ts'
+import { sha256 } from '../../../core/block.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import {
+  bytes,
+  count,
+  exactBytes,
+  flag,
+  list,
+  map,
+  maybe,
+  message,
+  nullable,
+  peerId,
+  type Shape,
+  word,
+} from '../../../core/shapes.ts'
+import { times } from '../../../core/times.ts'
+import { NetError } from '../errors.ts'
+import { encodeInvite, type Invite } from './invite.ts'
+import { type ClusterKeys, deriveKeys, hubKeys, secretBytes } from './keys.ts'
+
+/** What opens a cluster: its secret, or for a hub or a storage machine the network key that is derived from it; 32 bytes either way. */
+export interface ClusterKey {
+  kind: 'member' | 'hub' | 'storage'
+  bytes: Uint8Array
+}
+
+export interface PreviousSecret {
+  secret: Uint8Array
+  /** Wall time, milliseconds since 1970, after which it connects nobody. */
+  untilMs: number
+  /** The only peers that it connects: members when it was replaced. */
+  members: readonly PeerId[]
+  /** Whether it also connects peers whose address the user has set, such as a hub that waits for its new line. */
+  bootstrap: boolean
+  /** Only if it differs from that of the current key: this member was a storage machine then. */
+  kind?: 'storage' | undefined
+  /** On a hub: storage machines, which it connects too. Unlike `members`, they cannot announce the next key. */
+  storage?: readonly PeerId[] | undefined
+}
+
+export interface Secrets {
+  readonly current: ClusterKey
+  /** How often the cluster's secret has been replaced. */
+  readonly generation: number
+  /** The signed rotation that brought the current secret, to hand on; undefined if an invite line brought it. */
+  readonly rotation: Uint8Array | undefined
+  /** The latest first. */
+  readonly previous: readonly PreviousSecret[]
+}
+
+/** A new secret for the members of a cluster, as its rotator says it. */
+export interface Rotation {
+  by: PeerId
+  generation: number
+  secret: Uint8Array
+  /** Those who get it, the rotator included. */
+  members: readonly PeerId[]
+  /** Members that are shut out: if there are any, the old secret goes as soon as the new one has been handed out. */
+  excluded: readonly PeerId[]
+  /** Wall time of the rotator. */
+  startedMs: number
+  /** Present once roles are in use. `storage` get the network key; tickets of generations before `ticketsSince` have ended. */
+  roles?: { storage: readonly PeerId[]; ticketsSince: number } | undefined
+  /** SHA-256 of the secret, in the form for storage machines. `secret` is the network key there. */
+  secretHash?: Uint8Array | undefined
+}
+
+/** Secrets of a peer that has only this key. */
+export function secretsOf(current: ClusterKey, generation = 0): Secrets {
+  return { current, generation, rotation: undefined, previous: [] }
+}
+
+/** The keys of a secret or of a hub's line. */
+export function keysOf({ kind, bytes }: ClusterKey): ClusterKeys {
+  return kind === 'member' ? deriveKeys(bytes) : hubKeys(bytes)
+}
+
+/** An invite line for a member, or for a hub. Throws NOT_A_MEMBER: a hub can only invite hubs. */
+export function inviteLine(
+  secrets: Secrets,
+  { hub, ...rest }: { hub: boolean } & Omit<Invite, 'key' | 'generation'>,
+): string {
+  const { current, generation } = secrets
+  if (current.kind !== 'member' && !hub)
+    throw new NetError('NOT_A_MEMBER', "a hub has no cluster secret to hand on; run 'potluck invite' on a member")
+  const bytes = hub ? keysOf(current).networkKey : current.bytes
+  return encodeInvite({ key: { kind: hub ? 'hub' : 'member', bytes }, generation, ...rest })
+}
+
+/** The key that a rotation brings. */
+export function keyOfRotation({ secret, secretHash }: Rotation): ClusterKey {
+  return { kind: secretHash ? 'storage' : 'member', bytes: secret }
+}
+
+/** The secrets after a rotation; `signed` is the rotation as it is handed on. Previous secrets connect only `receivers`. */
+export function rotated(
+  secrets: Secrets,
+  rotation: Rotation,
+  signed: Uint8Array,
+  nowMs: number,
+  receivers: readonly PeerId[] = [...rotation.members, ...(rotation.roles?.storage ?? [])],
+): Secrets {
+  const current = keyOfRotation(rotation)
+  const excludes = rotation.excluded.length > 0
+  // A rotator with a fast clock must not keep an old secret alive for longer.
+  const untilMs = Math.min(nowMs, rotation.startedMs) + (excludes ? times.rotationHandMs : times.rotationOverlapMs)
+  const members = new Set(receivers)
+  const narrowed = secrets.previous.map((previous) => ({
+    ...previous,
+    members: previous.members.filter((peer) => members.has(peer)),
+    untilMs: excludes ? Math.min(previous.untilMs, untilMs) : previous.untilMs,
+    bootstrap: previous.bootstrap && !excludes,
+  }))
+  const replaced = { secret: secrets.current.bytes, untilMs, members: receivers, bootstrap: !excludes }
+  return {
+    current,
+    generation: rotation.generation,
+    rotation: signed,
+    previous: [replaced, ...narrowed]
+      .filter(({ untilMs }) => untilMs > nowMs)
+      .slice(0, limits.secretsKeptMax)
+      .map((previous) => converted(previous, secrets.current.kind, current.kind)),
+  }
+}
+
+/** A previous secret after the kind of the current key has changed. A storage machine keeps only network keys. */
+function converted(previous: PreviousSecret, from: ClusterKey['kind'], to: ClusterKey['kind']): PreviousSecret {
+  if (from === to) return previous
+  if (to === 'member') return { ...previous, kind: 'storage' }
+  const { kind = from, ...rest } = previous
+  return { ...rest, secret: keysOf({ kind, bytes: previous.secret }).networkKey }
+}
+
+/** What decides which of two secrets a cluster ends with. */
+export interface Rank {
+  generation: number
+  excludes: boolean
+  /** SHA-256 of the secret. */
+  hash: Uint8Array
+}
+
+export function rankOf(rotation: Pick<Rotation, 'generation' | 'secret' | 'excluded' | 'secretHash'>): Rank {
+  const { generation, secret, excluded, secretHash } = rotation
+  return { generation, excludes: excluded.length > 0, hash: secretHash ?? sha256(secret) }
+}
+
+/**
+ * True if `rank` replaces `held`: the higher generation, of two rotations at once the one that shuts somebody out, then
+ * the smaller hash. All peers that hear of the same rotations end with the same one.
+ */
+export function outranks(rank: Rank, held: Rank): boolean {
+  if (rank.generation !== held.generation) return rank.generation > held.generation
+  if (rank.excludes !== held.excludes) return rank.excludes
+  return compareBytes(rank.hash, held.hash) < 0
+}
+
+export const secretShape = exactBytes('secret', secretBytes)
+export const peers = (what: string) => list(what, peerId, limits.membersMax)
+
+/** A map whose undefined fields are left out, so that it is encoded as by releases that do not know them. */
+export function withoutNulls<T extends object>(shape: Shape<T>): Shape<Optional<T>> {
+  const defined = (map: unknown) =>
+    Object.fromEntries(Object.entries(map as object).filter(([, value]) => value !== null && value !== undefined))
+  return {
+    pack: (value) => defined(shape.pack(value as T)),
+    read: (packed, refuse) => defined(shape.read(packed, refuse)) as Optional<T>,
+  }
+}
+
+type Optional<T> = Partial<T> & { [K in keyof T as undefined extends T[K] ? never : K]: T[K] }
+
+const tag = new TextEncoder().encode('potluck cluster key 1\n')
+const stored = message(
+  map('form', {
+    kind: word('kind', ['member', 'hub', 'storage']),
+    bytes: secretShape,
+    generation: count('generation'),
+    rotation: nullable(bytes('rotation', Number.POSITIVE_INFINITY)),
+    previous: list(
+      'list of previous secrets',
+      withoutNulls(
+        map('previous secret', {
+          secret: secretShape,
+          untilMs: count('time'),
+          members: peers('list of members'),
+          bootstrap: flag,
+          kind: maybe(word('kind', ['storage'])),
+          storage: maybe(peers('list of storage machines')),
+        }),
+      ),
+      limits.secretsKeptMax,
+    ),
+  }),
+  { refuse: damaged },
+)
+
+/** The bytes of `cluster.key`. */
+export function encodeSecrets(secrets: Secrets): Uint8Array {
+  const { current, generation, rotation, previous } = secrets
+  if (current.kind === 'member' && generation === 0 && previous.length === 0) return current.bytes
+  const body = stored.encode({ ...current, generation, rotation: rotation ?? null, previous })
+  return new Uint8Array(Buffer.concat([tag, body]))
+}
+
+/** Reads `cluster.key`. Throws SECRET_INVALID. */
+export function decodeSecrets(encoded: Uint8Array): Secrets {
+  if (encoded.byteLength === secretBytes) return secretsOf({ kind: 'member', bytes: encoded })
+  if (!sameBytes(encoded.subarray(0, tag.byteLength), tag)) throw damaged()
+  const { kind, bytes, generation, rotation, previous } = stored.decode(encoded.subarray(tag.byteLength))
+  return { current: { kind, bytes }, generation, rotation: rotation ?? undefined, previous }
+}
+
+function damaged(): NetError {
+  return new NetError(
+    'SECRET_INVALID',
+    "the cluster's key is damaged: restore 'cluster.key' from a backup, or join again with an invite line",
+  )
+}

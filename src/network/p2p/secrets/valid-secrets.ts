@@ -1,0 +1,100 @@
+// The secrets that are valid now, and membership proofs made with them. Whoever connects with a previous secret must be one
+// of those that it still admits. A proof has one HMAC for each secret, so that members who missed a rotation can check it.
+import type { Clock } from '../../../base/clock.ts'
+import { Lru } from '../../../base/lru.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Admission } from '../../../core/ports.ts'
+import { type ClusterKeys, memberProof, provesMember } from './keys.ts'
+import { type ClusterKey, keysOf, type PreviousSecret, type Secrets } from './secrets.ts'
+
+export interface ValidSecret {
+  keys: ClusterKeys
+  /** Undefined for the current secret, which has no end. */
+  old: { untilMs: number; members: ReadonlySet<PeerId>; bootstrap: boolean } | undefined
+}
+
+export class ValidSecrets implements Admission {
+  readonly #clock: Clock
+  readonly #self: PeerId
+  readonly #bootstrap: ReadonlySet<PeerId>
+  #secrets: Secrets
+  #all: ValidSecret[]
+  /** By peer, the key id of the secret that opened the last connection: the newest that both have. */
+  readonly #metWith = new Lru<PeerId, string>(limits.connectionsMax)
+
+  /** `bootstrap`: peers whose addresses the user has set. Throws SECRET_INVALID. */
+  constructor(clock: Clock, options: { self: PeerId; secrets: Secrets; bootstrap: readonly PeerId[] }) {
+    this.#clock = clock
+    this.#self = options.self
+    this.#bootstrap = new Set(options.bootstrap)
+    this.#secrets = options.secrets
+    this.#all = allOf(options.secrets)
+  }
+
+  get secrets(): Secrets {
+    return this.#secrets
+  }
+
+  get current(): ValidSecret {
+    return this.#all[0]!
+  }
+
+  change(secrets: Secrets): void {
+    this.#secrets = secrets
+    this.#all = allOf(secrets)
+  }
+
+  /** Those whose time is not over, the newest first. */
+  list(): ValidSecret[] {
+    const nowMs = this.#clock.nowMs()
+    return this.#all.filter(({ old }) => old === undefined || old.untilMs > nowMs)
+  }
+
+  /** Whether this secret may connect the peer now; if so, it is taken for the newest that both have. */
+  connects({ keys, old }: ValidSecret, peer: PeerId): boolean {
+    const known = !old || old.members.has(peer) || (old.bootstrap && this.#bootstrap.has(peer))
+    if (!known || (old && this.#clock.nowMs() >= old.untilMs)) return false
+    this.#metWith.set(peer, keys.keyId)
+    return true
+  }
+
+  /** That of the secret which connects us goes first, then the newest: a peer of an older release takes two. */
+  proof(to?: PeerId): Uint8Array | undefined {
+    // A storage machine has no member key. The others admit it by the ledger, whatever it shows.
+    if (this.#secrets.current.kind === 'storage') return new Uint8Array(limits.proofBytes)
+    const common = to && this.#metWith.get(to)
+    const first = (keyId: string) => (keyId === common ? 0 : 1)
+    const proofs = this.list()
+      .toSorted((a, b) => first(a.keys.keyId) - first(b.keys.keyId))
+      .flatMap(({ keys }) => (keys.memberKey ? [memberProof(keys.memberKey, this.#self)] : []))
+    return proofs.length > 0 ? new Uint8Array(Buffer.concat(proofs)) : undefined
+  }
+
+  proves(peer: PeerId, proof: Uint8Array): boolean {
+    const { byteLength } = proof
+    if (byteLength % limits.proofBytes !== 0 || byteLength > limits.proofsBytesMax) return false
+    let proven = false
+    for (const { keys, old } of this.list()) {
+      const admitted = keys.memberKey !== undefined && (old === undefined || old.members.has(peer))
+      for (let at = 0; at < byteLength; at += limits.proofBytes) {
+        const matches = provesMember(keys.memberKey ?? nobodysKey, peer, proof.subarray(at, at + limits.proofBytes))
+        proven ||= admitted && matches
+      }
+    }
+    return proven
+  }
+}
+
+const nobodysKey = new Uint8Array(32)
+
+function allOf({ current, previous }: Secrets): ValidSecret[] {
+  return [{ keys: keysOf(current), old: undefined }, ...previous.map((old) => oldSecret(current.kind, old))]
+}
+
+// A hub has keys alone, of before as well.
+function oldSecret(currentKind: ClusterKey['kind'], previous: PreviousSecret): ValidSecret {
+  const { kind = currentKind, secret, untilMs, members, storage = [], bootstrap } = previous
+  const old = { untilMs, members: new Set([...members, ...storage]), bootstrap }
+  return { keys: keysOf({ kind, bytes: secret }), old }
+}

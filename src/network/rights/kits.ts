@@ -1,0 +1,65 @@
+// What follows from the ledger for recovery kits: which folders a kit gets keys for, and when it waits for a confirmation. Pure.
+// A kit is a recovery key for all folders that one of its sponsors reads: its maker, and whoever has confirmed it.
+import { base32 } from 'multiformats/bases/base32'
+import type { PeerId } from '../../core/peer.ts'
+import { type Kit, levelIn, readersIn, roleIn, type State } from './state.ts'
+import type { Statement } from './statement.ts'
+
+export const kitIdBytes = 10
+
+/** The ID that people see: the beginning of the ID of the statement that made the kit. */
+export function kitIdOf(statementId: string): string {
+  return base32.baseEncode(Buffer.from(statementId, 'base64url').subarray(0, kitIdBytes))
+}
+
+export function getsKeys(state: State, { isRevoked, sponsors }: Kit, folder: string): boolean {
+  return !isRevoked && sponsors.some((peer) => levelIn(state, folder, peer) !== 'none')
+}
+
+/** The IDs of the kits that get a folder's keys. */
+export function kitsOpening(state: State, folder: string): string[] {
+  return [...state.kits].flatMap(([statement, kit]) => (getsKeys(state, kit, folder) ? [kitIdOf(statement)] : []))
+}
+
+/** True if no sponsor can read anything any more. `isGone` adds what a cluster without roles knows outside the ledger. */
+export function isOrphaned(state: State, kit: Kit, isGone: (peer: PeerId) => boolean = () => false): boolean {
+  const isLost = (peer: PeerId): boolean => state.folders.values().some(({ readers }) => readers.get(peer)?.isLost)
+  return kit.sponsors.every((peer) => (roleIn(state, peer) ?? 'storage') === 'storage' || isGone(peer) || isLost(peer))
+}
+
+/** The folders for which a kit has been sent a key. */
+export function foldersOpenedBy(statements: readonly Statement[], key: PeerId): Set<string> {
+  return new Set(
+    statements.flatMap(({ content }) =>
+      content.kind === 'keys' && content.envelopes.some(({ to }) => to === key) ? [content.folder] : [],
+    ),
+  )
+}
+
+/** The folders whose remaining readers give a kit no keys until one confirms it: those that it had, and all once it is orphaned. */
+export function foldersAwaiting(
+  { state, statements }: { state: State; statements: readonly Statement[] },
+  kit: Kit,
+  isGone?: (peer: PeerId) => boolean,
+): string[] {
+  if (kit.isRevoked) return []
+  const ids = isOrphaned(state, kit, isGone) ? state.folders.keys() : foldersOpenedBy(statements, kit.key)
+  return [...ids].filter((folder) => !getsKeys(state, kit, folder) && readersIn(state, folder).length > 0)
+}
+
+/** The kits that a reader who does not know `earlier` statements may have given a folder's key. `since`: readers admitted meanwhile. */
+export function kitsAdmitted(
+  statements: readonly Statement[],
+  earlier: ReadonlySet<string>,
+  readers: Record<'ever' | 'since', ReadonlySet<PeerId>>,
+): Set<PeerId> {
+  const keys = new Map<string, PeerId>()
+  const admitted = new Set<PeerId>()
+  for (const { id, author, content } of statements) {
+    if (content.kind === 'kit') keys.set(id, content.key)
+    const kit = content.kind === 'kit' ? id : content.kind === 'confirm' ? content.kit : undefined
+    const key = kit && keys.get(kit)
+    if (key && readers.ever.has(author) && (!earlier.has(id) || readers.since.has(author))) admitted.add(key)
+  }
+  return admitted
+}

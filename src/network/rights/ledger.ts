@@ -1,0 +1,233 @@
+// The ledger of this machine: all statements about roles and private folders, durable, and the rights that follow from them.
+// Every statement is checked here, whoever delivers it. sync.ts keeps it the same as on the other machines.
+import type { Abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { Listeners } from '../../base/listeners.ts'
+import type { Log } from '../../base/log.ts'
+import { chunksOf } from '../../base/parallel.ts'
+import { Turns } from '../../base/turns.ts'
+import { CoreError } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Signer, Table } from '../../core/ports.ts'
+import type { Rights, Role } from '../../core/rights.ts'
+import { ledgerLimits } from './limits.ts'
+import { Graph } from './resolve.ts'
+import { levelIn, type Refusal, readersIn, roleIn, type State } from './state.ts'
+import { type Content, decodeStatement, isSigned, type Standing, type Statement, signStatement } from './statement.ts'
+
+export interface LedgerDeps {
+  table: Table
+  signer: Signer
+  clock: Clock
+  log: Log
+}
+
+/** What the ledger needs of parts that are opened after it. */
+export interface LedgerLinks {
+  /** Present members, and those that have left or were forgotten. */
+  roster(): { present: PeerId[]; former: PeerId[] }
+  syncWith(peer: PeerId, options: Abortable): Promise<void>
+  /** Gives the connected machines a moment to take a change. Never throws. */
+  push(): Promise<void>
+}
+
+const prefix = 'ledger/'
+/** Rows are numbered, since parents must be read before their children. */
+const rowOf = (at: number): string => prefix + String(at).padStart(6, '0')
+
+/** The rows with which a joining machine starts. */
+export function ledgerRows(statements: readonly Uint8Array[]): [key: string, value: Uint8Array][] {
+  return statements.map((bytes, at) => [rowOf(at), bytes])
+}
+
+export class Ledger implements Rights {
+  links: LedgerLinks | undefined
+  /** Resolves when what the statements call for is running on this machine. Never throws. */
+  whenApplied: () => Promise<void> = async () => {}
+  readonly #deps: LedgerDeps
+  readonly #listeners: Listeners<void>
+  readonly #turns = new Turns()
+  #graph = new Graph()
+  #nextRow = 0
+
+  constructor(deps: LedgerDeps) {
+    this.#deps = deps
+    this.#listeners = new Listeners(deps.log, 'the ledger')
+    for (const [row, bytes] of deps.table.range({ from: prefix, to: 'ledger0' })) {
+      this.#nextRow = Number(row.slice(prefix.length)) + 1
+      const refusal = this.#check(this.#graph, bytes)
+      if (typeof refusal === 'string') deps.log.warn(`a stored statement about rights is not used: ${refusal}`)
+    }
+  }
+
+  get state(): State {
+    return this.#graph.state
+  }
+
+  get isEmpty(): boolean {
+    return this.#graph.size === 0
+  }
+
+  get hasRoles(): boolean {
+    return this.state.machines !== undefined
+  }
+
+  get isRestricted(): boolean {
+    return this.admitted().some((peer) => this.roleOf(peer) !== 'admin')
+  }
+
+  roleOf(peer: PeerId): Role | undefined {
+    return roleIn(this.state, peer)
+  }
+
+  /** Undefined for a peer that no valid statement names. */
+  standingOf(peer: PeerId): Standing | undefined {
+    return this.state.machines?.get(peer)?.standing
+  }
+
+  wasAdmin(peer: PeerId, atMs: number): boolean {
+    return this.roleOf(peer) === 'admin' || atMs < (this.state.machines?.get(peer)?.adminUntilMs ?? 0)
+  }
+
+  /** True for a storage machine that has never had another role, or had none at this wall time. */
+  wasStorage(peer: PeerId, atMs: number): boolean {
+    return this.roleOf(peer) === 'storage' && atMs >= this.state.machines!.get(peer)!.memberUntilMs
+  }
+
+  onChange(listener: () => void): () => void {
+    return this.#listeners.add(listener)
+  }
+
+  /** Everybody with a role; nobody while roles are not in use. */
+  admitted(): PeerId[] {
+    return [...(this.state.machines?.keys() ?? [])].filter((peer) => this.roleOf(peer))
+  }
+
+  /** The IDs of the private folders that no other machine reads. */
+  soleReaderOf(...peers: PeerId[]): string[] {
+    const present = this.hasRoles ? this.admitted() : (this.links?.roster().present ?? [])
+    const isAlone = (id: string): boolean =>
+      readersIn(this.state, id).every((reader) => peers.includes(reader) || !present.includes(reader))
+    return [...this.state.folders.keys()].filter(
+      (id) => peers.some((peer) => levelIn(this.state, id, peer) !== 'none') && isAlone(id),
+    )
+  }
+
+  heads(): string[] {
+    return this.#graph.heads()
+  }
+
+  /** Parents first; overruled statements included. */
+  all(): Statement[] {
+    return this.#graph.statements()
+  }
+
+  statements(): Uint8Array[] {
+    return this.all().map(({ bytes }) => bytes)
+  }
+
+  /** Makes all present members admins, unless roles are in use already. */
+  async found(): Promise<void> {
+    const { self } = this.#deps.signer
+    await this.record(() => {
+      const { present = [], former = [] } = this.links?.roster() ?? {}
+      const admins = [self, ...present.filter((peer) => peer !== self)]
+      return this.hasRoles ? undefined : { kind: 'found', admins, former }
+    })
+  }
+
+  /** Throws ROLE_REFUSED. */
+  async assign(peer: PeerId, standing: Standing): Promise<void> {
+    await this.record(() => (this.standingOf(peer) === standing ? undefined : { kind: 'role', peer, standing }))
+  }
+
+  /** Throws ROLE_REFUSED unless this machine could record this now. */
+  requireValid(content: Content): void {
+    const refusal = this.#graph
+      .copy()
+      .add(signStatement(this.#deps.signer, { parents: this.heads(), atMs: 0, content }))
+    if (refusal) throw new CoreError('ROLE_REFUSED', refusals[refusal])
+  }
+
+  /** Signs and stores what `decide` gives for the present state, and sends it to the connected machines. Throws ROLE_REFUSED. */
+  async record(decide: () => Content | undefined, { isPushed = true } = {}): Promise<Statement | undefined> {
+    const { signer, clock } = this.#deps
+    const statement = await this.#turns.run(async () => {
+      const content = decide()
+      if (!content) return undefined
+      const atMs = Math.max(0, Math.round(clock.nowMs()))
+      const signed = signStatement(signer, { parents: this.heads(), atMs, content })
+      const graph = this.#graph.copy()
+      const refusal = this.#excess(graph, signer.self) ?? graph.add(signed)
+      if (refusal) throw new CoreError('ROLE_REFUSED', refusals[refusal])
+      await this.#commit(graph, [signed])
+      return signed
+    })
+    if (statement && isPushed) await this.links?.push()
+    return statement
+  }
+
+  /** Takes the statements that are signed and were within their authors' rights. `accepts` can refuse the result as a whole. */
+  learn(given: readonly Uint8Array[], from: PeerId, accepts: (state: State) => boolean = () => true): Promise<void> {
+    return this.#turns.run(async () => {
+      const graph = this.#graph.copy()
+      const news: Statement[] = []
+      for (const bytes of given) {
+        const result = this.#check(graph, bytes, from)
+        if (typeof result === 'string') this.#deps.log.debug(`a statement from ${from} was dropped: ${result}`)
+        else if (result) news.push(result)
+      }
+      if (news.length > 0 && accepts(graph.state)) await this.#commit(graph, news)
+    })
+  }
+
+  /** Makes this ledger and that of a peer the same. */
+  async syncWith(peer: PeerId, options: Abortable = {}): Promise<void> {
+    if (!this.isEmpty) await this.links?.syncWith(peer, options)
+  }
+
+  /** The statement if it was added, undefined if it was known, or else what is wrong with it. */
+  #check(graph: Graph, bytes: Uint8Array, from?: PeerId): Statement | string | undefined {
+    try {
+      const statement = decodeStatement(bytes)
+      if (graph.has(statement.id)) return undefined
+      if (!isSigned(this.#deps.signer, statement)) return 'its author has not signed it'
+      const refusal = this.#excess(graph, statement.author === from ? from : undefined) ?? graph.add(statement)
+      return refusal ? refusals[refusal] : statement
+    } catch (error) {
+      return sentenceOf(error)
+    }
+  }
+
+  #excess(graph: Graph, author: PeerId | undefined): 'too many' | undefined {
+    if (graph.size >= ledgerLimits.statementsMax) return 'too many'
+    if (!author || graph.size < ledgerLimits.statementsPerMemberMax || this.roleOf(author) === 'admin') return undefined
+    const own = graph.statements().filter((statement) => statement.author === author)
+    return own.length >= ledgerLimits.statementsPerMemberMax ? 'too many' : undefined
+  }
+
+  /** Durable before it has any effect, so that a restart cannot bring a right back. */
+  async #commit(graph: Graph, news: readonly Statement[]): Promise<void> {
+    for (const some of chunksOf(news, limits.tableBatchMax))
+      await this.#deps.table.write(some.map(({ bytes }) => ({ put: rowOf(this.#nextRow++), value: bytes })))
+    this.#graph = graph
+    this.#listeners.tell()
+  }
+}
+
+const refusals: Record<Refusal | 'unknown parent' | 'too many', string> = {
+  'no admin': "only an admin can change roles; 'potluck members' shows the admins",
+  'last admin': "this is the last admin; make another machine an admin first with 'potluck role MACHINE admin'",
+  forgotten: 'this machine was forgotten, and can join again only with a new invite',
+  'no member': 'only an admin or a member can read or share a private folder',
+  'no writer': 'only a machine that can write to this private folder can change who reads it',
+  'last writer':
+    "this is the last machine that can write to the folder; run 'potluck folder grant' for another one first",
+  outranked: "only an admin can reduce an admin's access to a folder",
+  'no kit': 'there is no such kit',
+  'no maker': "only an admin or the machine that made a kit can revoke it; 'potluck members' shows the admins",
+  'unknown parent': 'it follows a statement that is not known here',
+  'too many': 'this machine has made as many changes to rights as it can',
+}

@@ -1,0 +1,51 @@
+// Which role may write which record. Every machine that receives a record applies this. Pure. A write counts by the role that its
+// author had when it signed, since records are passed on long afterwards.
+import type { PeerId } from '../../core/peer.ts'
+import { type Action, actions, permissions } from '../../core/rights.ts'
+
+interface Write {
+  key: string
+  /** Undefined for a removal. */
+  value: Uint8Array | undefined
+  author: PeerId
+  atMs: number
+}
+
+interface Roles {
+  readonly hasRoles: boolean
+  wasAdmin(peer: PeerId, atMs: number): boolean
+  wasStorage(peer: PeerId, atMs: number): boolean
+}
+
+/** Keys that name the only machine that may write them. */
+const ownKeys = /^(?:folder-head\/[^/]+|machine|level)\/([^/]+)(?:\/full)?$/
+
+function mayThen(roles: Roles, { author, atMs }: Write, action: Action): boolean {
+  return permissions[action].least === 'admin' ? roles.wasAdmin(author, atMs) : !roles.wasStorage(author, atMs)
+}
+
+/** The rule for a key in both circles. */
+function permitsKey(roles: Roles, write: Write): boolean {
+  const owner = ownKeys.exec(write.key)?.[1]
+  if (owner !== undefined) return owner === write.author
+  return actions.every((action) => {
+    const { writes, removes } = permissions[action]
+    const applies = writes?.test(write.key) || (!write.value && removes?.test(write.key))
+    return !applies || mayThen(roles, write, action)
+  })
+}
+
+/** For names, pins and plain folders. */
+export function permitsReadable(roles: Roles, write: Write): boolean {
+  return !roles.hasRoles || (mayThen(roles, write, 'writeRecords') && permitsKey(roles, write))
+}
+
+/** For the vault. Readers also check that a folder's records come from its writers. */
+export function permitsSealed(roles: Roles, write: Write): boolean {
+  const { key } = write
+  if (/^(name|pin)\//.test(key)) return false
+  if (!roles.hasRoles) return true
+  // A storage machine drives groups, and has no other say in a folder.
+  if (!mayThen(roles, write, 'writeRecords') && !/^(group|machine|level)\//.test(key)) return false
+  return permitsKey(roles, write)
+}

@@ -1,0 +1,96 @@
+// The signed statements of which the ledger consists. Each names the statements that its author knew, so together they form a
+// hash graph from which nothing can be left out unnoticed. docs/internals/formats.md describes the encoding.
+import { sameBytes } from '../../base/bytes.ts'
+import { CoreError, sha256 } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import type { Signer } from '../../core/ports.ts'
+import { roles } from '../../core/rights.ts'
+import { bytes, count, list, message, peerId, row, rows, type TypeOf, text, tuple, word } from '../../core/shapes.ts'
+import { ledgerLimits } from './limits.ts'
+
+/** A machine that has `left` can be admitted again; one that is `forgotten` cannot. */
+const standings = [...roles, 'left', 'forgotten'] as const
+export type Standing = (typeof standings)[number]
+
+/** `lost`: the machine was forgotten before the cluster had roles. It gets no more keys, and what it wrote stays valid. */
+const levels = ['write', 'read', 'none', 'lost'] as const
+export type Level = (typeof levels)[number]
+
+const idCharacters = 32
+export const statementId = text('ID', idCharacters)
+const folder = text('folder', limits.folderWriterCharactersMax)
+const keyId = text('key ID', idCharacters)
+const peers = list('list of members', peerId, limits.membersMax + limits.forgottenMax)
+const envelope = row('envelope', { to: peerId, sealed: bytes('envelope', ledgerLimits.statementBytesMax) })
+
+const content = rows('statement', 'kind', {
+  /** The first use of roles. The present members become admins, the author first. */
+  found: { admins: peers, former: peers },
+  role: { peer: peerId, standing: word('role', standings) },
+  /** A new private folder, whose ID follows from this statement's. Its name is encrypted with its first key. */
+  share: { name: bytes('name', 2 * limits.recordKeyBytesMax) },
+  access: { folder, peer: peerId, level: word('access', levels) },
+  /** Each envelope has all of these keys. */
+  keys: {
+    folder,
+    ids: list('list of keys', keyId, ledgerLimits.keysMax),
+    envelopes: list('list of envelopes', envelope, ledgerLimits.envelopesMax),
+  },
+  /** The public half of the author's recovery key for a folder. */
+  recovery: { folder, key: peerId },
+  /** The public half of a recovery key for all folders that the author reads. The other two name this statement. */
+  kit: { key: peerId },
+  confirm: { kit: statementId },
+  revoke: { kit: statementId },
+})
+export type Content = TypeOf<typeof content>
+
+export const invalid = (what: string): CoreError =>
+  new CoreError('ROLE_REFUSED', `a statement about rights has ${what}; it was dropped`)
+const bounds = { bytesMax: ledgerLimits.statementBytesMax, refuse: invalid }
+
+const body = row('statement', {
+  author: peerId,
+  parents: list('list of parents', statementId, ledgerLimits.statementsMax),
+  /** By the author's clock. It never decides which statement holds. */
+  atMs: count('time'),
+  content,
+})
+const bodies = message(body, bounds)
+const signed = message(
+  tuple<readonly [Uint8Array, Uint8Array]>('form', bytes('body', bounds.bytesMax), bytes('signature', 64)),
+  bounds,
+)
+
+export type Statement = TypeOf<typeof body> & { readonly id: string; readonly bytes: Uint8Array }
+
+const domain = new TextEncoder().encode('potluck ledger 1\n')
+
+export function signStatement(signer: Signer, fields: Omit<TypeOf<typeof body>, 'author'>): Statement {
+  const encoded = bodies.encode({ ...fields, author: signer.self })
+  return decodeStatement(signed.encode([encoded, signer.sign(Buffer.concat([domain, encoded]))]))
+}
+
+/** Checks the form, and not the signature. Throws ROLE_REFUSED. */
+export function decodeStatement(given: Uint8Array): Statement {
+  const bytes = new Uint8Array(given)
+  const [encoded] = signed.decode(bytes)
+  const fields = bodies.decode(encoded)
+  if (!sameBytes(bodies.encode(fields), encoded)) throw invalid('a bad form')
+  return { ...fields, bytes, id: Buffer.from(sha256(encoded)).toString('base64url').slice(0, idCharacters) }
+}
+
+export function isSigned(signer: Pick<Signer, 'verify'>, { author, bytes }: Statement): boolean {
+  const [encoded, signature] = signed.decode(bytes)
+  return signer.verify(author, Buffer.concat([domain, encoded]), signature)
+}
+
+const privatePrefix = 'private-'
+
+export function folderIdOf({ id }: Pick<Statement, 'id'>): string {
+  return privatePrefix + id
+}
+
+export function isPrivateId(text: string): boolean {
+  return text.startsWith(privatePrefix) && text.length === privatePrefix.length + idCharacters
+}

@@ -1,0 +1,203 @@
+// Keeps the ledgers of connected machines the same. It runs before a peer counts as a member, because a new machine proves its
+// admission by delivering the statements themselves: no admin need be online. A cluster with an empty ledger sends nothing.
+
+import { type Abortable, withDeadline } from '../../base/abort.ts'
+import { backOffMs } from '../../base/backoff.ts'
+import type { Clock } from '../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import { CoreError } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Admission, Calls, Membership, Network } from '../../core/ports.ts'
+import { bytes, list, maybe, message, row, rows } from '../../core/shapes.ts'
+import { counted } from '../../core/units.ts'
+import type { Ledger } from './ledger.ts'
+import { ledgerLimits, ledgerTimes } from './limits.ts'
+import { roleIn, type State } from './state.ts'
+import { invalid, type Statement, statementId } from './statement.ts'
+
+export const ledgerProtocol = '/potluck/ledger/1'
+
+const ids = list('list of IDs', statementId, ledgerLimits.statementsMax)
+const statements = list(
+  'list of statements',
+  bytes('statement', ledgerLimits.statementBytesMax),
+  ledgerLimits.statementsMax,
+)
+const bounds = { bytesMax: limits.callBytesMax, refuse: invalid }
+const requests = message(
+  rows('request', 'kind', {
+    /** Answered with the IDs of all statements, or with none if the heads are equal. */
+    compare: { heads: ids },
+    exchange: { statements, wanted: ids },
+  }),
+  bounds,
+)
+const answers = message(row('answer', { ids: maybe(ids), statements }), bounds)
+
+export interface SyncDeps {
+  ledger: Ledger
+  network: Network
+  membership: Pick<Membership, 'proven' | 'member'>
+  admission: Admission
+  calls: () => Calls
+  clock: Clock
+  log: Log
+  /** A connected member has turned out to run a release without a ledger, or has gone. */
+  onOutdated: () => void
+}
+
+export class LedgerSync extends WakeableWorker {
+  readonly name = 'comparing rights'
+  readonly #deps: SyncDeps
+  /** By connected peer, the heads that it is known to have. */
+  readonly #synced = new Map<PeerId, string>()
+  readonly #running = new Map<PeerId, Promise<void>>()
+  readonly #retries = new Map<PeerId, { failures: number; dueMs: number }>()
+  readonly #outdated = new Set<PeerId>()
+
+  constructor(deps: SyncDeps) {
+    super()
+    this.#deps = deps
+  }
+
+  status(): string {
+    return `has ${counted(this.#deps.ledger.all().length, 'statement')}; ${counted(this.#behind().length, 'connected machine')} may lack some`
+  }
+
+  /** A peer has connected or gone. It may come back from a backup, or with another release. */
+  reset(peer: PeerId): void {
+    this.#synced.delete(peer)
+    this.#retries.delete(peer)
+    if (this.#outdated.delete(peer)) this.#deps.onOutdated()
+    this.wake()
+  }
+
+  isOutdated(peer: PeerId): boolean {
+    return this.#outdated.has(peer)
+  }
+
+  // Nothing is waited for: a peer that does not answer must not hold up the others.
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const nowMs = this.#deps.clock.monotonicMs()
+    let delayMs: number = ledgerTimes.retry.mostMs
+    for (const peer of this.#behind()) {
+      const waitMs = (this.#retries.get(peer)?.dueMs ?? nowMs) - nowMs
+      if (waitMs > 0) delayMs = Math.min(delayMs, waitMs)
+      else void this.#attempt(peer, signal)
+    }
+    return { next: 'later', delayMs }
+  }
+
+  async push(): Promise<void> {
+    const all = (signal: AbortSignal): Promise<unknown> =>
+      Promise.allSettled(this.#behind().map((peer) => this.syncWith(peer, { signal })))
+    await withDeadline(this.#deps.clock, ledgerTimes.pushMs, 'sending a change of rights', all).catch(() => {})
+  }
+
+  async syncWith(peer: PeerId, options: Abortable): Promise<void> {
+    const { ledger, calls } = this.#deps
+    const ask = async (request: Parameters<typeof requests.encode>[0]): Promise<ReturnType<typeof answers.decode>> =>
+      answers.decode(await calls().call(peer, requests.encode(request), options))
+    for (let round = 0, before = ''; round < ledgerLimits.roundsMax; round++) {
+      const heads = ledger.heads()
+      const { ids: theirs } = await ask({ kind: 'compare', heads })
+      if (!theirs) return void this.#synced.set(peer, heads.join())
+      const [known, all] = [new Set(theirs), ledger.all()]
+      if (before === `${known.size} ${all.length}`) break
+      before = `${known.size} ${all.length}`
+      const missing = this.#mayRead(peer) ? all.filter(({ id }) => !known.has(id)) : []
+      const wanted = [...known.difference(new Set(all.map(({ id }) => id)))]
+      await this.#take((await ask({ kind: 'exchange', statements: fitting(missing), wanted })).statements, peer)
+    }
+    throw new CoreError('NOT_ADMITTED', `${peer} and this machine do not agree on who has which rights`)
+  }
+
+  /** The sender acts on its statements as soon as it has the answer, so they must be in effect here by then. */
+  async answer(bytes: Uint8Array, from: PeerId): Promise<Uint8Array> {
+    const answer = await this.#answer(bytes, from)
+    await this.#deps.ledger.whenApplied()
+    return answer
+  }
+
+  async #answer(bytes: Uint8Array, from: PeerId): Promise<Uint8Array> {
+    const { ledger } = this.#deps
+    const request = requests.decode(bytes)
+    if (request.kind === 'compare') {
+      const isSame = request.heads.join() === ledger.heads().join()
+      return answers.encode({ ids: isSame ? undefined : ledger.all().map(({ id }) => id), statements: [] })
+    }
+    await this.#take(request.statements, from)
+    const wanted = new Set(this.#mayRead(from) ? request.wanted : [])
+    return answers.encode({ ids: undefined, statements: fitting(ledger.all().filter(({ id }) => wanted.has(id))) })
+  }
+
+  /** A former member may read too: that is how it learns what has happened. */
+  #mayRead(peer: PeerId): boolean {
+    const { ledger, membership } = this.#deps
+    if (!ledger.hasRoles) return membership.proven(peer)
+    const isNamed = ({ content }: Statement): boolean => content.kind === 'role' && content.peer === peer
+    return ledger.standingOf(peer) !== undefined || ledger.all().some(isNamed)
+  }
+
+  async #take(given: readonly Uint8Array[], from: PeerId): Promise<void> {
+    const { ledger, membership, admission, network } = this.#deps
+    if (given.length === 0 || ledger.standingOf(from) === 'forgotten') return
+    if (ledger.hasRoles || membership.proven(from)) return await ledger.learn(given, from)
+    // A storage machine that has lost its catalog has no key with which to check a member.
+    const own = admission.proof()
+    const isStorage = (state: State): boolean => roleIn(state, network.self) === 'storage'
+    if (own && !admission.proves(network.self, own)) return await ledger.learn(given, from, isStorage)
+    // Nor has a machine that slept while roles began, and was forgotten. Without roles, any member that it knows may tell it so.
+    const isForgotten = (state: State): boolean => state.machines?.get(network.self)?.standing === 'forgotten'
+    if (membership.member(from)?.state === 'joined') await ledger.learn(given, from, isForgotten)
+  }
+
+  #behind(): PeerId[] {
+    const { ledger, network } = this.#deps
+    if (ledger.isEmpty) return []
+    const heads = ledger.heads().join()
+    const isBehind = (peer: PeerId): boolean =>
+      this.#synced.get(peer) !== heads && !this.#outdated.has(peer) && this.#mayRead(peer)
+    return network
+      .connected()
+      .map(({ peer }) => peer)
+      .filter(isBehind)
+      .sort()
+  }
+
+  #attempt(peer: PeerId, signal: AbortSignal): Promise<void> {
+    const { clock, log, onOutdated } = this.#deps
+    const failed = (error: unknown): void => {
+      const failures = (this.#retries.get(peer)?.failures ?? 0) + 1
+      this.#retries.set(peer, { failures, dueMs: clock.monotonicMs() + backOffMs(failures, ledgerTimes.retry) })
+      log.debug(`rights were not compared with ${peer}: ${sentenceOf(error)}`)
+      // A peer that is starting has not registered the protocol yet.
+      if (codeOf(error) !== 'PROTOCOL_UNSUPPORTED' || !this.#deps.membership.proven(peer)) return
+      this.#outdated.add(peer)
+      onOutdated()
+    }
+    const running =
+      this.#running.get(peer) ??
+      this.syncWith(peer, { signal })
+        .then(() => void this.#retries.delete(peer), failed)
+        .finally(() => {
+          this.#running.delete(peer)
+          this.wake()
+        })
+    this.#running.set(peer, running)
+    return running
+  }
+}
+
+/** The first of them that fit into one message. Parents come first, so the receiver can use all that it gets. */
+function fitting(all: readonly Statement[]): Uint8Array[] {
+  let roomBytes: number = ledgerLimits.exchangeBytesMax
+  const end = all.findIndex(({ bytes }) => {
+    roomBytes -= bytes.byteLength
+    return roomBytes < 0
+  })
+  return all.slice(0, end < 0 ? undefined : end).map(({ bytes }) => bytes)
+}

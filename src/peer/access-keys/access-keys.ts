@@ -1,0 +1,376 @@
+// The access keys of the cluster: creating, listing and removing them, and finding the key of a request.
+
+import { timingSafeEqual } from 'node:crypto'
+import type { UiOptions } from '../../api/devices.ts'
+import type { KeyInfo } from '../../api/keys.ts'
+import type { PeerKeys } from '../../api/operations.ts'
+import type { Abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { Lru } from '../../base/lru.ts'
+import type { Random } from '../../base/random.ts'
+import { Turns } from '../../base/turns.ts'
+import { CoreError, sha256 } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import { requireRight } from '../../core/rights.ts'
+import { timeOf } from '../../core/units.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import { FoldersError } from '../../folders/errors.ts'
+import { isMachineName } from '../home/config.ts'
+import type { Components } from '../node/assemble.ts'
+import type { Found } from '../../content/records/types.ts'
+import { isPrivateId } from '../../network/rights/statement.ts'
+import type { Operations } from '../operations/in-flight.ts'
+import { freeName, invalid, kindOf, named, newSecret, requireRoom } from './naming.ts'
+import {
+  adminKeyContext,
+  type EndedKey,
+  endings,
+  type Grant,
+  grantOf,
+  idOf,
+  isKeyId,
+  type KeyTerms,
+  type Known,
+  keyLimits,
+  keyPrefix,
+  onlyReads,
+  type Refusal,
+  refusals,
+  type StoredKey,
+  secretOf,
+  storedKeys,
+} from './record.ts'
+
+export interface AccessKeysDeps {
+  operations: Operations
+  needMember: () => Components
+  needFolders: () => AllFolders
+  clock: Clock
+  random: Random
+}
+
+export class AccessKeys implements PeerKeys {
+  readonly #deps: AccessKeysDeps
+  readonly #turns = new Turns()
+  /** Belongs to the records of one cluster, which also end its watch. */
+  readonly #caches = new WeakMap<
+    Components['records'],
+    Lru<string, { known: Promise<Known | undefined>; untilMs: number }>
+  >()
+
+  /** Called when the record of a key has changed. */
+  onChange: (id: string) => void = () => {}
+
+  constructor(deps: AccessKeysDeps) {
+    this.#deps = deps
+  }
+
+  create: PeerKeys['create'] = (
+    name,
+    { folders, readOnly = false, appendOnly = false, admin = false, ...options } = {},
+  ) =>
+    this.#deps.operations.run(options, (signal) =>
+      this.#turns.run(async () => {
+        const terms = await this.#termsOf(name, { folders, readOnly, signal })
+        const kind = kindOf({ readOnly, appendOnly, admin })
+        const { ledger, members } = this.#deps.needMember()
+        if (admin) requireRight(ledger, members.self, 'createAdminKey')
+        requireRoom(await this.#names({ signal }), name)
+        return await this.#add({ ...terms, ...kind }, signal)
+      }),
+    )
+
+  /**
+   * Checks the key that a device will get, without creating it. Without `folders` it is for the plain folders that exist now or, if
+   * there is none, for all plain folders. A default name avoids those in `taken`. Throws as `create` does.
+   */
+  termsForDevice({
+    name: given,
+    taken,
+    folders,
+    readOnly = false,
+    ...options
+  }: UiOptions & { taken: string[] }): Promise<{ terms: KeyTerms; folderNames: string[] | null }> {
+    return this.#deps.operations.run(options, async (signal) => {
+      const { ledger, members } = this.#deps.needMember()
+      if (ledger.roleOf(members.self) === 'storage')
+        throw new CoreError('ROLE_REFUSED', 'this is a storage machine, and has no folders; pair with another machine')
+      const names = await this.#names({ signal })
+      const name = given ?? freeName('phone', [...names, ...taken])
+      const asked = await this.#termsOf(name, { folders, readOnly, signal })
+      requireRoom(names, name)
+      const terms = { ...asked, folders: asked.folders ?? (await this.#plainFolders(signal)) }
+      return { terms, folderNames: this.#folderNames(terms) }
+    })
+  }
+
+  /** A name that has been taken since `termsForDevice` gets a number. The secret is given to nobody. */
+  createForDevice(terms: KeyTerms): Promise<{ id: string; name: string }> {
+    return this.#deps.operations.run({}, (signal) =>
+      this.#turns.run(async () => {
+        const names = await this.#names({ signal })
+        const name = freeName(terms.name, names)
+        requireRoom(names, name)
+        return { id: (await this.#add({ ...terms, name, isDevice: true }, signal)).id, name }
+      }),
+    )
+  }
+
+  /** `refused`: the key exists and does not work here. Throws if its record cannot be read. */
+  async stateOfDevice(id: string): Promise<Grant | 'refused' | 'removed' | 'unknown'> {
+    const known = await this.#known(id)
+    if (known) {
+      const grant = this.#grantOf(known)
+      return typeof grant === 'string' ? 'refused' : grant
+    }
+    const { siblings } = await this.#deps.needMember().records.get(keyPrefix + id)
+    return siblings.some(({ value }) => !value) ? 'removed' : 'unknown'
+  }
+
+  list: PeerKeys['list'] = (options = {}) => {
+    const infos = async (signal: AbortSignal): Promise<KeyInfo[]> =>
+      (await this.#all({ signal })).map((known) => this.#infoOf(known)).sort((a, b) => a.name.localeCompare(b.name))
+    return this.#deps.operations.stream(options, async function* (signal) {
+      yield* await infos(signal)
+    })
+  }
+
+  remove: PeerKeys['remove'] = (name, options = {}) =>
+    this.#deps.operations.run(options, async (signal) => {
+      const { records, ledger, members } = this.#deps.needMember()
+      const known = named(await this.#all({ signal }), name)
+      if (known.maker !== members.self) requireRight(ledger, members.self, 'removeOthersKey')
+      await records.remove(keyPrefix + known.id, { signal })
+      this.#cache().delete(known.id)
+      this.onChange(known.id)
+      return { name: known.key.name, id: known.id }
+    })
+
+  keep: PeerKeys['keep'] = (name, options = {}) =>
+    this.#deps.operations.run(options, async (signal) => {
+      const { ledger, keys, envelopes, members } = this.#deps.needMember()
+      const known = named(await this.#all({ signal }), name)
+      const { key, maker } = known
+      if (!this.#endingOf(known)) return { ...this.#infoOf(known), changed: false }
+      if (key.isAdmin || key.isDevice)
+        throw invalid(`the key '${key.name}' worked only on the machine that made it; make a new one, and remove this`)
+      const secret = secretOf({ state: ledger.state, keys, envelopes, self: members.self }, known)
+      if (typeof secret === 'string') throw invalid(`the key '${key.name}' cannot be kept here: ${refusals[secret]}`)
+      // It must not gain the rights of its new maker.
+      const mayWrite = (folder: string): boolean =>
+        !isPrivateId(folder) || ledger.state.folders.get(folder)?.readers.get(maker)?.level === 'write'
+      const narrowed = key.folders?.every(mayWrite) === false && { isReadOnly: true, isAppendOnly: false }
+      const { secret: _, ...info } = await this.#add({ ...key, ...narrowed, isKept: true }, signal, secret.text)
+      this.#cache().delete(known.id)
+      return { ...info, changed: true }
+    })
+
+  /** The keys that have stopped working without being removed. It asks nobody in a cluster in which no machine has lost a right. */
+  async ended(options: Abortable): Promise<EndedKey[]> {
+    const { ledger, members } = this.#deps.needMember()
+    const hasLostRights =
+      members.formerPeers().length > 0 ||
+      members.members().some(({ state }) => state === 'left') ||
+      ledger.state.machines
+        ?.values()
+        .some((one) => one.memberUntilMs > 0 && !['admin', 'member'].includes(one.standing)) ||
+      ledger.state.folders.values().some(({ readers }) => readers.values().some(({ level }) => level === 'none'))
+    return (hasLostRights ? await this.#all(options) : []).flatMap((known) => {
+      const [{ id, key }, why] = [known, this.#endingOf(known)]
+      return why ? { id, name: key.name, why, mayBeKept: !key.isAdmin && !key.isDevice } : []
+    })
+  }
+
+  #endingOf(known: Known): keyof typeof endings | undefined {
+    const grant = this.#grantOf(known)
+    return typeof grant === 'string' && grant in endings ? (grant as keyof typeof endings) : undefined
+  }
+
+  /** Undefined for an unknown key, for one that does not work here, and for a device's. Throws if its record cannot be read. */
+  async byId(id: string): Promise<Grant | undefined> {
+    const known = isKeyId(id) ? await this.#known(id) : undefined
+    const grant = known && !known.key.isDevice ? this.#grantOf(known) : undefined
+    return typeof grant === 'string' ? undefined : grant
+  }
+
+  /** The same for a password or a bearer token. Only S3 tells appending from replacing, so here an append-only key is read-only. */
+  async bySecret(secret: string): Promise<Grant | undefined> {
+    const grant = await this.byId(idOf(secret))
+    const [given, expected] = [secret, grant?.secret ?? ''].map((text) => sha256(Buffer.from(text)))
+    if (!timingSafeEqual(given!, expected!)) return undefined
+    return grant?.isAppendOnly ? { ...grant, isReadOnly: true } : grant
+  }
+
+  /** Calls `end` if the key stops working before the result is disposed of, so that no request outlasts a revocation. */
+  onRevoked(id: string, end: () => void): Disposable {
+    const { clock } = this.#deps
+    let isOver = false
+    const check = async (): Promise<void> => {
+      const stillWorks = await this.byId(id).then(Boolean, () => true)
+      if (isOver) return
+      if (stillWorks) cancel = clock.timer(keyLimits.recheckMs, () => void check())
+      else end()
+    }
+    let cancel = clock.timer(keyLimits.recheckMs, () => void check())
+    const stop = (): void => {
+      isOver = true
+      cancel()
+    }
+    return { [Symbol.dispose]: stop }
+  }
+
+  #known(id: string): Promise<Known | undefined> {
+    const { records } = this.#deps.needMember()
+    const [cache, nowMs] = [this.#cache(), this.#deps.clock.monotonicMs()]
+    const cached = cache.get(id)
+    if (cached && nowMs < cached.untilMs) return cached.known
+    // A member that is cut off goes on with what it knew, as one that owns the record does.
+    const known = records.get(keyPrefix + id).then(knownIn, (error: unknown) => cached?.known ?? Promise.reject(error))
+    cache.set(id, { known, untilMs: nowMs + keyLimits.cachedMs })
+    // A key that another machine has just made must work at once.
+    const forget = (): void => void cache.delete(id)
+    known.then((found) => found ?? forget(), forget)
+    return known
+  }
+
+  #cache(): Lru<string, { known: Promise<Known | undefined>; untilMs: number }> {
+    const { records } = this.#deps.needMember()
+    const known = this.#caches.get(records)
+    if (known) return known
+    const cache = new Lru<string, { known: Promise<Known | undefined>; untilMs: number }>(keyLimits.keysMax)
+    this.#caches.set(records, cache)
+    records.watch(keyPrefix, (found) => {
+      const id = found.key.slice(keyPrefix.length)
+      const cached = cache.get(id)
+      // The news of a key's creation can follow its first use, and must not take away what a cut-off member goes on with.
+      if (cached && knownIn(found)) cache.set(id, { ...cached, untilMs: -Infinity })
+      else cache.delete(id)
+      this.onChange(id)
+    })
+    return cache
+  }
+
+  async #all({ signal }: Abortable): Promise<Known[]> {
+    const { records } = this.#deps.needMember()
+    const all: Known[] = []
+    let after: string | undefined
+    do {
+      const page = await records.list(keyPrefix, { signal, ...(after !== undefined && { after }) })
+      all.push(...page.entries.flatMap((found) => knownIn(found) ?? []))
+      after = page.next
+    } while (after !== undefined)
+    return all
+  }
+
+  #grantOf(known: Known): Grant | Refusal {
+    const { maker } = known
+    const { ledger, keys, envelopes, members } = this.#deps.needMember()
+    if (members.isForgotten(maker) || members.member(maker)?.state === 'left') return 'makerGone'
+    if (ledger.roleOf(members.self) === 'storage') return 'storage'
+    return grantOf({ state: ledger.state, keys, envelopes, self: members.self }, known)
+  }
+
+  #infoOf(known: Known): KeyInfo {
+    const { id, key, maker, atMs } = known
+    const grant = this.#grantOf(known)
+    const folders = this.#folderNames(key)
+    const made = timeOf(atMs)
+    const info = {
+      name: key.name,
+      id,
+      folders,
+      readOnly: onlyReads(key),
+      ...(key.isAppendOnly && { appendOnly: true }),
+      ...(key.isAdmin && { admin: true }),
+      ...(typeof grant !== 'string' && grant.isAdmin && !key.isDevice && { countsAsAdmin: true }),
+      maker,
+      made,
+      ...(key.isDevice && { device: true }),
+    }
+    return typeof grant === 'string' ? { ...info, problem: refusals[grant] } : info
+  }
+
+  #folderNames({ folders }: KeyTerms): string[] | null {
+    const { keys } = this.#deps.needMember()
+    return folders?.map((folder) => keys.nameOf(folder) ?? folder) ?? null
+  }
+
+  async #names(options: Abortable): Promise<string[]> {
+    return (await this.#all(options)).map(({ key }) => key.name)
+  }
+
+  async #termsOf(
+    name: string,
+    { folders, readOnly, signal }: { folders: readonly string[] | undefined; readOnly: boolean; signal: AbortSignal },
+  ): Promise<KeyTerms> {
+    this.#deps.needMember()
+    if (typeof name !== 'string' || !isMachineName(name) || isKeyId(name))
+      throw invalid(
+        `the name of a key has letters, digits and punctuation, at most ${limits.machineNameBytesMax} bytes`,
+      )
+    if (typeof readOnly !== 'boolean') throw invalid('readOnly must be true or false')
+    const named = folders === undefined ? undefined : await this.#foldersNamed(folders, signal)
+    return { name, folders: named, isReadOnly: readOnly }
+  }
+
+  async #add(
+    terms: KeyTerms & Partial<StoredKey>,
+    signal: AbortSignal,
+    secret = newSecret(this.#deps.random),
+  ): Promise<KeyInfo & { secret: string }> {
+    const { records, keys, envelopes, members } = this.#deps.needMember()
+    let sealed: Uint8Array = Buffer.from(secret)
+    if (terms.isAdmin) sealed = envelopes.seal(members.self, sealed, adminKeyContext)
+    for (const folder of terms.folders?.filter(isPrivateId) ?? []) sealed = (await keys.current(folder)).seal(sealed)
+    const id = idOf(secret)
+    const key = {
+      isDevice: undefined,
+      isAppendOnly: undefined,
+      isAdmin: undefined,
+      isKept: undefined,
+      ...terms,
+      secret: sealed,
+    }
+    await records.put(keyPrefix + id, storedKeys.encode(key), { signal })
+    return { ...this.#infoOf({ id, key, maker: members.self, atMs: this.#deps.clock.nowMs() }), secret }
+  }
+
+  /** Undefined if there is none. */
+  async #plainFolders(signal: AbortSignal): Promise<string[] | undefined> {
+    const all = await Array.fromAsync(this.#deps.needFolders().plain.known({ signal }), ({ name }) => name)
+    if (all.length > keyLimits.foldersMax)
+      throw invalid(`a device can use at most ${keyLimits.foldersMax} folders; choose them with --folder`)
+    return all.length > 0 ? all : undefined
+  }
+
+  async #foldersNamed(typed: readonly string[], signal: AbortSignal): Promise<string[]> {
+    const folders = this.#deps.needFolders()
+    if (!Array.isArray(typed) || typed.length === 0 || typed.length > keyLimits.foldersMax)
+      throw invalid(`a key can be limited to between 1 and ${keyLimits.foldersMax} folders`)
+    const found = new Set<string>()
+    for (const name of typed.map((one) => String(one).normalize('NFC'))) {
+      const id = (await folders.privateOf(name, { signal }))?.id
+      const folder = id ?? (!isPrivateId(name) && (await folders.plainName(name, { signal })))
+      if (!folder)
+        throw new FoldersError('FOLDER_UNKNOWN', `there is no folder '${name}'; 'potluck folder create' makes one`)
+      found.add(folder)
+    }
+    return [...found]
+  }
+}
+
+/** A removal wins over a concurrent write. */
+function knownIn({ key, siblings }: Found): Known | undefined {
+  const [first] = siblings
+  if (!first?.value || siblings.some(({ value }) => !value)) return undefined
+  try {
+    return {
+      id: key.slice(keyPrefix.length),
+      key: storedKeys.decode(first.value),
+      maker: first.author,
+      atMs: first.atMs,
+    }
+  } catch {
+    return undefined
+  }
+}

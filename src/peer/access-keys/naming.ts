@@ -1,0 +1,46 @@
+// What a user may ask of a key, and how keys are named and found by name.
+// access-keys.ts stores them.
+import type { Random } from '../../base/random.ts'
+import { NodeError } from '../home/errors.ts'
+import { type Known, keyLimits, type StoredKey } from './record.ts'
+
+export const invalid = (why: string): NodeError => new NodeError('REQUEST_INVALID', why)
+
+export function kindOf(
+  flags: Record<'readOnly' | 'appendOnly' | 'admin', boolean>,
+): Pick<StoredKey, 'isReadOnly' | 'isAppendOnly' | 'isAdmin'> {
+  for (const [name, value] of Object.entries(flags))
+    if (typeof value !== 'boolean') throw invalid(`${name} must be true or false`)
+  if (Object.values(flags).filter(Boolean).length > 1)
+    throw invalid('a key can be only one of read-only, append-only and admin')
+  return { isReadOnly: flags.readOnly || flags.appendOnly, isAppendOnly: flags.appendOnly, isAdmin: flags.admin }
+}
+
+export function named(all: readonly Known[], name: string): Known {
+  const found = all.filter(({ id, key }) => id === name || key.name === name)
+  if (!found[0]) throw new NodeError('KEY_UNKNOWN', `there is no key '${name}'; 'potluck key ls' shows all`)
+  if (found.length > 1)
+    throw invalid(`several keys are called '${name}'; give one of the IDs ${found.map(({ id }) => id).join(', ')}`)
+  return found[0]
+}
+
+export function requireRoom(names: readonly string[], name: string): void {
+  if (names.includes(name))
+    throw new NodeError('KEY_EXISTS', `there is a key '${name}' already; 'potluck key rm' removes it`)
+  if (names.length >= keyLimits.keysMax) throw invalid(`a cluster can have at most ${keyLimits.keysMax} keys`)
+}
+
+/** `phone`, `phone-2`, `phone-3` … */
+export function freeName(stem: string, taken: readonly string[]): string {
+  let name = stem
+  for (let number = 2; taken.includes(name); number++) name = `${stem}-${number}`
+  return name
+}
+
+/** Letters and digits only, so that it needs no quoting in a shell, a URL or a configuration file. */
+export function newSecret(random: Random): string {
+  return Buffer.from(random.bytes(keyLimits.secretBytes))
+    .toString('base64url')
+    .replaceAll('-', 'x')
+    .replaceAll('_', 'y')
+}

@@ -1,0 +1,161 @@
+// An access key as the cluster stores it, and what it allows. S3 signatures need the secret itself, so every machine that serves a
+// key knows it. The secret of a key for private folders is therefore encrypted with the keys of all of them.
+
+import { base32upper } from 'multiformats/bases/base32'
+import { sha256 } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Envelopes } from '../../core/rights.ts'
+import type { FolderKey } from '../../core/sealed.ts'
+import { bytes, flag, list, map, maybe, message, type TypeOf, text } from '../../core/shapes.ts'
+import { NodeError } from '../home/errors.ts'
+import type { FolderKeys } from '../../network/rights/keys.ts'
+import { recipientsIn } from '../../network/rights/keys.ts'
+import { levelIn, roleIn, type State } from '../../network/rights/state.ts'
+import { isPrivateId } from '../../network/rights/statement.ts'
+
+export const keyLimits = {
+  keysMax: 1_000,
+  foldersMax: 64,
+  /** 240 bits, written as the 40 characters that S3 clients expect. */
+  secretBytes: 30,
+  /** How long a key is used without reading its record again, in case the news of its removal was lost. */
+  cachedMs: 5_000,
+  /** How often the key of a request under way is looked up again. */
+  recheckMs: 1_000,
+} as const
+
+export const keyPrefix = 'key/'
+export const adminKeyContext: Uint8Array = Buffer.from('potluck admin key 1')
+
+const stored = map('access key', {
+  name: text('name', limits.machineNameBytesMax),
+  secret: bytes('secret', limits.recordValueBytesMax),
+  /** Names of plain folders, and IDs of private ones. */
+  folders: maybe(list('list of folders', text('folder', limits.recordKeyBytesMax), keyLimits.foldersMax)),
+  isReadOnly: flag,
+  isDevice: maybe(flag),
+  /** `isReadOnly` is then set too, for releases that do not know this field. */
+  isAppendOnly: maybe(flag),
+  /** The secret is encrypted to the machine that made it, beneath the keys of any private folders. */
+  isAdmin: maybe(flag),
+  /** An admin has taken it over from a machine that may still know its secret. */
+  isKept: maybe(flag),
+})
+export type StoredKey = TypeOf<typeof stored>
+/** What a key is called and what it allows. */
+export type KeyTerms = Pick<StoredKey, 'name' | 'folders' | 'isReadOnly'>
+export const storedKeys = message(stored, {
+  bytesMax: limits.recordValueBytesMax,
+  refuse: (what) => new NodeError('TOKEN_INVALID', `the record of an access key has ${what}`),
+})
+
+/** What the holder of a key may do on this machine. */
+export interface Grant {
+  readonly id: string
+  readonly name: string
+  readonly secret: string
+  readonly isReadOnly: boolean
+  /** It replaces and deletes nothing but restic's locks, and changes no settings. */
+  readonly isAppendOnly?: boolean
+  /** It may bypass governance mode and lift a legal hold. */
+  readonly isAdmin?: boolean
+  /** Undefined: all plain folders. Otherwise by name, or by ID if it is private, whether it may be changed. */
+  readonly folders: ReadonlyMap<string, boolean> | undefined
+}
+
+/** The ID follows from the secret, so that a bearer token finds its record. */
+export function idOf(secret: string): string {
+  return `PK${base32upper.baseEncode(sha256(Buffer.from(`potluck access key 1\n${secret}`))).slice(0, 18)}`
+}
+
+export function isKeyId(text: string): boolean {
+  return /^PK[A-Z2-7]{18}$/.test(text)
+}
+
+interface Rights {
+  state: State
+  keys: Pick<FolderKeys, 'keyFor' | 'held'>
+  envelopes: Pick<Envelopes, 'open'>
+  self: PeerId
+}
+
+export interface Known {
+  id: string
+  key: StoredKey
+  maker: PeerId
+  atMs: number
+}
+
+/** Why a key has ended on all machines, although nobody has removed it. */
+export const endings = {
+  makerGone: 'the machine that made it is no longer a member',
+  makerDemoted: 'the machine that made it has lost its rights',
+  makerRevoked: 'the machine that made it no longer reads its private folder',
+  exposed: 'a former reader of its private folder knows its secret',
+}
+export const refusals = {
+  ...endings,
+  storage: 'this is a storage machine',
+  adminElsewhere: 'an admin key works only on the machine that made it',
+  unreadable: 'this machine does not read its private folder',
+  damaged: 'its record is damaged',
+}
+export type Refusal = keyof typeof refusals
+
+/** Decrypts the secret. `isExposed`: a machine that no longer reads one of its private folders could do the same. */
+export function secretOf(
+  { state, keys, envelopes, self }: Rights,
+  { id, key }: Known,
+): { text: string; isExposed: boolean } | 'unreadable' | 'damaged' {
+  let secret: Uint8Array | undefined = key.secret
+  let isExposed = false
+  for (const folder of (key.folders ?? []).filter(isPrivateId).reverse()) {
+    const used: FolderKey | undefined =
+      secret && levelIn(state, folder, self) !== 'none' ? keys.keyFor(folder, secret) : undefined
+    if (!used || !secret) return 'unreadable'
+    const holders = keys.held(folder).find((one) => one.key.id === used.id)?.holders
+    isExposed ||= !holders?.isSubsetOf(new Set(recipientsIn(state, folder)))
+    secret = used.open(secret)?.plain
+  }
+  if (key.isAdmin) secret &&= envelopes.open(secret, adminKeyContext)
+  const text = Buffer.from(secret ?? []).toString()
+  return idOf(text) === id ? { text, isExposed } : 'damaged'
+}
+
+/** The grant, or why the key does not work on this machine. */
+export function grantOf(rights: Rights, known: Known): Grant | Refusal {
+  const [{ state, self }, { id, key, maker }] = [rights, known]
+  if ((roleIn(state, maker) ?? 'storage') === 'storage') return 'makerDemoted'
+  if (key.isAdmin && maker !== self) return 'adminElsewhere'
+  if (key.folders?.some((folder) => isPrivateId(folder) && levelIn(state, folder, maker) === 'none'))
+    return 'makerRevoked'
+  const secret = secretOf(rights, known)
+  if (typeof secret === 'string') return secret
+  if (secret.isExposed) return 'exposed'
+  const mayWrite = (folder: string): boolean => !isPrivateId(folder) || levelIn(state, folder, maker) === 'write'
+  const folders = key.folders && new Map(key.folders.map((folder) => [folder, mayWrite(folder)]))
+  const allowed = {
+    isReadOnly: onlyReads(key),
+    isAppendOnly: key.isAppendOnly === true,
+    isAdmin: isAdmins(state, known),
+  }
+  return { id, name: key.name, secret: secret.text, ...allowed, folders }
+}
+
+export const onlyReads = (key: StoredKey): boolean => key.isReadOnly && !key.isAppendOnly
+
+/** A key has the rights of an admin only while every machine that may have read its secret is an admin. */
+export function isAdmins(state: State, { key, maker, atMs }: Known): boolean {
+  if (roleIn(state, maker) !== 'admin' || key.isReadOnly || key.isDevice || key.isKept) return false
+  if (key.isAdmin) return true
+  const others = [...(state.machines?.values() ?? [])].filter(({ standing }) => standing !== 'admin')
+  return !key.folders && others.every(({ standing, memberUntilMs }) => standing !== 'member' && memberUntilMs < atMs)
+}
+
+export interface EndedKey {
+  id: string
+  name: string
+  why: keyof typeof endings
+  mayBeKept: boolean
+}

@@ -1,0 +1,286 @@
+// Registers the peer of a home with the system's service manager, and removes it again. It needs no running peer.
+import { existsSync } from 'node:fs'
+import { readFile, realpath, rm, stat, writeFile } from 'node:fs/promises'
+import { dirname, isAbsolute, join } from 'node:path'
+import type { InstalledService, ServiceStatus } from '../../api/autostart.ts'
+import type { Peer } from '../../api/operations.ts'
+import type { CheckResult } from '../../api/peer.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { Random } from '../../base/random.ts'
+import { shellWord } from '../../base/shell-word.ts'
+import { makeFolders } from '../../content/files/system/make-folders.ts'
+import { writeSettings } from '../home/config.ts'
+import { NodeError } from '../home/errors.ts'
+import { chooseFreePorts, type Ports } from '../home/free-ports.ts'
+import type { Home } from '../home/home.ts'
+import { isTaken, runningPeerProcess } from '../home/lock.ts'
+import type { Operations } from '../operations/in-flight.ts'
+import { ill, well } from '../health/safety.ts'
+import { type HostSystem, hostSystem } from './host-system.ts'
+import { asOwner, hasFilesOfRoot, type Owner, ownerOf } from './owners.ts'
+import { type Machine, type Service, serviceFor } from './system-services.ts'
+
+interface AutostartDeps {
+  home: Home
+  random: Random
+  system?: HostSystem
+}
+
+const lingerAdvice = "'sudo loginctl enable-linger $USER'"
+/** Users may not decide that themselves on a Debian without polkit. */
+export const lingerWarning = `it ends when you log out, until you type ${lingerAdvice}`
+
+type Placed = Service & { owner?: Owner | undefined }
+
+export class Autostart {
+  readonly #home: Home
+  readonly #random: Random
+  readonly #system: HostSystem
+
+  constructor({ home, random, system = hostSystem }: AutostartDeps) {
+    this.#home = home
+    this.#random = random
+    this.#system = system
+  }
+
+  /** Throws SERVICE_FAILED where there is no service manager. */
+  async need(): Promise<Placed> {
+    const service = await this.#find()
+    if (service) return service
+    const why =
+      "neither systemd nor launchd runs here: have 'potluck start' run by what starts programs on this machine"
+    throw new NodeError('SERVICE_FAILED', why)
+  }
+
+  async status(): Promise<ServiceStatus> {
+    const service = await this.#find()
+    if (!service) return { available: false, installed: false, enabled: false, running: false }
+    const { name, file, log, status } = service
+    const installed = existsSync(file) && (await this.#otherHome(service)) === undefined
+    const running = installed && (await (status ? this.#succeeds(status) : isTaken(this.#home)))
+    const enabled = installed && (await this.#isEnabled(service))
+    const starts = installed && { starts: await this.#starts(service) }
+    return { available: true, installed, enabled, running, name, file, log, ...starts }
+  }
+
+  /** The service whose file names this home, whoever has installed it. It starts no process. */
+  async installed(): Promise<Service | undefined> {
+    const machine = await this.#system.machine({ assumesSystemd: true })
+    return await this.#firstInstalled(() => [this.#serviceOn(machine), ...this.#systemServices(machine)])
+  }
+
+  /** The home of the default system service, unless it is this one. This user may be unable to read it. */
+  async otherSystemHome(): Promise<string | undefined> {
+    const machine = await this.#system.machine({ assumesSystemd: true })
+    const [service] = await Promise.try(() => this.#systemServices(machine)).catch(() => [])
+    const home = service?.runsAsRoot && service.homeIn(await readFile(service.file, 'utf8').catch(() => ''))
+    return home === undefined || (await this.#isOwnHome(home)) ? undefined : home
+  }
+
+  /** Throws REQUEST_INVALID and SERVICE_FAILED. */
+  async needInstalled(): Promise<Service> {
+    const service = await this.#needOwn()
+    if (existsSync(service.file)) return service
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `there is no service ${service.name} (${service.file}); '${this.#command} install' installs it`,
+    )
+  }
+
+  /** For `doctor`. Undefined without a service. */
+  async check(): Promise<CheckResult | undefined> {
+    const status = (await this.installed()) && (await this.status())
+    if (!status?.installed) return undefined
+    const { name, enabled, starts } = status
+    if (!enabled) return ill('service', `${name} is disabled`, `'${this.#command} install' enables it`)
+    return starts === 'session'
+      ? ill('service', `${name} stops when you log out, and does not start at boot`, `run ${lingerAdvice}`)
+      : well('service', `${name} starts ${starts === 'boot' ? 'with this machine' : 'when you log in'}`)
+  }
+
+  /** The user for whom root acts here. A service that has run as root has left root's files, so it stays root's. */
+  async otherOwner(): Promise<Owner | undefined> {
+    if ((await this.#system.machine({ assumesSystemd: true })).uid !== 0) return undefined
+    const [service, { path }] = [await this.installed(), this.#home]
+    const wasRoot = service?.runsAsRoot?.(await readFile(service.file, 'utf8'))
+    const isRunByRoot = (await runningPeerProcess(this.#home))?.pid === process.pid
+    return wasRoot || isRunByRoot ? undefined : ownerOf(path)
+  }
+
+  /** Starts or restarts it, without waiting for its peer. */
+  async start(): Promise<Service> {
+    const service = await this.needInstalled()
+    await this.run(service.start)
+    if (service.launch) await this.#system.launch(service.launch)
+    return service
+  }
+
+  /** Throws SERVICE_FAILED. */
+  async install(): Promise<InstalledService> {
+    const service = await this.#needOwn()
+    const { name, file, text, enable, linger, log, owner } = service
+    const ports = await this.#prepareHome(owner)
+    const isNew = !existsSync(file)
+    try {
+      await makeFolders(dirname(file))
+      await writeFile(file, text)
+      await this.run(enable)
+    } catch (error) {
+      // The file alone would be reported as an installed service.
+      if (isNew) await rm(file, { force: true }).catch(() => {})
+      throw new NodeError('SERVICE_FAILED', `the service was not installed: ${sentenceOf(error)}`, { cause: error })
+    }
+    const starts = await this.#starts(service, { isRefused: linger && !(await this.#succeeds(linger)) })
+    const { versionedPath } = this.#system.command()
+    return {
+      name,
+      file,
+      log,
+      starts,
+      ...(versionedPath !== undefined && { versionedPath }),
+      ...(service.runsAsRoot && { user: owner?.name ?? 'root' }),
+      ...(Object.keys(ports).length > 0 && { ports }),
+    }
+  }
+
+  get #command(): string {
+    return `potluck --home ${shellWord(this.#home.path)} service`
+  }
+
+  async #prepareHome(owner: Owner | undefined): Promise<Ports> {
+    const home = this.#home
+    if (owner && hasFilesOfRoot(home.path)) {
+      const advice = `stop its peer, and run 'chown -R ${owner.name}: ${shellWord(home.path)}', also for its folders and disks`
+      throw new NodeError(
+        'SERVICE_FAILED',
+        `the service would run as ${owner.name}, but the home has files of root; ${advice}`,
+      )
+    }
+    const [isRunning, { command }] = [await isTaken(home), this.#system.command()]
+    return await asOwner(owner, async () => {
+      for (const path of owner ? command.filter(isAbsolute) : [])
+        await stat(path).catch(() => {
+          throw new NodeError(
+            'SERVICE_FAILED',
+            `the service would run as ${owner?.name}, who cannot reach ${path}; install potluck where that user can`,
+          )
+        })
+      // The service waits for this file, since the disk of the home may come later.
+      if ((await home.readFile('config.json')) === undefined) await writeSettings(home, {})
+      return isRunning ? {} : await chooseFreePorts(home)
+    })
+  }
+
+  /** `isRefused`: asking to linger has just failed, which it also does if an administrator has allowed it already. */
+  async #starts(
+    { needsLogin, lingers }: Service,
+    { isRefused }: { isRefused?: boolean | undefined } = {},
+  ): Promise<InstalledService['starts']> {
+    if (!lingers) return needsLogin ? 'login' : 'boot'
+    // It fails for a user who neither lingers nor is logged in.
+    const answer = /Linger=(yes|no)/.exec(await this.#system.run(lingers).catch(() => 'Linger=no'))?.[1]
+    return answer === 'no' || (answer === undefined && isRefused) ? 'session' : 'boot'
+  }
+
+  /** `stops`: the service manager also ends a peer that it has started. Throws REQUEST_INVALID and SERVICE_FAILED. */
+  async remove({ stops = false } = {}): Promise<{ name: string; file: string }> {
+    const { name, file, remove, disable } = await this.needInstalled()
+    await this.run(stops ? remove : disable)
+    await rm(file, { force: true })
+    return { name, file }
+  }
+
+  async run(commands: readonly string[][]): Promise<void> {
+    for (const command of commands) await this.#system.run(command)
+  }
+
+  async #needOwn(): Promise<Placed> {
+    const [service, machine] = [await this.need(), await this.#system.machine({ assumesSystemd: true })]
+    if (service.runsAsRoot && machine.uid !== 0)
+      throw new NodeError(
+        'SERVICE_FAILED',
+        `${service.name} is a system service: control it with 'sudo ${this.#command} …'`,
+      )
+    const other = await this.#otherHome(service)
+    if (other === undefined) return service
+    const advice = `give this home's directory another name, or run 'potluck --home ${shellWord(other)} service remove'`
+    throw new NodeError('SERVICE_FAILED', `the service ${service.name} starts another home, ${other}; ${advice}`)
+  }
+
+  /** The name of a service has only the last part of the path, which homes can share. A home that has moved away has no claim. */
+  async #otherHome({ file, homeIn }: Service): Promise<string | undefined> {
+    const other = homeIn(await readFile(file, 'utf8').catch(() => ''))
+    if (other === undefined || !existsSync(join(other, 'config.json'))) return undefined
+    return (await this.#isOwnHome(other)) ? undefined : other
+  }
+
+  async #isOwnHome(other: string): Promise<boolean> {
+    const [theirs, ours] = await Promise.all([other, this.#home.path].map((path) => realpath(path).catch(() => path)))
+    return theirs === ours
+  }
+
+  async #isEnabled({ isEnabled, switchedOff }: Service): Promise<boolean> {
+    if (isEnabled && !(await this.#succeeds(isEnabled))) return false
+    return !switchedOff?.output.test(await this.#system.run(switchedOff.command).catch(() => ''))
+  }
+
+  #succeeds(command: string[]): Promise<boolean> {
+    return this.#system.run(command).then(
+      () => true,
+      () => false,
+    )
+  }
+
+  /** The service that starts this home, or else the one that would be installed. */
+  async #find(): Promise<Placed | undefined> {
+    const machine = await this.#system.machine()
+    if (!this.#serviceOn(machine)) return undefined
+    const owner = await this.otherOwner()
+    const usual = this.#serviceOn(machine, { owner })!
+    const installed = await this.#firstInstalled(() => [usual, ...this.#systemServices(machine, owner)])
+    if (!installed && owner && (await this.#firstInstalled(() => [this.#serviceOn({ ...machine, ...owner })])))
+      throw new NodeError(
+        'SERVICE_FAILED',
+        `${this.#home.path} has a service of the user ${owner.name}: run this as that user, without sudo`,
+      )
+    return { ...(installed ?? usual), owner }
+  }
+
+  async #firstInstalled(services: () => (Service | undefined)[]): Promise<Service | undefined> {
+    // A path that no service can have has none.
+    for (const service of await Promise.try(services).catch(() => [])) {
+      const home = service?.homeIn(await readFile(service.file, 'utf8').catch(() => ''))
+      if (home !== undefined && (await this.#isOwnHome(home))) return service
+    }
+    return undefined
+  }
+
+  /** Releases before 0.4.0 gave the short name only to the default home of root. */
+  #systemServices(machine: Machine, owner?: Owner): (Service | undefined)[] {
+    return [true, false].map((isDefaultHome) => this.#serviceOn({ ...machine, uid: 0 }, { owner, isDefaultHome }))
+  }
+
+  #serviceOn(
+    machine: Machine,
+    { owner, isDefaultHome }: { owner?: Owner | undefined; isDefaultHome?: boolean } = {},
+  ): Service | undefined {
+    const { path } = this.#home
+    return serviceFor(machine, {
+      home: path,
+      isDefaultHome: isDefaultHome ?? path === join((owner ?? machine).userHome, '.potluck'),
+      command: this.#system.command().command,
+      installId: Buffer.from(this.#random.bytes(8)).toString('hex'),
+      owner,
+    })
+  }
+}
+
+export function peerService(deps: AutostartDeps & { operations: Operations }): Peer['service'] {
+  const { operations } = deps
+  const autostart = new Autostart(deps)
+  return {
+    status: (options = {}) => operations.run(options, () => autostart.status()),
+    install: (options = {}) => operations.run(options, () => autostart.install()),
+    remove: (options = {}) => operations.run(options, () => autostart.remove()),
+  }
+}

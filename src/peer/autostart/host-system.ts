@@ -1,0 +1,69 @@
+// The operating system as the autostart needs it: which service manager it has, how potluck is launched on it, and running its
+// commands. Tests replace this port, so that they never install a real service.
+import { execFile, spawn } from 'node:child_process'
+import { existsSync, realpathSync } from 'node:fs'
+import { homedir } from 'node:os'
+import { isSea } from 'node:sea'
+import { fileURLToPath } from 'node:url'
+import { sentenceOf } from '../../base/errors.ts'
+import { platform } from '../../base/platform.ts'
+import { NodeError } from '../home/errors.ts'
+import { type ServiceCommand, serviceCommand } from './stable-command.ts'
+import type { Machine } from './system-services.ts'
+
+export interface HostSystem {
+  /** `assumesSystemd` saves starting a process, for a caller that only looks for files. */
+  machine(options?: { assumesSystemd: boolean }): Promise<Machine>
+  command(): ServiceCommand
+  /** Returns the standard output. Throws SERVICE_FAILED. */
+  run(command: readonly string[]): Promise<string>
+  /** Starts a program that outlives this one. Throws SERVICE_FAILED. */
+  launch(command: readonly string[]): Promise<void>
+}
+
+const launcher = fileURLToPath(new URL('../../cli/launch.js', import.meta.url))
+const realPath = (path: string): string | undefined => (existsSync(path) ? realpathSync(path) : undefined)
+
+export const hostSystem: HostSystem = {
+  machine: async (options) => ({
+    platform: platform.name,
+    uid: process.getuid?.() ?? -1,
+    userHome: homedir(),
+    hasSystemd: platform.name === 'linux' && (options?.assumesSystemd || (await runsSystemd())),
+  }),
+  command() {
+    // The path that was typed may be a link that survives upgrades. In a program that uses the library, it is another script.
+    const [, typed = ''] = process.argv
+    return serviceCommand({
+      execPath: process.execPath,
+      script: realPath(typed) === realPath(launcher) ? typed : launcher,
+      isSingleExecutable: isSea(),
+      searchPath: process.env.PATH ?? '',
+      realPath,
+    })
+  },
+  run: ([command = '', ...words]) =>
+    new Promise((resolve, reject) => {
+      execFile(command, words, (error, stdout, stderr) => {
+        if (!error) return resolve(stdout)
+        const why = stderr.trim() || sentenceOf(error)
+        reject(new NodeError('SERVICE_FAILED', `'${[command, ...words].join(' ')}' failed: ${why}`, { cause: error }))
+      })
+    }),
+  async launch([program = '', ...args]) {
+    // The working directory of a process cannot be deleted on Windows.
+    const child = spawn(program, args, { cwd: homedir(), detached: true, stdio: 'ignore' })
+    await new Promise((resolve, reject) => child.once('spawn', resolve).once('error', reject)).catch((error) => {
+      throw new NodeError('SERVICE_FAILED', `${program} cannot be started: ${sentenceOf(error)}`, { cause: error })
+    })
+    child.unref()
+  },
+}
+
+/** True where systemd has started the machine: in most containers it has not, also where it is installed. */
+function runsSystemd(): Promise<boolean> {
+  return new Promise((resolve) => {
+    // What it says counts: its exit code is that of an error as soon as any service has failed.
+    execFile('systemctl', ['is-system-running'], (_error, said) => resolve(!/^(offline|unknown)?$/.test(said.trim())))
+  })
+}

@@ -1,0 +1,43 @@
+// The command that a service runs. `process.execPath` has its symbolic links resolved, so it often names a directory with a version
+// number that the next upgrade of Node.js removes. Pure.
+import { basename, delimiter, isAbsolute, join } from 'node:path'
+import { heapFlags } from '../node/heap.ts'
+
+export interface Invocation {
+  execPath: string
+  script: string
+  isSingleExecutable: boolean
+  /** The value of PATH. */
+  searchPath: string
+  /** Undefined if there is no such file. */
+  realPath(path: string): string | undefined
+}
+
+export interface ServiceCommand {
+  command: string[]
+  /** A path in it that an upgrade may remove, if no better one was found. */
+  versionedPath: string | undefined
+}
+
+const versioned = /\d+\.\d+\.\d+|^\/snap\/[^/]+\/\d+\//
+/** Links that belong to one shell session or one project. */
+const temporary = /fnm_multishells|node_modules[\\/]\.bin|^\/(tmp|run\/user|var\/folders)\//
+
+export function serviceCommand(invocation: Invocation): ServiceCommand {
+  const { execPath, script, isSingleExecutable } = invocation
+  // It contains the program and its flags.
+  if (isSingleExecutable) return { command: [execPath], versionedPath: undefined }
+  const [node, program] = [stablePath(execPath, invocation), stablePath(script, invocation)]
+  return { command: [node, ...heapFlags, program], versionedPath: [node, program].find((path) => versioned.test(path)) }
+}
+
+function stablePath(path: string, { searchPath, realPath }: Invocation): string {
+  const real = realPath(path) ?? path
+  const candidates = [
+    path,
+    real.replace(/\/Cellar\/([^/]+)\/[^/]+\//, '/opt/$1/').replace(/^(\/snap\/[^/]+)\/\d+\//, '$1/current/'),
+    ...searchPath.split(delimiter).map((directory) => join(directory, basename(path))),
+  ]
+  const isStable = (each: string): boolean => isAbsolute(each) && !versioned.test(each) && !temporary.test(each)
+  return candidates.find((each) => isStable(each) && realPath(each) === real) ?? real
+}

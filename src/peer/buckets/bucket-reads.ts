@@ -1,0 +1,139 @@
+// The reading half of a bucket. Each read of objects first brings the folder up to its register.
+// buckets.ts adds the writes.
+import { Lru } from '../../base/lru.ts'
+import { decoded, type LifecycleRule, lifecycleRules } from '../../folders/bucket/formats.ts'
+import { infoOf, KeyVersions } from '../../folders/bucket/key-versions.ts'
+import { expiryOf } from '../../folders/bucket/lifecycle.ts'
+import { bucketLimits } from '../../folders/bucket/limits.ts'
+import { documentOf, settingsOf } from '../../folders/bucket/tree.ts'
+import type { Committer } from '../../folders/commits/committer.ts'
+import type { Nodes } from '../../folders/map/nodes.ts'
+import type { State } from '../../folders/map/types.ts'
+import { mergeKeys, walkKeys } from '../../folders/objects/listing.ts'
+import type { ObjectFolders } from '../../folders/objects/object-folders.ts'
+import type { Indexed, ObjectIndex } from '../../folders/objects/object-index.ts'
+import { versionsIn } from '../../folders/objects/rows.ts'
+import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import type { Bucket, BucketOptions, ObjectInfo, ObjectVersion, Page } from './objects.ts'
+
+/** By the CID of their directory. Every GET and PUT needs them. */
+const knownRules = new Lru<string, readonly LifecycleRule[]>(10 * bucketLimits.rulesMax, ({ length }) => length + 1)
+
+export async function rulesOf(nodes: Nodes, state: State): Promise<readonly LifecycleRule[]> {
+  const id = (await nodes.row(state.bucket?.names, 'lifecycle'))?.below?.names.toString()
+  if (id === undefined) return []
+  const rules = knownRules.get(id) ?? decoded(lifecycleRules, await documentOf(nodes, state, 'lifecycle')) ?? []
+  knownRules.set(id, rules)
+  return rules
+}
+
+export class BucketReads {
+  readonly folder: OpenFolder
+  protected readonly nodes: Nodes
+  protected readonly committer: Committer
+  protected readonly signal: AbortSignal
+  /** The state has every commit from before this request. */
+  protected isSynced = false
+  readonly #index: ObjectIndex
+  readonly #onMinorityRead: BucketOptions['onMinorityRead']
+
+  constructor(objects: ObjectFolders, folder: OpenFolder, { signal, onMinorityRead }: BucketOptions) {
+    this.folder = folder
+    this.nodes = folder.state.nodes
+    this.committer = objects.committerOf(folder)
+    this.signal = signal
+    this.#index = objects.indexOf(folder)
+    this.#onMinorityRead = onMinorityRead
+  }
+
+  head: Bucket['head'] = async (key, versionId) => {
+    const versions = await KeyVersions.of(this.nodes, await this.#sync(), key)
+    const found = await versions.find(versionId)
+    if (found || versions.settings.versioning) return found && infoOf(found)
+    return versionsIn(key, versions.place.row).find((one) => one.versionId === versionId)
+  }
+
+  list: Bucket['list'] = async (query) => {
+    await this.#updateIndex()
+    const page: Page<ObjectInfo> = { items: [], prefixes: [], next: undefined }
+    let after = query.after
+    for (const one of walkKeys((first) => this.#index.from('live', first), query)) {
+      if (page.items.length + page.prefixes.length >= query.limit) return { ...page, next: { after } }
+      after = typeof one === 'string' ? one : one.key
+      if (typeof one === 'string') page.prefixes.push(one)
+      else page.items.push(one.object())
+    }
+    return page
+  }
+
+  versions: Bucket['versions'] = async ({ afterVersion, ...query }) => {
+    await this.#updateIndex()
+    const { state } = this.folder.state
+    const earlier = (await settingsOf(this.nodes, state)).versioning ? 'versioned' : 'past'
+    const seek = (first: Buffer): Iterable<Indexed> =>
+      mergeKeys(this.#index.from('live', first), this.#index.from(earlier, first))
+    const page: Page<ObjectVersion> = { items: [], prefixes: [], next: undefined }
+    let last: Page<ObjectVersion>['next'] = { after: query.after, ...(afterVersion && { afterVersion }) }
+    const isFull = (): boolean => page.items.length + page.prefixes.length >= query.limit
+    for (const one of walkKeys(seek, query, { isInclusive: afterVersion !== undefined })) {
+      if (typeof one === 'string') {
+        if (isFull()) return { ...page, next: last }
+        page.prefixes.push(one)
+        last = { after: one }
+        continue
+      }
+      const versions = await KeyVersions.of(this.nodes, state, one.key)
+      for await (const version of listed(versions, one.key === query.after ? afterVersion : undefined)) {
+        if (isFull()) return { ...page, next: last }
+        page.items.push(version)
+        last = { after: one.key, afterVersion: version.versionId }
+      }
+    }
+    return page
+  }
+
+  settings: Bucket['settings'] = async () => await settingsOf(this.nodes, await this.#synced())
+
+  document: Bucket['document'] = async (name) => await documentOf(this.nodes, await this.#synced(), name)
+
+  expiryOf: Bucket['expiryOf'] = async ({ key, sizeBytes, writtenMs, tags = [] }) => {
+    const current = { rank: 0, isMarker: false, isOnlyVersion: false, noncurrentMs: undefined }
+    const expiry = expiryOf(await rulesOf(this.nodes, await this.#synced()), {
+      key,
+      sizeBytes,
+      writtenMs,
+      tags,
+      ...current,
+    })
+    return expiry && { atMs: expiry.untilMs, ruleId: expiry.ruleId }
+  }
+
+  async #synced(): Promise<State> {
+    return this.isSynced ? this.folder.state.state : await this.#sync()
+  }
+
+  async #sync(): Promise<State> {
+    if (this.#onMinorityRead) {
+      const consistency = await this.committer.reads.sync(this.signal)
+      if (consistency !== 'linearizable') this.#onMinorityRead(consistency)
+    } else await this.committer.view.sync(this.signal)
+    this.isSynced = true
+    return this.folder.state.state
+  }
+
+  async #updateIndex(): Promise<void> {
+    await this.#sync()
+    if (!this.#index.isCurrent) await this.#index.update({ signal: this.signal })
+  }
+}
+
+/** A bucket that has never had versioning lists the folder's own versions. */
+async function* listed(versions: KeyVersions, after: string | undefined): AsyncGenerator<ObjectVersion> {
+  if (versions.settings.versioning) {
+    for await (const one of versions.all(after)) yield { ...infoOf(one), isLatest: one.id === versions.latest?.id }
+    return
+  }
+  const all = versionsIn(versions.key, versions.place.row)
+  for (const one of all.slice(all.findIndex(({ versionId }) => versionId === after) + 1))
+    yield { ...one, isLatest: one === all[0] }
+}

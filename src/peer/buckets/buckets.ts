@@ -1,0 +1,195 @@
+// Folders as buckets of objects. Each write is a commit, and is checked against the state that it is committed on.
+
+import { sameBytes } from '../../base/bytes.ts'
+import type { KeyVersion } from '../../folders/bucket/key-versions.ts'
+import { infoOf, KeyVersions } from '../../folders/bucket/key-versions.ts'
+import { bucketLimits } from '../../folders/bucket/limits.ts'
+import {
+  type Asker,
+  annotated,
+  configured,
+  protectionOf,
+  unannotated,
+  withDefault,
+} from '../../folders/bucket/lock-rules.ts'
+import { documentPuts, settingsOf, settingsPuts } from '../../folders/bucket/tree.ts'
+import type { Change } from '../../folders/commits/changes.ts'
+import { settingsKey } from '../../folders/commits/register.ts'
+import type { DraftPut } from '../../folders/state/draft.ts'
+import { FoldersError } from '../../folders/errors.ts'
+import { requireOutsideRules } from '../../folders/ignore/protection.ts'
+import { fileTimeOf } from '../../folders/map/dates.ts'
+import type { State } from '../../folders/map/types.ts'
+import { requireDepth } from '../../folders/state/move.ts'
+import { pathOfKey } from '../../folders/objects/keys.ts'
+import type { ObjectFolders } from '../../folders/objects/object-folders.ts'
+import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import { NodeError } from '../home/errors.ts'
+import type { Online } from '../node/online.ts'
+import type { Grant } from '../access-keys/record.ts'
+import { appendOnly, displaces, isResticLock } from './append-only.ts'
+import { BucketReads } from './bucket-reads.ts'
+import type {
+  Annotations,
+  Bucket,
+  BucketOptions,
+  BucketSettings,
+  Buckets,
+  DeleteMarker,
+  ObjectInfo,
+} from './objects.ts'
+
+interface Served {
+  open(...given: Parameters<Buckets['open']>): Promise<OpenFolder>
+}
+
+export function bucketsOf(served: Served, needOnline: () => Online): Buckets {
+  return {
+    async open(grant, name, use, options) {
+      const { signal } = options
+      const folder = await served.open(grant, name, use, { signal })
+      const { objects, components } = needOnline()
+      if (!folder.state.mayUpgrade()) await components.pins.requireUpgraded('S3', { signal })
+      return new FolderBucket(objects!, folder, grant, options)
+    },
+  }
+}
+
+class FolderBucket extends BucketReads implements Bucket {
+  readonly #objects: ObjectFolders
+  readonly #grant: Grant
+
+  constructor(objects: ObjectFolders, folder: OpenFolder, grant: Grant, options: BucketOptions) {
+    super(objects, folder, options)
+    this.#objects = objects
+    this.#grant = grant
+  }
+
+  write: Bucket['write'] = async ({ key, object, check }) => {
+    const { annotations = {} } = object ?? {}
+    const item = object && {
+      ...{ type: 'file' as const, cid: object.content.cid, sizeBytes: object.content.sizeBytes },
+      ...{ dagBytes: object.content.dagBytes, mode: 0o644, extension: object.extension },
+      mtimeMs: fileTimeOf(object.mtimeMs),
+    }
+    if (!item) this.#requireMayDelete(key)
+    if (annotations.tags?.length) await this.#upgrade('tagging objects')
+    const after = await this.#change(key, object?.content, async (versions, state) => {
+      const { current, settings } = versions
+      check?.(current && (infoOf(current) as ObjectInfo))
+      if (item && this.#grant.isAppendOnly && (await displaces(this.nodes, state, versions))) {
+        // A client repeats a request whose answer it did not get.
+        if (
+          current?.content.cid.equals(item.cid) &&
+          current.extension &&
+          sameBytes(current.extension, item.extension) &&
+          hasLocksOf(current, annotations)
+        )
+          return []
+        throw appendOnly('replace an object')
+      }
+      requireLockEnabled(settings, annotations)
+      const asker = this.#asker()
+      return await versions.add(item, item ? withDefault(settings, annotations, asker) : unannotated, asker.nowMs)
+    })
+    const { latest } = await KeyVersions.of(this.nodes, after, key)
+    return latest && infoOf(latest)
+  }
+
+  deleteVersion: Bucket['deleteVersion'] = async ({ key, versionId, bypasses, check }) => {
+    this.#requireMayDelete(key)
+    let deleted: ObjectInfo | DeleteMarker | undefined
+    await this.#change(key, undefined, async (versions) => {
+      const version = await versions.find(versionId)
+      if (!version && !versions.settings.versioning && (versionId ?? 'null') !== 'null')
+        throw new FoldersError('BUCKET_STATE', 'without versioning, only the current version can be deleted')
+      deleted = version && infoOf(version)
+      check?.(deleted && 'cid' in deleted ? deleted : undefined)
+      const why = version && protectionOf(version, this.#asker(bypasses))
+      if (why) throw new FoldersError('LOCKED', why)
+      return version ? await versions.remove(version) : []
+    })
+    return deleted
+  }
+
+  annotate: Bucket['annotate'] = async ({ key, versionId, bypasses, ...annotations }) => {
+    // A tag can make a lifecycle rule apply.
+    if (annotations.tags && this.#grant.isAppendOnly) throw appendOnly('change tags')
+    if (annotations.tags?.length) await this.#upgrade('tagging objects')
+    let result: ObjectInfo | DeleteMarker | undefined
+    await this.#change(key, undefined, async (versions) => {
+      requireLockEnabled(versions.settings, annotations)
+      const before = await versions.find(versionId)
+      const after = before?.isMarker === false ? annotated(before, annotations, this.#asker(bypasses)) : before
+      result = after && infoOf(after)
+      return after && after !== before ? versions.update(after) : []
+    })
+    return result
+  }
+
+  requireLockable: Bucket['requireLockable'] = async (annotations) => {
+    if (!hasLock(annotations)) return
+    requireLockEnabled(await this.settings(), annotations)
+    annotated(unannotated, annotations, this.#asker())
+  }
+
+  configure: Bucket['configure'] = (change) =>
+    this.#changeSettings('versioning', async (state) =>
+      settingsPuts(configured(await settingsOf(this.nodes, state), change, this.#asker())),
+    )
+
+  setDocument: Bucket['setDocument'] = async (name, content) => {
+    if (content && content.byteLength > bucketLimits.documentBytesMax)
+      throw new NodeError('REQUEST_INVALID', `a bucket's rules take at most ${bucketLimits.documentBytesMax} bytes`)
+    await this.#changeSettings(content && `a bucket's ${name} configuration`, async () => documentPuts(name, content))
+  }
+
+  async #changeSettings(feature: string | undefined, decide: Change['decide']): Promise<void> {
+    if (this.#grant.isAppendOnly) throw appendOnly("change a bucket's settings")
+    if (feature) await this.#upgrade(feature)
+    await this.committer.commit({ key: settingsKey, content: undefined, decide }, this.signal)
+    this.isSynced = true
+  }
+
+  async #change(
+    key: string,
+    content: Change['content'],
+    plan: (versions: KeyVersions, state: State) => Promise<DraftPut[]>,
+  ): Promise<State> {
+    if (key === '' || Buffer.byteLength(key) > bucketLimits.keyBytesMax || !key.isWellFormed())
+      throw new NodeError('REQUEST_INVALID', `a key has between 1 and ${bucketLimits.keyBytesMax} bytes of UTF-8`)
+    const names = pathOfKey(key)
+    requireOutsideRules(names)
+    if (content) requireDepth(names.length)
+    const decide: Change['decide'] = async (state) => await plan(await KeyVersions.of(this.nodes, state, key), state)
+    const after = await this.committer.commit({ key, content, decide }, this.signal)
+    this.isSynced = true
+    return after
+  }
+
+  #requireMayDelete(key: string): void {
+    if (this.#grant.isAppendOnly && !isResticLock(key)) throw appendOnly('delete objects')
+  }
+
+  #upgrade(feature: string): Promise<void> {
+    return this.folder.state.requireForm3(feature, { signal: this.signal })
+  }
+
+  #asker(bypasses = false): Asker {
+    return { ...this.#objects.asker(), isAdmin: this.#grant.isAdmin === true, bypasses }
+  }
+}
+
+/** True if the version is locked at least as the request asks. */
+function hasLocksOf(version: KeyVersion, { retention, hold }: Annotations): boolean {
+  const own = version.retention
+  const isRetained = !retention || (own?.mode === retention.mode && own.untilMs >= retention.untilMs)
+  return isRetained && (hold !== 'ON' || version.hold === 'ON')
+}
+
+const hasLock = ({ retention, hold }: Annotations): boolean => retention !== undefined || hold !== undefined
+
+function requireLockEnabled(settings: BucketSettings, annotations: Annotations): void {
+  if (hasLock(annotations) && !settings.hasLock)
+    throw new NodeError('REQUEST_INVALID', 'Object Lock is not enabled for this bucket')
+}

@@ -1,0 +1,210 @@
+// The folders of the cluster as the holder of an access key may use them. The protocol adapters reach folders only through this,
+// so that none of them decides about rights. A folder that is not open on this machine is opened without a directory.
+import type { CID } from 'multiformats/cid'
+import type { PeerFolders } from '../../api/operations.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { Scope } from '../../base/scope.ts'
+import { Block, CoreError, codecs } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import type { Table } from '../../core/ports.ts'
+import { addStream } from '../../content/files/add/add.ts'
+import { type ReadOptions, readFile } from '../../content/files/read/read.ts'
+import { defaultProfile } from '../../content/files/unixfs/profiles.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import { oldestEndMs } from '../../folders/map/trees.ts'
+import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import type { Online } from '../node/online.ts'
+import { isPrivateId } from '../../network/rights/statement.ts'
+import { blockSpace, type DiskSpace, isSameDisk } from '../../content/store/disk-space.ts'
+import type { Store } from '../../content/store/open.ts'
+import type { Grant } from '../access-keys/record.ts'
+import type { Operations } from '../operations/in-flight.ts'
+import type { Reading } from '../operations/reading.ts'
+import { bucketsOf } from './buckets.ts'
+import type { Buckets, Ingested, Use } from './objects.ts'
+
+export interface ServedFoldersDeps {
+  operations: Operations
+  reading: Reading
+  folders: Pick<PeerFolders, 'create'>
+  needFolders: () => AllFolders
+  needOnline: () => Online
+  collectSoon: () => void
+  home: { readonly path: string; space(): Promise<DiskSpace> }
+  store: Pick<Store, 'table' | 'disks'>
+}
+
+export type { Ingested, Use }
+
+export class ServedFolders {
+  readonly buckets: Buckets
+  readonly #deps: ServedFoldersDeps
+  /** By folder, its first merge of the other machines' states. Its workers keep it current afterwards. */
+  readonly #caughtUp = new WeakSet<OpenFolder>()
+
+  constructor(deps: ServedFoldersDeps) {
+    this.#deps = deps
+    this.buckets = bucketsOf(this, deps.needOnline)
+  }
+
+  /** Runs a request as one operation of the peer, so that it ends when the peer stops. All other methods belong inside. */
+  run<T>(options: Abortable, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return this.#deps.operations.run(options, work)
+  }
+
+  /** A table in this machine's catalog, for state of an adapter that is not replicated. */
+  table(name: 'webdav'): Table {
+    return this.#deps.store.table(name)
+  }
+
+  /** Of the disk on which ingested content is stored. */
+  diskSpace(): Promise<DiskSpace> {
+    return blockSpace(this.#deps)
+  }
+
+  /** True if new blocks may go to the disk of this path. */
+  async isOnStoreDisk(path: string): Promise<boolean> {
+    const disks = this.#deps.store.disks.assigned()
+    return (await Promise.all(disks.map(({ place }) => isSameDisk(path, place.path)))).includes(true)
+  }
+
+  /** The names of the folders that a key can read, sorted. */
+  async names(grant: Grant, options: Abortable): Promise<string[]> {
+    const names = new Set<string>()
+    for await (const { name, ids } of this.#deps.needFolders().known(options))
+      if (covers(grant, ids.find(isPrivateId) ?? name)) names.add(name)
+    return [...names].sort()
+  }
+
+  /** Whether a key can read the folder that is open here under this name. A plain and a private folder can have the same one. */
+  coversOpen(
+    grant: Grant,
+    { name, private: isPrivate = false }: { name: string; private?: boolean | undefined },
+  ): boolean {
+    const open = this.#deps.needFolders().all()
+    const ids = open.flatMap(({ options }) => (options.name === name && isPrivateId(options.id) ? [options.id] : []))
+    return isPrivate ? ids.length > 0 && ids.every((id) => covers(grant, id)) : covers(grant, name)
+  }
+
+  /** A folder that is open here already, if the key can read it or, without a key, if it is plain. Asks no other machine. */
+  ifOpen(grant: Grant | undefined, name: string): OpenFolder | undefined {
+    const folder = this.#deps.needFolders().get(name)
+    if (!folder) return undefined
+    const { options } = folder
+    return covers({ folders: grant?.folders }, isPrivateId(options.id) ? options.id : options.name) ? folder : undefined
+  }
+
+  /** Throws FOLDER_UNKNOWN, FOLDER_PAUSED, UPGRADE_NEEDED, and ROLE_REFUSED if the key or this machine may not use it so. */
+  async open(grant: Grant, name: string, use: Use, { signal }: { signal: AbortSignal }): Promise<OpenFolder> {
+    const folders = this.#deps.needFolders()
+    requireUse(grant, (await folders.privateOf(name, { signal }))?.id ?? name.normalize('NFC'), use, name)
+    const folder = await folders.attach(name, signal)
+    const { id, mode } = folder.options
+    requireUse(grant, isPrivateId(id) ? id : folder.options.name, use, name)
+    if (use === 'write' || folder.access === 'none') folder.requireRunning()
+    if (use === 'write' && mode !== 'both') throw refused(`the folder '${name}' is ${mode}-only on this machine`)
+    if (!this.#caughtUp.has(folder)) await folder.catchUp(signal)
+    this.#caughtUp.add(folder)
+    return folder
+  }
+
+  /** Runs one change at a time on the newest state that can be reached, and publishes the result. Throws as `open` does. */
+  async change<T>(
+    grant: Grant,
+    name: string,
+    { signal }: { signal: AbortSignal },
+    work: (folder: OpenFolder) => Promise<T>,
+  ): Promise<T> {
+    if (grant.isAppendOnly) throw refused(onlyOverS3)
+    await this.open(grant, name, 'write', { signal })
+    return await this.#deps.needFolders().write(name, signal, work)
+  }
+
+  /** Throws FOLDER_EXISTS, ROLE_REFUSED, and QUORUM_UNAVAILABLE, after which the folder may exist. */
+  async create(grant: Grant, name: string, options: Abortable): Promise<void> {
+    requireUse(grant, name.normalize('NFC'), 'write', name)
+    // A user can create a folder offline, but a client expects it at every member.
+    await this.#deps.needFolders().requireMajority(name, options)
+    await this.#deps.folders.create(name, options)
+    await this.#deps.needFolders().requireMajority(name, options)
+  }
+
+  /** Moves a folder to the trash. Where that needs an admin, no key can do it. */
+  async remove(grant: Grant, name: string, { signal }: { signal: AbortSignal }): Promise<void> {
+    const folder = await this.open(grant, name, 'write', { signal })
+    if (grant.isAppendOnly) throw refused('this key is append-only, and cannot remove a folder')
+    if (this.#deps.needFolders().plain.guard.isRestricted || isPrivateId(folder.options.id))
+      throw refused("an access key cannot remove this folder; an admin can run 'potluck folder rm'")
+    // The trash is shorter than most retention periods, and a full machine empties it.
+    const hasVersions = Number.isFinite(oldestEndMs(folder.state.state)) || folder.state.state.snapshots
+    const sparedMs = hasVersions ? Math.min(folder.retention.keepMs, Number.MAX_SAFE_INTEGER) : undefined
+    await this.#deps.needFolders().end(name, { signal, sparedMs })
+  }
+
+  /** Stores bytes durably with the CID that a shared directory gives them. If `content` throws, nothing is kept. */
+  async ingest({ store }: OpenFolder, content: AsyncIterable<Uint8Array>, options: Abortable): Promise<Ingested> {
+    await using scope = new Scope()
+    await using writer = store.writer(scope.use(store.lease('put into a folder')))
+    try {
+      const { cid, dagBytes, sizeBytes } = await addStream({ writer }, content, { ...options, profile: defaultProfile })
+      await writer.flush(options)
+      const kept = scope.move()
+      return { cid, dagBytes, sizeBytes, [Symbol.asyncDispose]: () => kept.close() }
+    } catch (error) {
+      this.#deps.collectSoon()
+      throw error
+    }
+  }
+
+  /** The same for the content of one `Bucket.write`. A small one stays in memory, which saves a transaction. */
+  async ingestObject(folder: OpenFolder, content: AsyncIterable<Uint8Array>, options: Abortable): Promise<Ingested> {
+    const pieces = content[Symbol.asyncIterator]()
+    let start = Buffer.alloc(0)
+    while (start.byteLength <= limits.inlineBytesMax) {
+      const { done, value } = await pieces.next()
+      if (done) {
+        const [block, sizeBytes] = [Block.of(codecs.raw, start), start.byteLength]
+        return { block, cid: block.cid, sizeBytes, dagBytes: sizeBytes, [Symbol.asyncDispose]: async () => {} }
+      }
+      start = Buffer.concat([start, value])
+    }
+    async function* whole(): AsyncGenerator<Uint8Array> {
+      try {
+        yield start
+        yield* { [Symbol.asyncIterator]: () => pieces }
+      } finally {
+        await pieces.return?.()
+      }
+    }
+    return await this.ingest(folder, whole(), options)
+  }
+
+  /** The bytes of a file of a folder. Only the blocks of the range are fetched, and they are cached within a bound. */
+  read(folder: OpenFolder, cid: CID, range: ReadOptions): AsyncGenerator<Uint8Array> {
+    const { id } = folder.options
+    const space = this.#deps
+      .needFolders()
+      .private.all()
+      .find((one) => one.id === id)
+    const options = { signal: range.signal, resolved: { root: cid, path: [], space } }
+    return this.#deps.reading.stream(folder.options.name, 'cat', options, (content, _, signal) =>
+      readFile(content, cid, { ...range, signal }),
+    )
+  }
+}
+
+/** `folder`: the ID of a private folder, or the name of a plain one. */
+export function covers({ folders }: Pick<Grant, 'folders'>, folder: string): boolean {
+  return folders ? folders.has(folder) : !isPrivateId(folder)
+}
+
+/** `folder`: the ID of a private folder, or the name of a plain one. */
+function requireUse(grant: Grant, folder: string, use: Use, name: string): void {
+  if (!covers(grant, folder))
+    throw refused(`this key is not for the folder '${name}'; 'potluck key create --folder' makes one that is`)
+  if (use === 'write' && (grant.isReadOnly || grant.folders?.get(folder) === false))
+    throw refused(grant.isAppendOnly && grant.isReadOnly ? onlyOverS3 : 'this key can only read')
+}
+
+const onlyOverS3 = 'this key is append-only, and can write only over S3'
+const refused = (why: string): CoreError => new CoreError('ROLE_REFUSED', why)

@@ -1,0 +1,131 @@
+// Carries out the lifecycle rules of the buckets that this machine has served, once a day and after the rules have changed. Each
+// deletion is decided again within its commit, so several machines can do this at once.
+import { Breaks } from '../../base/breaks.ts'
+import type { Clock } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
+import type { LifecycleRule } from '../../folders/bucket/formats.ts'
+import { firstOf, type KeyVersion, KeyVersions } from '../../folders/bucket/key-versions.ts'
+import { expiryOf, uploadExpiryOf } from '../../folders/bucket/lifecycle.ts'
+import { bucketLimits, dayMs } from '../../folders/bucket/limits.ts'
+import { type Asker, protectionOf, unannotated } from '../../folders/bucket/lock-rules.ts'
+import type { Change } from '../../folders/commits/changes.ts'
+import { commitLimits } from '../../folders/commits/limits.ts'
+import { isRulesPath } from '../../folders/ignore/protection.ts'
+import type { State } from '../../folders/map/types.ts'
+import { mergeKeys } from '../../folders/objects/listing.ts'
+import type { ObjectFolders } from '../../folders/objects/object-folders.ts'
+import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import { rulesOf } from './bucket-reads.ts'
+import type { Uploads } from './uploads.ts'
+
+interface LifecycleDeps {
+  objects: () => ObjectFolders | undefined
+  uploads: Uploads
+  clock: Clock
+  log: Log
+}
+
+/** The last pass over a bucket. `nextMs`: nothing in that state expires earlier. */
+interface Pass {
+  rules: readonly LifecycleRule[]
+  state: State
+  day: number
+  nextMs: number
+}
+
+export class Lifecycle implements Worker {
+  readonly name = 'lifecycle of buckets'
+  readonly #deps: LifecycleDeps
+  readonly #passes = new WeakMap<OpenFolder, Pass>()
+
+  constructor(deps: LifecycleDeps) {
+    this.#deps = deps
+  }
+
+  status(): string {
+    return 'deletes what the lifecycle rules of buckets expire'
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const objects = this.#deps.objects()
+    for (const folder of objects?.indexed() ?? [])
+      if (folder.access === 'write' && folder.options.mode === 'both' && !folder.options.isPaused)
+        await this.#check(objects!, folder, signal).catch((error: unknown) => {
+          signal.throwIfAborted()
+          this.#deps.log.debug(`the lifecycle rules of '${folder.options.name}' wait: ${sentenceOf(error)}`)
+        })
+    return whileActive(bucketLimits.lifecycleCheckMs)
+  }
+
+  async #check(objects: ObjectFolders, folder: OpenFolder, signal: AbortSignal): Promise<void> {
+    const { uploads } = this.#deps
+    const { nodes, state } = folder.state
+    const [rules, last, asker] = [await rulesOf(nodes, state), this.#passes.get(folder), objects.asker()]
+    if (!rules.some(({ isEnabled }) => isEnabled)) return
+    for (const upload of uploads.list(folder)) {
+      const expiry = uploadExpiryOf(rules, upload)
+      if (expiry && asker.hasPassed(expiry)) await uploads.abort(upload)
+    }
+    const day = Math.floor(asker.nowMs / dayMs)
+    if (last?.rules === rules && (last.day === day || (last.state === state && asker.nowMs < last.nextMs))) return
+    await objects.committerOf(folder).view.sync(signal)
+    this.#passes.set(folder, { rules, state, day, nextMs: await this.#expireAll(objects, folder, signal) })
+  }
+
+  /** Returns when the next version expires. */
+  async #expireAll(objects: ObjectFolders, folder: OpenFolder, signal: AbortSignal): Promise<number> {
+    const [index, breaks, { nodes }] = [objects.indexOf(folder), new Breaks(this.#deps.clock), folder.state]
+    let nextMs = Number.POSITIVE_INFINITY
+    const plan = async (state: State, key: string): ReturnType<Change['decide']> => {
+      const [versions, asker] = [await KeyVersions.of(nodes, state, key), objects.asker()]
+      const { due, laterMs } = await dueIn(versions, await rulesOf(nodes, state), asker)
+      nextMs = Math.min(nextMs, laterMs)
+      if (due[0] && due[0].id === versions.current?.id) return await versions.add(undefined, unannotated, asker.nowMs)
+      return await versions.remove(...due)
+    }
+    const expire = async (key: string): Promise<void> => {
+      for (
+        let state = folder.state.state, before: State | undefined;
+        state !== before && (await plan(state, key)).length > 0;
+      ) {
+        before = state
+        state = await objects
+          .committerOf(folder)
+          .commit({ key, content: undefined, decide: (base) => plan(base, key) }, signal)
+      }
+    }
+    await index.update({ signal })
+    for (let first = Buffer.alloc(0); ; await breaks.due({ signal })) {
+      const keys = mergeKeys(index.from('live', first), index.from('versioned', first))
+        .take(commitLimits.changesMax)
+        .toArray()
+      if (keys.length === 0) return nextMs
+      await Promise.all(keys.map(({ key }) => expire(key)))
+      first = Buffer.concat([keys.at(-1)!.bytes, Buffer.of(0)])
+    }
+  }
+}
+
+/** The versions of a key that go in its next commit, newest first, and when another one will expire. */
+async function dueIn(
+  versions: KeyVersions,
+  rules: readonly LifecycleRule[],
+  asker: Asker,
+): Promise<{ due: KeyVersion[]; laterMs: number }> {
+  const found = { due: [] as KeyVersion[], laterMs: Number.POSITIVE_INFINITY }
+  const { latest, place, key } = versions
+  if (!latest || isRulesPath(place.names) || Buffer.byteLength(key) > bucketLimits.keyBytesMax) return found
+  const isOnlyVersion = !(await firstOf(versions.all(latest.id)))
+  let rank = 0
+  for await (const version of versions.all()) {
+    const expiry = expiryOf(rules, { ...version, sizeBytes: version.content.sizeBytes, rank: rank++, isOnlyVersion })
+    if (!expiry) continue
+    // A current version only gets a delete marker, which a lock allows.
+    if (!asker.hasPassed(expiry) || (version.id !== latest.id && protectionOf(version, asker)))
+      found.laterMs = Math.min(found.laterMs, Math.max(expiry.untilMs, (rank > 1 && version.retention?.untilMs) || 0))
+    else if (found.due.push(version) >= bucketLimits.expiredTogether) break
+  }
+  return found
+}

@@ -1,0 +1,100 @@
+// A folder as a bucket of objects: flat keys in byte order, and reads and writes that are linearizable across all members.
+// Shapes only. buckets.ts implements them.
+import type { CID } from 'multiformats/cid'
+import type { Block } from '../../core/block.ts'
+import type { BucketSettings, LifecycleRule, Tags } from '../../folders/bucket/formats.ts'
+import type { Annotations } from '../../folders/bucket/lock-rules.ts'
+import type { Consistency } from '../../folders/commits/minority-reads.ts'
+import type { ListQuery } from '../../folders/objects/listing.ts'
+import type { DeleteMarker, ObjectInfo as FileInfo } from '../../folders/objects/rows.ts'
+import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import type { Grant } from '../access-keys/record.ts'
+
+export type { Annotations, BucketSettings, Consistency, DeleteMarker, LifecycleRule, ListQuery, Tags }
+
+/** Once a bucket has had versioning, `versionId` can be `null`. `list` gives no annotations. */
+export type ObjectInfo = FileInfo & Annotations
+
+/** Content in the store that no folder refers to yet. Garbage collection spares it until it is disposed of. */
+export interface Ingested extends AsyncDisposable {
+  readonly cid: CID
+  readonly sizeBytes: number
+  readonly dagBytes: number
+  /** All of the content, if it is not in the store: the commit of the object stores it. */
+  readonly block?: Block | undefined
+}
+
+export type Use = 'read' | 'write'
+
+export type ObjectVersion = (ObjectInfo | DeleteMarker) & { readonly isLatest: boolean }
+
+export interface Page<T> {
+  items: T[]
+  prefixes: string[]
+  /** Where the next page begins; undefined at the end. */
+  next: { after: string; afterVersion?: string } | undefined
+}
+
+export interface ObjectWrite {
+  /** Any text of 1 to 1,024 bytes in UTF-8. */
+  key: string
+  /** Undefined deletes the key. The extension has at most 4 KiB. */
+  object: { content: Ingested; mtimeMs: number; extension: Uint8Array; annotations?: Annotations } | undefined
+  /** Called with what the key has at the moment of the write, perhaps several times. What it throws refuses this write. */
+  check?: (current: ObjectInfo | undefined) => void
+}
+
+export interface VersionWrite {
+  key: string
+  versionId: string | undefined
+  /** The request asks to bypass governance mode. That counts only with an admin's key. */
+  bypasses: boolean
+}
+
+/** `lifecycle` is encoded with `lifecycleRules`. The others are opaque. */
+export type DocumentName = 'cors' | 'lifecycle' | 'tagging'
+
+/** It belongs to one request, and ends with that request's signal. Methods throw QUORUM_UNAVAILABLE without a majority. */
+export interface Bucket {
+  /** For `ServedFolders.ingest` and `ServedFolders.read`. */
+  readonly folder: OpenFolder
+  head(key: string, versionId?: string): Promise<ObjectInfo | DeleteMarker | undefined>
+  list(query: ListQuery): Promise<Page<ObjectInfo>>
+  /** Newest first within a key. With `afterVersion`, the page begins within the key `after`. */
+  versions(query: ListQuery & { afterVersion?: string | undefined }): Promise<Page<ObjectVersion>>
+  /**
+   * Resolves once the write is durable on a majority and visible through every member. Concurrent calls share commits. Throws
+   * COPIES_UNAVAILABLE or NO_ROOM, after which nothing was written, and QUORUM_UNAVAILABLE, after which it may have been.
+   */
+  write(write: ObjectWrite): Promise<ObjectInfo | DeleteMarker | undefined>
+  /**
+   * Returns what it deleted, or undefined if there is no such version. `check` gets that version. Throws LOCKED. A bucket that has
+   * never had versioning can delete only its current version, and throws BUCKET_STATE for any other.
+   */
+  deleteVersion(write: VersionWrite & Pick<ObjectWrite, 'check'>): Promise<ObjectInfo | DeleteMarker | undefined>
+  /** Changes what is given, and returns the version as `head` would. Throws LOCKED, and what `requireLockable` throws. */
+  annotate(write: VersionWrite & Annotations): Promise<ObjectInfo | DeleteMarker | undefined>
+  /** Throws REQUEST_INVALID for a lock in a bucket without Object Lock, and LOCK_INVALID for a date in the past or beyond the cap. */
+  requireLockable(annotations: Annotations): Promise<void>
+
+  /** This and the next two need no further round once this object has read or written anything. */
+  settings(): Promise<BucketSettings>
+  document(name: DocumentName): Promise<Uint8Array | undefined>
+  /** When a lifecycle rule will delete a current object. */
+  expiryOf(object: ObjectInfo): Promise<{ atMs: number; ruleId: string } | undefined>
+  /** Changes what is given. Throws BUCKET_STATE if Object Lock would be without versioning, and LOCK_INVALID beyond the cap. */
+  configure(change: Partial<BucketSettings>): Promise<void>
+  /** Undefined removes it. Throws REQUEST_INVALID above `bucketLimits.documentBytesMax`. */
+  setDocument(name: DocumentName, content: Uint8Array | undefined): Promise<void>
+}
+
+export interface BucketOptions {
+  signal: AbortSignal
+  /** Allows reads without a majority, and is called before each one is answered. Nothing that they return may lead to a write. */
+  onMinorityRead?: ((consistency: Exclude<Consistency, 'linearizable'>) => void) | undefined
+}
+
+export interface Buckets {
+  /** Throws as `ServedFolders.open` does. Call it inside `ServedFolders.run`. */
+  open(grant: Grant, name: string, use: Use, options: BucketOptions): Promise<Bucket>
+}

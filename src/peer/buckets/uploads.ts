@@ -1,0 +1,214 @@
+// Uploads in parts that have not been completed. They are local to this machine: rows of a table describe them, and a named root
+// keeps each part from garbage collection. A root is written before its row and removed after it, so a row always has its blocks.
+
+import type { CID } from 'multiformats/cid'
+import type { Clock } from '../../base/clock.ts'
+import type { Random } from '../../base/random.ts'
+import { TurnsByKey } from '../../base/turns.ts'
+import type { StepResult, Worker } from '../../base/worker.ts'
+import { sha256Text } from '../../core/block.ts'
+import type { TransactionalTable } from '../../core/ports.ts'
+import { reservedOf, reserves } from '../../core/reserves.ts'
+import { bytes, cid, count, message, row, type TypeOf, text } from '../../core/shapes.ts'
+import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import { NodeError } from '../home/errors.ts'
+import type { DiskSpace } from '../../content/store/disk-space.ts'
+import type { Store } from '../../content/store/open.ts'
+
+export const uploadLimits = {
+  uploadsMax: 1_000,
+  /** An upload that receives no part for this long is abandoned. */
+  idleMs: 24 * 3_600_000,
+  sweepMs: 3_600_000,
+} as const
+
+const refuse = (what: string): Error => new NodeError('HOME_INVALID', `the record of an upload has ${what}`)
+/** What the protocol adapter attached. */
+const note = bytes('note', 16_384)
+const uploadShape = row('upload', {
+  id: text('ID', 64),
+  folder: text('folder', 1_024),
+  key: text('key', 1_024),
+  createdMs: count('time'),
+  activeMs: count('time'),
+  note,
+})
+const partShape = row('part', {
+  number: count('number'),
+  cid: cid('content'),
+  sizeBytes: count('size'),
+  writtenMs: count('time'),
+  note,
+})
+const [uploadRows, partRows] = [message(uploadShape, { refuse }), message(partShape, { refuse })]
+
+export type Upload = TypeOf<typeof uploadShape>
+export type UploadPart = TypeOf<typeof partShape>
+
+export interface UploadsDeps {
+  store: Pick<Store, 'table' | 'pins'>
+  space: () => Promise<DiskSpace>
+  collectSoon: () => void
+  clock: Clock
+  random: Random
+}
+
+const rootPrefix = 'upload/'
+const partKey = (id: string, number: number): string => `part/${id}/${String(number).padStart(5, '0')}`
+const resumableId = ({ options }: OpenFolder, identity: string): string =>
+  sha256Text(`${options.id}/${identity}`, 'hex')
+const rootName = (id: string, part: UploadPart): string => `${rootPrefix}${id}/${part.number}/${part.cid}`
+
+/** The caller has checked that its key may use the folder. Methods that take an upload throw UPLOAD_UNKNOWN once it has ended. */
+export class Uploads implements Worker {
+  readonly name = 'uploads'
+  readonly #deps: UploadsDeps
+  readonly #table: TransactionalTable
+  readonly #turns = new TurnsByKey<string>()
+  #creating = 0
+
+  constructor(deps: UploadsDeps) {
+    this.#deps = deps
+    this.#table = deps.store.table('uploads')
+  }
+
+  /** Throws UPLOADS_FULL. IDs sort by time. */
+  create(folder: OpenFolder, key: string, note: Uint8Array): Promise<Upload> {
+    const time = this.#nowMs.toString(16).padStart(12, '0')
+    return this.#create(time + Buffer.from(this.#deps.random.bytes(10)).toString('hex'), folder, key, note)
+  }
+
+  /** Finds or creates an upload whose ID follows from what it is for. It has no key, and is not listed. Throws UPLOADS_FULL. */
+  async resumable(folder: OpenFolder, identity: string): Promise<Upload> {
+    const id = resumableId(folder, identity)
+    return this.#get(id) ?? (await this.#create(id, folder, '', new Uint8Array()))
+  }
+
+  findResumable(folder: OpenFolder, identity: string): Upload | undefined {
+    return this.#get(resumableId(folder, identity))
+  }
+
+  async #create(id: string, folder: OpenFolder, key: string, note: Uint8Array): Promise<Upload> {
+    if (this.#creating + this.#rows('upload').length >= uploadLimits.uploadsMax)
+      throw new NodeError(
+        'UPLOADS_FULL',
+        `this machine has ${uploadLimits.uploadsMax} unfinished uploads; abort some, or wait a day`,
+      )
+    const nowMs = this.#nowMs
+    const upload = { id, folder: folder.options.id, key, createdMs: nowMs, activeMs: nowMs, note }
+    this.#creating++
+    await this.#table.write([{ put: `upload/${id}`, value: uploadRows.encode(upload) }]).finally(() => this.#creating--)
+    return upload
+  }
+
+  find(folder: OpenFolder, key: string, id: string): Upload | undefined {
+    const upload = /^[0-9a-f]{32}$/.test(id) ? this.#get(id) : undefined
+    return upload?.folder === folder.options.id && upload.key === key ? upload : undefined
+  }
+
+  list(folder: OpenFolder): Upload[] {
+    return this.#all().filter((upload) => upload.folder === folder.options.id && upload.key !== '')
+  }
+
+  /** In the order of their numbers. */
+  parts({ id }: Upload): UploadPart[] {
+    return this.#rows(`part/${id}`).map(([, value]) => partRows.decode(value))
+  }
+
+  /** Throws UPLOADS_FULL unless the disk can take so many more bytes of parts. */
+  async requireRoom(sizeBytes: number): Promise<void> {
+    const { freeBytes, totalBytes } = await this.#deps.space()
+    if (freeBytes - sizeBytes < reservedOf(totalBytes, reserves.content))
+      throw new NodeError('UPLOADS_FULL', 'the disk of the machine that runs potluck is too full for this upload')
+  }
+
+  /** Durable when it resolves. Replaces a part with the same number. The content must be leased until then. */
+  putPart(
+    folder: OpenFolder,
+    upload: Upload,
+    given: { number: number; cid: CID; sizeBytes: number; note: Uint8Array },
+  ): Promise<UploadPart> {
+    const { id } = upload
+    return this.#whileOpen(id, async () => {
+      const part = { ...given, writtenMs: this.#nowMs }
+      const key = partKey(id, part.number)
+      const before = this.#table.get(key)
+      const replaced = before && rootName(id, partRows.decode(before))
+      const rows = this.#table.prepare([
+        { put: key, value: partRows.encode(part) },
+        { put: `upload/${id}`, value: uploadRows.encode({ ...upload, activeMs: part.writtenMs }) },
+      ])
+      const drops = replaced === rootName(id, part) ? undefined : replaced
+      await folder.store.pins.keep(rootName(id, part), part.cid, { drops, rows })
+      return part
+    })
+  }
+
+  /** The parts do not change while `finish` runs. The upload ends if that succeeds, and stays as it is otherwise. */
+  complete<T>(upload: Upload, finish: (parts: UploadPart[]) => Promise<T>): Promise<T> {
+    return this.#whileOpen(upload.id, async () => {
+      const result = await finish(this.parts(upload))
+      await this.#discard(upload.id)
+      return result
+    })
+  }
+
+  async abort({ id }: Upload): Promise<void> {
+    await this.#whileOpen(id, () => this.#discard(id))
+    this.#deps.collectSoon()
+  }
+
+  status(): string {
+    return 'removes abandoned uploads'
+  }
+
+  /** Also removes roots that a crash has left without an upload. */
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const rooted = this.#deps.store.pins.names(rootPrefix).map((name) => name.split('/')[1]!)
+    for (const id of new Set([...this.#all().map((upload) => upload.id), ...rooted])) {
+      signal.throwIfAborted()
+      await this.#turns.run(id, async () => {
+        const upload = this.#get(id)
+        if (upload && Math.abs(this.#nowMs - upload.activeMs) < uploadLimits.idleMs) return
+        await this.#discard(id)
+        this.#deps.collectSoon()
+      })
+    }
+    return { next: 'later', delayMs: uploadLimits.sweepMs }
+  }
+
+  /** Rows and IDs hold whole milliseconds. */
+  get #nowMs(): number {
+    return Math.floor(this.#deps.clock.nowMs())
+  }
+
+  #whileOpen<T>(id: string, work: () => Promise<T>): Promise<T> {
+    return this.#turns.run(id, async () => {
+      if (!this.#get(id)) throw unknownUpload()
+      return await work()
+    })
+  }
+
+  async #discard(id: string): Promise<void> {
+    const { pins } = this.#deps.store
+    const keys = [`upload/${id}`, ...this.#rows(`part/${id}`).map(([key]) => key)]
+    const rows = this.#table.prepare(keys.map((key) => ({ delete: key })))
+    await pins.release(pins.names(`${rootPrefix}${id}/`), { kind: 'withdrawn' }, rows)
+  }
+
+  #get(id: string): Upload | undefined {
+    const value = this.#table.get(`upload/${id}`)
+    return value && uploadRows.decode(value)
+  }
+
+  #all(): Upload[] {
+    return this.#rows('upload').map(([, value]) => uploadRows.decode(value))
+  }
+
+  #rows(directory: string): [string, Uint8Array][] {
+    return [...this.#table.range({ from: `${directory}/`, to: `${directory}0` })]
+  }
+}
+
+export const unknownUpload = (): NodeError =>
+  new NodeError('UPLOAD_UNKNOWN', 'this machine has no such upload; it has ended, or was begun on another member')

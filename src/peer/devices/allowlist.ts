@@ -1,0 +1,75 @@
+// What a paired device may ask of a folder. An operation that is not listed here is refused, and so is an argument that is not.
+// Never list an argument that is a path on this machine, names a second folder, or reads content by its CID alone.
+import type { FolderInfo } from '../../api/folders.ts'
+import type { Replication } from '../../api/pins.ts'
+import type { Use } from '../buckets/objects.ts'
+
+export interface Rule {
+  use: Use
+  /** Besides `name`, which is the folder. */
+  args: readonly string[]
+  /** Replaces a result that says something about this machine or the cluster. */
+  show?: (result: never) => unknown
+}
+
+const read = (...args: string[]): Rule => ({ use: 'read', args })
+const write = (...args: string[]): Rule => ({ use: 'write', args })
+
+/** By the path of the operation. */
+export const folderRules: Readonly<Record<string, Rule>> = {
+  'folder/files': read('file'),
+  'folder/browse': {
+    ...read('file', 'sort', 'descending', 'offset', 'limit', 'version'),
+    show: ({ readOnly, ...page }: { readOnly?: string }) =>
+      readOnly === undefined ? page : { ...page, readOnly: 'this folder cannot be changed through this machine now' },
+  },
+  'folder/stat': read('file', 'cid'),
+  'folder/read': read('file', 'cid', 'offset', 'length'),
+  'folder/thumbnail': read('file', 'cid', 'size'),
+  'folder/zip': read('file', 'only'),
+  'folder/versions': read('file', 'most'),
+  'folder/diff': read('sinceMs'),
+  'folder/upload/check': write('file', 'cid', 'size'),
+  'folder/upload/write': write('file', 'cid', 'size', 'offset', 'content'),
+  'folder/upload/finish': write('files', 'replace'),
+  'folder/upload/cancel': write('file', 'cid', 'size'),
+  'folder/mkdir': write('file'),
+  'folder/delete-many': write('files'),
+  'folder/undelete': write('files', 'sinceMs'),
+  'folder/move-many': write('files', 'to', 'keepBoth'),
+  'folder/delete': write('file'),
+  'folder/mv': write('from', 'to'),
+  'folder/settle': write('file', 'keep'),
+  'folder/restore': {
+    ...write('atMs', 'file', 'deletedOnly'),
+    show: ({ name, files }: { name: string; files: number }) => ({ name, path: '', files }),
+  },
+}
+
+/** The status of a folder without its directory, disks and readers, and with the number of its copies but not their holders. */
+export function shownStatus(status: FolderInfo): FolderInfo {
+  const { name, mode, cid, state, files, size, keepMs, keep, machines, conflicts, changes, paused } = status
+  const hidden = { path: '', extra: 0, holders: [], behind: [], problems: [] }
+  const kept = { keepMs: status.keepLimit?.keepMs ?? keepMs, keep: status.keepLimit?.keep ?? keep }
+  return {
+    name,
+    mode,
+    cid,
+    state,
+    files,
+    size,
+    machines,
+    conflicts,
+    changes,
+    paused,
+    private: status.private,
+    ...(status.replication && { replication: shownCopies(status.replication) }),
+    ...(status.unwritten && { unwritten: { files: status.unwritten.files, cause: status.unwritten.cause } }),
+    ...kept,
+    ...hidden,
+  }
+}
+
+function shownCopies({ state, wanted, copies, copiesWithAway, groups }: Replication): Replication {
+  return { state, wanted, copies, copiesWithAway, groups, holders: [] }
+}

@@ -1,0 +1,191 @@
+// The peer as one request of a paired device sees it: the operations of the allowlist, checked against the device's grant, and a few
+// lists that are filtered to its folders. Every other operation is refused.
+
+import { isAbsolute } from 'node:path'
+import type { PeerEvent } from '../../api/events.ts'
+import type { FolderInfo, ListedFolder } from '../../api/folders.ts'
+import { named, type Operation } from '../../api/operation.ts'
+import { operations, type Peer } from '../../api/operations.ts'
+import type { Match } from '../../api/overview.ts'
+import type { Status } from '../../api/peer.ts'
+import { abortable } from '../../base/abort.ts'
+import { codeOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import { folderName } from '../../core/input/names.ts'
+import type { ChangeOptions } from '../../folders/ignore/protection.ts'
+import { typedIdOf } from '../../folders/registry/namesakes.ts'
+import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import { NodeError } from '../home/errors.ts'
+import { version } from '../home/version.ts'
+import type { Grant } from '../access-keys/record.ts'
+import type { LocalPeer } from '../operations/local-peer.ts'
+import { finder, matchesInFolder } from '../operations/overview/search.ts'
+import { covers, type Use } from '../buckets/folders.ts'
+import { folderRules, type Rule, shownStatus } from './allowlist.ts'
+import { deviceError } from './errors.ts'
+
+type Args = Record<string, unknown>
+
+interface Access {
+  peer: LocalPeer
+  grant: Grant
+  log: Log
+  /** Aborts when the device is revoked. */
+  signal: AbortSignal
+}
+
+type Handler = (access: Access, args: Args) => AsyncIterable<unknown>
+
+/** Operations that are not about one folder, with the arguments that they accept. */
+const filtered: Readonly<Record<string, { args: readonly string[]; run: Handler }>> = {
+  status: { args: [], run: status },
+  events: { args: ['since'], run: events },
+  search: { args: ['words', 'most'], run: search },
+  'folder/ls': { args: [], run: list },
+  'folder/status': { args: ['name'], run: statuses },
+}
+
+const table = named(operations)
+
+/** Whether a device can use an operation at all. */
+export function isForDevices({ path }: Operation): boolean {
+  return Object.hasOwn(filtered, path) || Object.hasOwn(folderRules, path)
+}
+
+export function notForDevices(what: string): NodeError {
+  return new NodeError('ACCESS_DENIED', `a paired device cannot use ${what}`)
+}
+
+export function devicePeer(access: Access): Peer {
+  const methods: Args = {}
+  for (const { name, operation } of table) {
+    const group = name.slice(0, -1).reduce((outer, key) => {
+      outer[key] ??= {}
+      return outer[key] as Args
+    }, methods)
+    group[name.at(-1)!] = (...given: unknown[]) => {
+      const results = perform(access, { name, operation }, given)
+      return operation.gives === 'one' ? Array.fromAsync(results).then(([result]) => result) : results
+    }
+  }
+  return methods as unknown as Peer
+}
+
+/** `given` are all positional arguments, and then the options. Progress is not reported, since it can name local paths. */
+async function* perform(outer: Access, { name, operation }: (typeof table)[number], given: unknown[]): AsyncGenerator {
+  const fields = Object.keys(operation.positional.fields)
+  const { signal: own, onProgress: _progress, ...options } = (given[fields.length] ?? {}) as Args
+  const signal = AbortSignal.any([outer.signal, ...(own ? [own as AbortSignal] : [])])
+  const access = { ...outer, signal }
+  const args = { ...options, ...Object.fromEntries(fields.map((field, index) => [field, given[index]])) }
+  try {
+    if (!isForDevices(operation)) throw notForDevices(`'${operation.path}'`)
+    const [special, rule] = [filtered[operation.path], folderRules[operation.path] as Rule]
+    requireArguments(args, special?.args ?? ['name', ...rule.args])
+    if (special) return yield* special.run(access, args)
+    requireRelative(args)
+    const folder = await openFolder(access, args.name, rule.use)
+    // The refusal of an ambiguous name would list folders that the device may not know of.
+    if (operation.path === 'folder/restore') args.name = typedIdOf(folder.options.id)
+    const first = fields.map((field) => (field === operation.body ? untilAborted(args[field], signal) : args[field]))
+    const owner = name.slice(0, -1).reduce((object, key) => Reflect.get(object, key), access.peer as object)
+    const change: ChangeOptions = { signal, protectsRules: true }
+    const answer = Reflect.apply(Reflect.get(owner, name.at(-1)!), owner, [...first, { ...options, ...change }])
+    for await (const result of (operation.gives === 'one' ? [answer] : answer) as AsyncIterable<never>)
+      yield rule.show ? rule.show(result) : result
+  } catch (error) {
+    throw deviceError(signal.aborted ? signal.reason : error, access.log)
+  }
+}
+
+function requireArguments(args: Args, allowed: readonly string[]): void {
+  const other = Object.keys(args).find((key) => args[key] !== undefined && !allowed.includes(key))
+  if (other !== undefined) throw notForDevices(`the argument '${other}'`)
+}
+
+/** Some operations also take a file by its full path on disk, which would let a device test where the folder is. */
+function requireRelative({ name: _name, ...args }: Args): void {
+  if (
+    Object.values(args)
+      .flat()
+      .some((value) => typeof value === 'string' && isAbsolute(value))
+  )
+    throw new NodeError('REQUEST_INVALID', 'a path in a folder starts at its top, without a leading slash')
+}
+
+/** The refusal is the same whether or not the folder exists. */
+async function openFolder({ peer, grant, signal }: Access, name: unknown, use: Use): Promise<OpenFolder> {
+  const denied = new NodeError('ACCESS_DENIED', `this device has no access to a folder '${name}'`)
+  // Operations also accept `./name/` and a folder's directory. The name that is checked must be the one that they use.
+  if (typeof name !== 'string' || isAbsolute(name) || folderName(name) !== name) throw denied
+  return await peer.served.run({ signal }, async (signal) => {
+    const folder = await peer.served.open(grant, name, 'read', { signal }).catch((error: unknown) => {
+      throw ['ROLE_REFUSED', 'FOLDER_EXISTS', 'FOLDER_UNKNOWN'].includes(codeOf(error) ?? '') ? denied : error
+    })
+    if (use === 'read') return folder
+    if (grant.isReadOnly) throw new NodeError('ACCESS_DENIED', 'this device is paired read-only')
+    return await peer.served.open(grant, name, 'write', { signal })
+  })
+}
+
+/** An upload that is waiting for its next bytes must end at once. */
+async function* untilAborted(content: unknown, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  const pieces = (content as AsyncIterable<Uint8Array>)[Symbol.asyncIterator]()
+  try {
+    for (let next = await abortable(pieces.next(), signal); !next.done; next = await abortable(pieces.next(), signal))
+      yield next.value
+  } finally {
+    pieces.return?.().catch(() => {})
+  }
+}
+
+async function* status({ peer }: Access): AsyncGenerator<Pick<Status, 'name' | 'version'>> {
+  yield { name: peer.settings.name, version }
+}
+
+async function* list({ peer, grant, signal }: Access): AsyncGenerator<ListedFolder> {
+  for await (const { name, id, files, size, private: isPrivate } of peer.folders.list({ signal }))
+    if (covers(grant, isPrivate ? id! : name)) yield { name, path: null, files, size, private: isPrivate }
+}
+
+async function* statuses(access: Access, { name }: Args): AsyncGenerator<FolderInfo> {
+  if (name !== undefined) await openFolder(access, name, 'read')
+  const all = await Array.fromAsync(access.peer.folders.status(name as string | undefined, { signal: access.signal }))
+  yield* ownStatuses(access, all)
+}
+
+function ownStatuses({ peer, grant }: Access, all: FolderInfo[]): FolderInfo[] {
+  return all.filter((one) => peer.served.coversOpen(grant, one)).map(shownStatus)
+}
+
+/** Every `status` event is passed on, as a sign of life. A change in another folder causes no event. */
+async function* events(access: Access): AsyncGenerator<Pick<PeerEvent, 'id' | 'topic'> & { value: unknown }> {
+  let last = ''
+  for await (const event of access.peer.events({ signal: access.signal })) {
+    if (event.topic === 'status') for await (const value of status(access)) yield { id: '', topic: 'status', value }
+    if (event.topic !== 'folders') continue
+    const value = ownStatuses(access, event.value)
+    const text = JSON.stringify(value)
+    if (text !== last) yield { id: '', topic: 'folders', value }
+    last = text
+  }
+}
+
+async function* search(access: Access, { words, most = 200 }: Args): AsyncGenerator<Match> {
+  const { peer, grant } = access
+  const matches = finder(String(words))
+  yield* await peer.served.run(access, async (signal) => {
+    const found: Match[] = []
+    for (const name of await peer.served.names(grant, { signal })) {
+      // One folder that cannot be opened does not fail the search.
+      const state = (await openFolder(access, name, 'read').catch(() => signal.throwIfAborted()))?.state
+      const top = state?.state.top
+      if (matches(name))
+        found.push({ kind: 'folder', name, ref: name, folder: name, path: '', size: top?.bytes ?? null })
+      if (!state || !top) continue
+      for await (const match of matchesInFolder(state.reader, { name, root: top.picture }, matches, { signal }))
+        if (found.push(match) >= Number(most)) return found.slice(0, Number(most))
+    }
+    return found.slice(0, Number(most))
+  })
+}

@@ -1,0 +1,256 @@
+// The devices that are paired with this machine. Each is an access key of the cluster, plus a secret in this machine's catalog from
+// which its browser's credentials are derived. The listener for devices is open only while there is a device or a code.
+import type { Pairing, UiOptions } from '../../api/devices.ts'
+import type { Clock } from '../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import type { Random } from '../../base/random.ts'
+import { Turns } from '../../base/turns.ts'
+import { type StepResult, type Worker, WorkerLoop } from '../../base/worker.ts'
+import type { Table } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import { formatTime } from '../../core/units.ts'
+import type { Config } from '../home/config.ts'
+import { NodeError } from '../home/errors.ts'
+import type { Home } from '../home/home.ts'
+import type { AccessKeys } from '../access-keys/access-keys.ts'
+import type { Grant } from '../access-keys/record.ts'
+import { PairingCodes } from './codes.ts'
+import { deviceLimits } from './limits.ts'
+
+/** Where devices find the listener, and by which certificate they recognize it. */
+export interface Reach extends Pick<Pairing, 'opens' | 'fingerprint' | 'selfSigned'> {
+  /** `https://192.168.1.7:24817`, the most promising first. */
+  origins: string[]
+}
+
+export interface DeviceListener extends AsyncDisposable {
+  readonly port: number
+  /** Also loads a renewed certificate. `mayReplace`: no device knows the current one, so it can be made again for a new address. */
+  refresh(options: { mayReplace: boolean }): Promise<Reach>
+}
+
+export interface ListenerRequest {
+  home: Home
+  log: Log
+  /** The port of last time, for a setting with port 0. */
+  port: number | undefined
+  /** Whether another port may be taken if that one is in use. */
+  mayMove: boolean
+}
+
+export interface DevicesDeps {
+  keys: Pick<AccessKeys, 'termsForDevice' | 'createForDevice' | 'stateOfDevice' | 'remove' | 'onChange'>
+  store: { table(name: string): Table }
+  config: () => Pick<Config, 'devices'>
+  home: Home
+  clock: Clock
+  random: Random
+  log: Log
+}
+
+const devicePrefix = 'device/'
+const portRow = 'port'
+
+export class Devices implements Worker, AsyncDisposable {
+  readonly name = 'devices'
+  readonly #deps: DevicesDeps
+  readonly #table: Table
+  readonly #codes: PairingCodes
+  readonly #turns = new Turns()
+  /** By key ID, the requests under way. */
+  readonly #requests = new Map<string, Set<AbortController>>()
+  /** Devices whose keys this cluster does not know. Their rows stay, since the records may only be out of reach. */
+  readonly #unknown = new Set<string>()
+  #loop: WorkerLoop | undefined
+  #open: ((request: ListenerRequest) => Promise<DeviceListener>) | undefined
+  #listening: { listener: DeviceListener; address: string } | undefined
+  #lingersUntilMs = Number.NEGATIVE_INFINITY
+  #checkAllAtMs = Number.NEGATIVE_INFINITY
+  #lastWarning = ''
+
+  constructor(deps: DevicesDeps) {
+    this.#deps = deps
+    this.#table = deps.store.table('devices')
+    this.#codes = new PairingCodes(deps)
+  }
+
+  /** Gives the peer a way to open the listener. It is open afterwards if devices are paired; a failure is logged and retried. */
+  async serveWith(open: (request: ListenerRequest) => Promise<DeviceListener>): Promise<void> {
+    const { keys } = this.#deps
+    this.#open = open
+    keys.onChange = (id) => void (this.secretOf(id) && this.#check(id).catch(() => {}))
+    await this.step()
+    this.#loop = new WorkerLoop({ ...this.#deps, worker: this })
+    this.#loop.start()
+  }
+
+  /** Opens the listener and creates a code. Throws API_FAILED, CONFIG_INVALID, and what creating a key throws. */
+  pair({ name, folders, readOnly, validMs = deviceLimits.codeMs, signal }: UiOptions): Promise<Pairing> {
+    return this.#turns.run(async () => {
+      const { keys, clock, config } = this.#deps
+      if (!this.#open)
+        throw new NodeError('API_FAILED', "this peer serves no devices: one that 'potluck start' runs does")
+      if (!config().devices)
+        throw new NodeError('CONFIG_INVALID', "pairing is turned off; 'potluck config devices 0.0.0.0:0' turns it on")
+      if (!(Number.isFinite(validMs) && validMs > 0 && validMs <= deviceLimits.codeMaxMs))
+        throw new NodeError(
+          'REQUEST_INVALID',
+          `a pairing code can be valid for up to ${formatTime(deviceLimits.codeMaxMs)}`,
+        )
+      const taken = this.#codes.pendingNames
+      const { terms, folderNames } = await keys.termsForDevice({ name, taken, folders, readOnly, signal })
+      const listener = await this.#listen()
+      const { origins, ...reach } = await listener.refresh({ mayReplace: !this.#hasDevices() && taken.length === 0 })
+      const expiresMs = clock.nowMs() + validMs
+      const code = this.#codes.create(terms, expiresMs)
+      const [url = '', ...otherUrls] = origins.map((origin) => `${origin}/#pair=${code}`)
+      const scope = { name: terms.name, folders: folderNames, readOnly: terms.isReadOnly }
+      return { url, otherUrls, ...scope, expires: new Date(expiresMs).toISOString(), ...reach }
+    })
+  }
+
+  /** Trades a code for a new device. Throws PAIRING_REFUSED. */
+  redeem(code: string): Promise<{ id: string; secret: Uint8Array }> {
+    const { keys, random, log } = this.#deps
+    return this.#turns.run(() =>
+      this.#codes.use(code, async (terms) => {
+        const { id, name } = await keys.createForDevice(terms)
+        const secret = random.bytes(32)
+        try {
+          await this.#table.write([{ put: devicePrefix + id, value: secret }])
+        } catch (error) {
+          await keys.remove(id).catch(() => {})
+          throw error
+        }
+        log.info(`the device '${name}' is paired`)
+        return { id, secret }
+      }),
+    )
+  }
+
+  secretOf(id: string): Uint8Array | undefined {
+    return this.#table.get(devicePrefix + id)
+  }
+
+  /** What a device may do now. `request` is aborted if it is revoked before `release`. Throws TOKEN_INVALID. */
+  async admit(id: string, request: AbortController): Promise<{ grant: Grant; release: () => void }> {
+    const requests = this.#requests.get(id) ?? new Set()
+    this.#requests.set(id, requests.add(request))
+    const release = (): void => {
+      if (requests.delete(request) && requests.size === 0) this.#requests.delete(id)
+    }
+    try {
+      const grant = await this.#check(id)
+      request.signal.throwIfAborted()
+      return { grant, release }
+    } catch (error) {
+      release()
+      throw error
+    }
+  }
+
+  status(): string {
+    return this.#listening ? `listens for paired devices on port ${this.#listening.listener.port}` : 'does not listen'
+  }
+
+  async step(): Promise<StepResult> {
+    const { clock, log } = this.#deps
+    const isDue = clock.monotonicMs() >= this.#checkAllAtMs
+    if (isDue) this.#checkAllAtMs = clock.monotonicMs() + deviceLimits.idleCheckMs
+    await Promise.allSettled((isDue ? this.#ids() : [...this.#requests.keys()]).map((id) => this.#check(id)))
+    try {
+      await this.#turns.run(() => this.#reconcile(isDue))
+      if (isDue) this.#lastWarning = ''
+    } catch (error) {
+      const warning = `paired devices are not served: ${sentenceOf(error)}`
+      if (this.#open && warning !== this.#lastWarning) log.warn(warning)
+      this.#lastWarning = warning
+    }
+    return {
+      next: 'later',
+      delayMs: deviceLimits.activeCheckMs,
+      idleMs: this.#listening ? undefined : times.idlePollMs,
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#open = undefined
+    // Not awaited: a step may be waiting for records, which close after this.
+    void this.#loop?.stop()
+    await this.#close()
+  }
+
+  async #reconcile(shouldRefresh: boolean): Promise<void> {
+    const { clock, config } = this.#deps
+    if (!this.#open) return
+    const isLingering = this.#listening && clock.monotonicMs() < this.#lingersUntilMs
+    if (!config().devices || !(this.#hasDevices() || this.#codes.needListener || isLingering))
+      return await this.#close()
+    const listener = await this.#listen()
+    if (shouldRefresh) await listener.refresh({ mayReplace: false })
+  }
+
+  async #listen(): Promise<DeviceListener> {
+    const { config, home, log } = this.#deps
+    const address = config().devices
+    if (this.#listening?.address === address) return this.#listening.listener
+    await this.#close()
+    const port = Number(Buffer.from(this.#table.get(portRow) ?? []).toString()) || undefined
+    const listener = await this.#open?.({ home, log, port, mayMove: !this.#hasDevices() })
+    if (!listener || !this.#open) {
+      await listener?.[Symbol.asyncDispose]()
+      throw new NodeError('STOPPING', 'the peer is stopping')
+    }
+    this.#listening = { listener, address }
+    if (listener.port !== port) await this.#table.write([{ put: portRow, value: Buffer.from(String(listener.port)) }])
+    log.info(`listening for paired devices on port ${listener.port}`)
+    return listener
+  }
+
+  async #close(): Promise<void> {
+    const listener = this.#listening?.listener
+    this.#listening = undefined
+    await listener?.[Symbol.asyncDispose]()
+  }
+
+  /** Ends the requests of a device whose key no longer works. Throws TOKEN_INVALID, and whatever keeps the key from being read. */
+  async #check(id: string): Promise<Grant> {
+    const { keys, clock } = this.#deps
+    const state = await keys.stateOfDevice(id).catch((error: unknown) => {
+      if (codeOf(error) !== 'NO_MEMBER') throw error
+      return 'unknown' as const
+    })
+    if (state === 'unknown') this.#unknown.add(id)
+    else this.#unknown.delete(id)
+    if (typeof state === 'object') return state
+    const refusal = notPaired()
+    for (const request of this.#requests.get(id) ?? []) request.abort(refusal)
+    if (state === 'removed' && this.secretOf(id)) {
+      this.#lingersUntilMs = clock.monotonicMs() + deviceLimits.afterRevocationMs
+      // On a full disk the row stays, and the key still refuses the device.
+      await this.#table.write([{ delete: devicePrefix + id }]).catch(() => this.#unknown.add(id))
+    }
+    throw refusal
+  }
+
+  #ids(): string[] {
+    const rows = this.#table.range({ from: devicePrefix, to: `${devicePrefix}~` })
+    return Array.from(rows, ([key]) => key.slice(devicePrefix.length))
+  }
+
+  #hasDevices(): boolean {
+    return this.#ids().some((id) => !this.#unknown.has(id))
+  }
+}
+
+export function notPaired(): NodeError {
+  return new NodeError('TOKEN_INVALID', 'this device is no longer paired: its access was revoked')
+}
+
+/** Somebody who asks for a limited link must not get the owner's. Throws REQUEST_INVALID. */
+export function wantsPairing({ pair, name, folders, readOnly, validMs }: UiOptions): boolean {
+  if (!pair && [name, folders, readOnly, validMs].some((value) => value !== undefined))
+    throw new NodeError('REQUEST_INVALID', 'name, folders, readOnly and validMs need pair')
+  return Boolean(pair)
+}

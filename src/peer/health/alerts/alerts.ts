@@ -1,0 +1,232 @@
+// Turns the changes of the list of problems into alerts, and stores what has been announced and what waits to be sent, so that a
+// restart neither repeats nor loses one.
+import type { AlertsTested } from '../../../api/alerts.ts'
+import type { Peer } from '../../../api/operations.ts'
+import type { CheckResult } from '../../../api/peer.ts'
+import { withDeadline } from '../../../base/abort.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import type { Worker } from '../../../base/worker.ts'
+import { sha256 } from '../../../core/block.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { count, flag, list, maybe, message, row, type TypeOf, text, word } from '../../../core/shapes.ts'
+import { timeOf } from '../../../core/units.ts'
+import type { Config } from '../../home/config.ts'
+import type { MachineNames } from '../../node/machines.ts'
+import type { Alert, Delivered } from '../../node/observer.ts'
+import type { OnlineDeps } from '../../node/online.ts'
+import type { Operations } from '../../operations/in-flight.ts'
+import { kind, refuseStored, words } from '../problems/formats.ts'
+import { alertLimits, problemLimits, soon } from '../problems/limits.ts'
+import { forOutside, type Problem } from '../problems/problem.ts'
+import { StoredRow } from '../problems/stored.ts'
+import { ill } from '../safety.ts'
+import { Heartbeat } from './heartbeat.ts'
+import { type Incident, nextStep } from './incidents.ts'
+import { Outbox } from './outbox.ts'
+import { formatOfUrl } from './requests.ts'
+
+interface AlertsDeps extends Pick<OnlineDeps, 'store' | 'clock' | 'random' | 'log' | 'environment'> {
+  config: () => Config
+  names: () => MachineNames
+  operations: Operations
+}
+
+const alert = row('alert', {
+  event: word('event', ['begin', 'end']),
+  ...{ id: words, kind, title: words, message: words, from: words, machine: maybe(words), folder: maybe(words) },
+  at: text('time', 40),
+})
+const anyLength = Number.POSITIVE_INFINITY
+const state = row('alerts', {
+  incidents: list('incidents', row('incident', { id: words, isOpen: flag, repeats: count('count'), alert }), anyLength),
+  url: list('alerts', alert, anyLength),
+  desktop: list('alerts', alert, anyLength),
+  /** A hash of the URL that has been told of the open incidents. */
+  target: text('hash', 64),
+})
+type State = TypeOf<typeof state>
+const states = message(state, { refuse: refuseStored })
+
+/** These are listed only after they have lasted. */
+const slowKinds: readonly Problem['kind'][] = ['absent', 'isolated', 'copies', 'lost']
+
+export class Alerts {
+  readonly workers: readonly Worker[]
+  readonly #deps: AlertsDeps
+  readonly #row: StoredRow<State>
+  /** By the ID of the problem. `alert` announced its beginning. */
+  readonly #incidents = new Map<string, Incident & { alert?: Alert | undefined }>()
+  readonly #url: Outbox
+  readonly #desktop: Outbox
+  readonly #heartbeat: Heartbeat
+  #target: string
+  #isWell = false
+
+  constructor(deps: AlertsDeps) {
+    this.#deps = deps
+    this.#row = new StoredRow(deps, 'alerts', states)
+    const { incidents = [], url = [], desktop = [], target = '' } = this.#row.read() ?? {}
+    const sinceMs = deps.clock.monotonicMs()
+    for (const { id, isOpen, repeats, alert } of incidents)
+      this.#incidents.set(id, { state: isOpen ? 'open' : 'closed', sinceMs, repeats, alert })
+    this.#target = target
+    const parts = { ...deps, isCurrent: (one: Alert) => this.#isCurrent(one), save: () => this.#save() }
+    this.#url = new Outbox({ ...parts, send: (one, signal) => this.#post(one, signal) }, 'url', url)
+    this.#desktop = new Outbox({ ...parts, send: (one, signal) => this.#notify(one, signal) }, 'desktop', desktop)
+    this.#heartbeat = new Heartbeat({ ...deps, isWell: () => this.#isWell })
+    this.workers = [this.#url, this.#desktop, this.#heartbeat]
+  }
+
+  /** The settings may have changed. */
+  wake(): void {
+    this.#heartbeat.wake()
+  }
+
+  /** Returns the time after which it must be called again. */
+  async update(
+    problems: readonly Problem[],
+    { isComplete, self }: { isComplete: boolean; self: PeerId | undefined },
+  ): Promise<number> {
+    const { clock, config } = this.#deps
+    const moment = { nowMs: clock.monotonicMs(), holdMs: soon(alertLimits.holdMs, config()), isComplete }
+    const listed = new Map(problems.map((problem) => [problem.id, problem]))
+    let [isChanged, nextMs] = [this.#retarget(), Number.POSITIVE_INFINITY]
+    for (const id of new Set([...this.#incidents.keys(), ...listed.keys()])) {
+      const [before, problem] = [this.#incidents.get(id), listed.get(id)]
+      const found = problem && { hasWaited: slowKinds.includes(problem.kind) }
+      const { incident, event, dueMs = nextMs } = nextStep(before, found, moment)
+      const alert = event === 'begin' ? this.#beginning(problem!, self) : before?.alert
+      if (incident) this.#incidents.set(id, { ...incident, alert })
+      else this.#incidents.delete(id)
+      nextMs = Math.min(nextMs, dueMs)
+      if (!event) continue
+      this.#send(event === 'begin' ? alert! : this.#end(alert!))
+      isChanged = true
+    }
+    const wasWell = this.#isWell
+    this.#isWell = problems.length === 0 && (isComplete || this.#open().length === 0)
+    if (this.#isWell && !wasWell) this.#heartbeat.wake()
+    if (isChanged) await this.#flush()
+    return nextMs - clock.monotonicMs()
+  }
+
+  /** For events that have no end. Their text names the machine. */
+  async announce(events: readonly Problem[]): Promise<void> {
+    this.#retarget()
+    for (const event of events) this.#send(this.#beginning(event, undefined))
+    await this.#flush()
+  }
+
+  #send(alert: Alert): void {
+    const { config, log } = this.#deps
+    log[alert.event === 'begin' ? 'warn' : 'info'](alert.message)
+    if (config()['alerts.url'] !== '') this.#url.add(alert)
+    if (config()['alerts.desktop']) this.#desktop.add(alert)
+  }
+
+  async #flush(): Promise<void> {
+    await this.#save()
+    for (const outbox of [this.#url, this.#desktop]) outbox.wake()
+  }
+
+  /** For `doctor`: channels that fail. */
+  checks(): CheckResult[] {
+    const failures = { 'alerts.url': this.#url.failure, 'alerts.heartbeat': this.#heartbeat.failure }
+    return Object.entries(failures).flatMap(([key, why]) =>
+      why ? ill('alerts', `${key} fails: ${why}`, `check 'potluck config ${key}'; 'potluck alerts test' tries it`) : [],
+    )
+  }
+
+  readonly test: Peer['alerts']['test'] = (options = {}) =>
+    this.#deps.operations.run(options, async (signal) => {
+      const { clock, config, environment } = this.#deps
+      const { name, 'alerts.url': url, 'alerts.heartbeat': heartbeat, 'alerts.desktop': desktop } = config()
+      const texts = { title: `Test alert from ${name}`, message: `Alerts from potluck on ${name} arrive here.` }
+      const alert: Alert = { event: 'test', kind: 'test', ...this.#stamp(), ...texts, machine: name }
+      type Tried = AlertsTested['channels'][number]
+      type Send = (signal: AbortSignal) => Promise<unknown>
+      const attempt = async (channel: Tried['channel'], isOn: boolean, send: Send): Promise<Tried> => {
+        if (!isOn) return { channel, state: 'off' }
+        return await withDeadline(clock, alertLimits.requestMs, 'the request', send, { signal }).then(
+          (result): Tried => ({
+            channel,
+            state: result === 'unavailable' || result === 'unseen' ? 'unavailable' : 'sent',
+          }),
+          (error: unknown): Tried => ({ channel, state: 'failed', why: sentenceOf(error) }),
+        )
+      }
+      const channels = await Promise.all([
+        attempt('url', url !== '', (signal) => this.#post(alert, signal)),
+        attempt('heartbeat', heartbeat !== '', (signal) => environment.alerts.heartbeat(heartbeat, { signal })),
+        attempt('desktop', desktop, (signal) => this.#notify(alert, signal)),
+      ])
+      signal.throwIfAborted()
+      if (channels[0].state === 'sent') this.#url.wake()
+      return { channels }
+    })
+
+  /** Events about kits have no end, and count for as long as `status` shows them. */
+  #isCurrent({ event, id, kind, at }: Alert): boolean {
+    const isNews = kind === 'kit' && this.#deps.clock.nowMs() - Date.parse(at) < problemLimits.noticeMs
+    return event === 'begin' && (isNews || this.#open().some((open) => open.id === id))
+  }
+
+  #open(): Alert[] {
+    return [...this.#incidents.values()].flatMap((one) => (isOpen(one) && one.alert) || [])
+  }
+
+  /** A URL that is set while a problem lasts is told of it. True if the URL has changed. */
+  #retarget(): boolean {
+    const url = this.#deps.config()['alerts.url']
+    const target = url && Buffer.from(sha256(Buffer.from(url))).toString('hex')
+    if (target === this.#target) return false
+    this.#target = target
+    const { waiting } = this.#url
+    const untold = this.#open().filter(({ id }) => !waiting.some((one) => one.id === id))
+    this.#url.reset(url === '' ? [] : [...waiting, ...untold])
+    return true
+  }
+
+  #beginning(problem: Problem, self: PeerId | undefined): Alert {
+    const { kind, peer, folder, what, mend } = forOutside(problem)
+    const [names, stamp] = [this.#deps.names(), this.#stamp()]
+    const named = (text: string): string => text.replace(/\b12D3KooW\w{44}\b/g, (id) => names.get(id as PeerId) ?? id)
+    const isRemote = peer !== undefined && peer !== self
+    const title = named(isRemote ? what : `on ${stamp.from}, ${what}`)
+    const machine = isRemote ? (names.get(peer) ?? peer) : stamp.from
+    return { event: 'begin', kind, ...stamp, title, message: `${title}; ${mend}`, machine, folder }
+  }
+
+  #end(begun: Alert): Alert {
+    const title = `resolved: ${begun.title}`
+    return { ...begun, ...this.#stamp(), event: 'end', id: begun.id, title, message: title }
+  }
+
+  #stamp(): Pick<Alert, 'id' | 'from' | 'at'> {
+    const { clock, random, config } = this.#deps
+    const at = timeOf(clock.nowMs())
+    return { id: Buffer.from(random.bytes(8)).toString('hex'), from: config().name, at }
+  }
+
+  async #post(alert: Alert, signal: AbortSignal): Promise<void> {
+    const { 'alerts.url': url, 'alerts.format': chosen } = this.#deps.config()
+    if (url === '') return
+    const format = chosen === 'auto' ? formatOfUrl(url) : chosen
+    await this.#deps.environment.alerts.post(url, alert, { format, signal })
+  }
+
+  async #notify(alert: Alert, signal: AbortSignal): Promise<Delivered> {
+    const { config, environment } = this.#deps
+    return config()['alerts.desktop'] ? await environment.alerts.notify(alert, { signal }) : 'unavailable'
+  }
+
+  #save(): Promise<void> {
+    const incidents = [...this.#incidents].flatMap(([id, one]) =>
+      one.alert ? [{ id, isOpen: isOpen(one), repeats: one.repeats, alert: one.alert }] : [],
+    )
+    const waiting = { url: this.#url.waiting, desktop: this.#desktop.waiting }
+    return this.#row.write({ incidents, ...waiting, target: this.#target } as State)
+  }
+}
+
+const isOpen = ({ state }: Incident): boolean => state === 'open' || state === 'clearing'

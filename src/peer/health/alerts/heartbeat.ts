@@ -1,0 +1,52 @@
+// Requests `alerts.heartbeat` while there is no problem, so that a service elsewhere notices when the requests stop.
+import { withDeadline } from '../../../base/abort.ts'
+import { backOffMs } from '../../../base/backoff.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
+import type { Config } from '../../home/config.ts'
+import type { OnlineDeps } from '../../node/online.ts'
+import { alertLimits, soon } from '../problems/limits.ts'
+
+interface HeartbeatDeps extends Pick<OnlineDeps, 'clock' | 'log' | 'environment'> {
+  config: () => Config
+  isWell: () => boolean
+}
+
+export class Heartbeat extends WakeableWorker {
+  readonly name = 'heartbeat'
+  /** Why the last request failed, until one succeeds. */
+  failure: string | undefined
+  readonly #deps: HeartbeatDeps
+  #last = { url: '', atMs: 0, failures: 0 }
+
+  constructor(deps: HeartbeatDeps) {
+    super()
+    this.#deps = deps
+  }
+
+  status(): string {
+    if (this.#deps.config()['alerts.heartbeat'] === '') return 'off'
+    return this.failure ?? (this.#deps.isWell() ? 'running' : 'waits until there is no problem')
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { clock, log, environment, config, isWell } = this.#deps
+    const url = config()['alerts.heartbeat']
+    if (url !== this.#last.url) {
+      this.#last = { url, atMs: Number.NEGATIVE_INFINITY, failures: 0 }
+      this.failure = undefined
+    }
+    if (url === '' || !isWell()) return { next: 'later', delayMs: alertLimits.rememberedMs }
+    const { atMs, failures } = this.#last
+    const mostMs = soon(alertLimits.heartbeatMs, config())
+    const everyMs = failures === 0 ? mostMs : backOffMs(failures, { ...alertLimits.retry, mostMs })
+    if (clock.monotonicMs() < atMs + everyMs) return { next: 'later', delayMs: atMs + everyMs - clock.monotonicMs() }
+    const request = (signal: AbortSignal): Promise<void> => environment.alerts.heartbeat(url, { signal })
+    const why = await withDeadline(clock, alertLimits.requestMs, 'the request', request, { signal }).catch(sentenceOf)
+    signal.throwIfAborted()
+    if (why && why !== this.failure) log.warn(`requesting alerts.heartbeat failed, and is retried: ${why}`)
+    this.failure = why || undefined
+    this.#last = { url, atMs: clock.monotonicMs(), failures: why ? failures + 1 : 0 }
+    return { next: 'now' }
+  }
+}

@@ -1,0 +1,76 @@
+// The alerts that wait for one channel. They go out in order, and each is retried a limited number of times.
+import { withDeadline } from '../../../base/abort.ts'
+import { backOffMs } from '../../../base/backoff.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
+import type { Alert } from '../../node/observer.ts'
+import { alertLimits } from '../problems/limits.ts'
+
+interface OutboxDeps {
+  clock: Clock
+  log: Log
+  send: (alert: Alert, signal: AbortSignal) => Promise<unknown>
+  /** Whether it is still worth waiting for somebody to see it. */
+  isCurrent: (alert: Alert) => boolean
+  save: () => Promise<void>
+}
+
+export class Outbox extends WakeableWorker {
+  readonly name: string
+  waiting: Alert[]
+  /** Why the last attempt failed, until one succeeds. */
+  failure: string | undefined
+  readonly #deps: OutboxDeps
+  readonly #limits: { triesMax: number; waitingMax: number }
+  #tries = 0
+
+  constructor(deps: OutboxDeps, channel: 'url' | 'desktop', waiting: readonly Alert[]) {
+    super()
+    this.name = `sending alerts to the ${channel === 'url' ? 'URL' : channel}`
+    this.#deps = deps
+    this.#limits = alertLimits[channel]
+    this.waiting = [...waiting]
+  }
+
+  status(): string {
+    return `${this.waiting.length} alerts wait${this.failure === undefined ? '' : `: ${this.failure}`}`
+  }
+
+  add(alert: Alert): void {
+    this.waiting = [...this.waiting, alert].slice(-this.#limits.waitingMax)
+  }
+
+  /** The channel has another target, or none. */
+  reset(waiting: Alert[]): void {
+    this.waiting = waiting
+    this.failure = undefined
+    this.#tries = 0
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { clock, log, send, save } = this.#deps
+    const [alert] = this.waiting
+    if (!alert) return { next: 'later', delayMs: alertLimits.rememberedMs }
+    try {
+      const result = await withDeadline(clock, alertLimits.requestMs, 'the request', (signal) => send(alert, signal), {
+        signal,
+      })
+      this.failure = undefined
+      if (result === 'unseen' && this.#deps.isCurrent(alert)) return { next: 'later', delayMs: alertLimits.unseenMs }
+    } catch (error) {
+      signal.throwIfAborted()
+      const why = sentenceOf(error)
+      if (why !== this.failure) log.warn(`${this.name} failed, and is retried: ${why}`)
+      this.failure = why
+      if (++this.#tries < this.#limits.triesMax)
+        return { next: 'later', delayMs: backOffMs(this.#tries, alertLimits.retry) }
+      log.warn(`an alert was dropped after ${this.#tries} attempts: ${alert.title}`)
+    }
+    this.#tries = 0
+    this.waiting = this.waiting.filter((one) => one !== alert)
+    await save()
+    return { next: 'now' }
+  }
+}

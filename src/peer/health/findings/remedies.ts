@@ -1,0 +1,173 @@
+// What removes the cause of a finding, as data and as a sentence. The simulator follows the data, and checks that the finding ends.
+// A finding that ends by itself has no remedy. Pure.
+import type { Remedy } from '../../../api/findings.ts'
+import type { OffSiteLack } from '../../../api/off-site.ts'
+import { shellWord } from '../../../base/shell-word.ts'
+import { stagedAdvice, strandedAdvice } from '../../mounts/text.ts'
+import type { SafetyFacts } from '../safety.ts'
+import type { Cause, Finding, Lapse } from './causes.ts'
+
+export type Advice = Remedy & { text: string }
+
+const invite = "add a machine with 'potluck invite'"
+const start: Advice = { action: 'start', text: "start the machines that are away: 'potluck members' shows them" }
+const whoIsAway = "'potluck members' shows which machines are away"
+const makeRoom: Advice = {
+  action: 'giveSpace',
+  text: `'potluck members' shows how full each machine is; if 'potluck doctor' there finds no disk missing or full, run 'potluck config capacity SIZE' there, or ${invite}`,
+}
+
+export const restoreHome: Advice = {
+  action: 'restoreHome',
+  text: "restore the home from a backup, or open, share and add everything again; then 'potluck gc' deletes the rescued blocks that are left and ends this warning",
+}
+export const findLockedBlocks: Advice = {
+  action: 'start',
+  text: "start the other holders, or mount a disk that is missing; 'potluck folder locks' shows the folders",
+}
+
+const offSiteActions: Partial<Record<OffSiteLack['cause'], Remedy['action']>> = {
+  plain: 'makePrivate',
+  excluded: 'keepWhole',
+  room: 'giveSpace',
+  zones: 'nameZone',
+  away: 'start',
+}
+
+const remedies: { [C in Cause]?: (finding: Finding<C>, facts: SafetyFacts) => Advice | undefined } = {
+  excluded: ({ trouble }) => ({ action: 'rejoin', text: trouble.mend }),
+  unmet: () => ({
+    action: 'start',
+    text: "start another machine of the cluster; 'potluck doctor' checks the connection",
+  }),
+  catalog: () => restoreHome,
+  unreadable: forLost,
+  asleep: forLost,
+  unopened: () => ({ action: 'repair', text: 'it opens by itself once that is fixed' }),
+  failing: () => ({ action: 'repair', text: 'it resumes by itself once that is fixed' }),
+  onlyStorage: ({ folder }) => ({
+    action: 'makePrivate',
+    text: `storage machines keep only private folders: run 'potluck folder set ${shellWord(folder)} --private', or add a member with 'potluck invite --role member'`,
+  }),
+  sparse: forSingle,
+  onlyMachine: forSingle,
+  single: forSingle,
+  awaited: () => start,
+  uncounted: (_, { isStorerAway }) => (isStorerAway ? start : undefined),
+  blocked: ({ copies: { cause } }) => (cause === 'room' ? makeRoom : { action: 'inspect', text: whoIsAway }),
+  pinsShort: (_, { isStorage, isOnlyPrivateShort, waiting }) => {
+    const advice: Advice = waiting?.reasons.some(({ cause }) => cause === 'room')
+      ? makeRoom
+      : { action: 'inspect', text: whoIsAway }
+    return isStorage || isOnlyPrivateShort ? advice : { ...advice, text: `'potluck pin ls' lists them; ${advice.text}` }
+  },
+  pinsSingle: (_, facts) =>
+    facts.isStorage
+      ? { action: 'inspect', text: `tell the owner of the cluster, who can add a machine; ${whoIsAway}` }
+      : forTooFew(facts),
+  offSiteEnded: ({ lapse }) => forLapse(lapse),
+  stuck: ({ mount }) => ({ action: 'repair', text: stagedAdvice(mount) }),
+  stranded: ({ mount }) => ({ action: 'decide', text: strandedAdvice(mount) }),
+  offSite: forOffSite,
+  offSitePending: forOffSite,
+  hidden: () => start,
+  held: ({ folder }) => ({ action: 'decide', text: heldAdvice(folder) }),
+  unshareable: ({ folder }) => ({ action: 'repair', text: unshareableAdvice(folder) }),
+  localChanges: ({ folder }) => ({
+    action: 'decide',
+    text: `this machine only receives that folder; 'potluck folder status ${shellWord(folder)}' lists them, and 'potluck folder revert ${shellWord(folder)}' moves them out of it`,
+  }),
+  lock: () => findLockedBlocks,
+  keyEnded: ({ key: { id, mayBeKept } }) => {
+    const replace = `give the program that uses it a new one from 'potluck key create NAME', and run 'potluck key rm ${id}'`
+    const keep = `if no stranger can have learned its secret, run 'potluck key keep ${id}'; otherwise ${replace}`
+    return { action: mayBeKept ? 'keepKey' : 'replaceKey', text: `on an admin, ${mayBeKept ? keep : replace}` }
+  },
+  kitOutdated: forMissingKey,
+  keyUnprinted: forMissingKey,
+}
+
+export function adviceFor<C extends Cause>(finding: Finding<C>, facts: SafetyFacts): Advice | undefined {
+  return remedies[finding.cause]?.(finding, facts)
+}
+
+export function heldAdvice(folder: string): string {
+  const word = shellWord(folder)
+  return `'potluck folder status ${word}' lists them; 'potluck folder revert ${word}' restores them, and 'potluck folder accept ${word}' shares them as they are`
+}
+
+export function unshareableAdvice(folder: string): string {
+  return `'potluck folder status ${shellWord(folder)}' lists them and says why; fix that, or name them in .potluckignore if they need no copy`
+}
+
+function forMissingKey({ reader }: Finding<'kitOutdated' | 'keyUnprinted'>): Advice {
+  const text = "print a recovery kit with 'potluck kit create', and keep it outside your home"
+  return reader
+    ? { action: 'printKit', peers: [reader.peer], text: `on ${reader.name}, ${text}` }
+    : { action: 'printKit', text }
+}
+
+function forLost(
+  { folder, lost: { away, files, earlier = [] } }: Finding<'unreadable' | 'asleep'>,
+  { isAlone, hasNoPresence }: SafetyFacts,
+): Advice {
+  const hint =
+    isAlone && hasNoPresence ? "; if this machine is often offline, run 'potluck config presence sometimes'" : ''
+  const rest = `; everything else can be read${hint}`
+  const [first] = earlier
+  const restore =
+    first &&
+    `'potluck folder restore ${shellWord(folder)} ${shellWord(first.path)} --at ${first.at}' brings back an earlier version${files > 1 ? ' of one, and this status then names the next' : ''}`
+  if (away.length > 0) {
+    const otherwise = restore ? `; if that is impossible, ${restore}` : ''
+    return { action: 'start', peers: away, text: `start ${away.join(', ')}, which may have them${otherwise}${rest}` }
+  }
+  return restore
+    ? { action: 'restoreVersion', text: `unless a backup or a missing disk has the newest, ${restore}${rest}` }
+    : { action: 'addAgain', text: `add them again from a backup, unless a missing disk has them${rest}` }
+}
+
+/** A machine that has a whole folder open holds a copy whatever its capacity, and a lean one never does. */
+function forSingle(
+  { cause, folder, copies }: Finding<'sparse' | 'onlyMachine' | 'single'>,
+  facts: SafetyFacts,
+): Advice {
+  if (copies.is === 'awaited' || facts.isStorerAway) return start
+  const canBeOpened = facts.withoutCapacity?.length && (cause === 'sparse' || !facts.isOnlyReader)
+  if (facts.machines < 2 && !canBeOpened) return forTooFew(facts)
+  const word = shellWord(folder)
+  return {
+    action: 'keepWhole',
+    text: `${invite}, or keep the whole folder on one more machine: open it there without --lean or --only, or run 'potluck folder select ${word} --all' and 'potluck folder set ${word} --no-lean'`,
+  }
+}
+
+/** For a cluster with too few machines that store copies. A capacity of 0 is usually deliberate, so raising it comes second. */
+function forTooFew({ withoutCapacity = [] }: SafetyFacts): Advice {
+  const raise = `, or run 'potluck config capacity SIZE' on ${withoutCapacity.slice(0, 3).join(' or ')}, where the capacity is 0`
+  return { action: 'invite', text: invite + (withoutCapacity.length === 0 ? '; it gets a copy automatically' : raise) }
+}
+
+function forOffSite({ lack: { cause, mend } }: Finding<'offSite' | 'offSitePending'>): Advice | undefined {
+  return mend === undefined ? undefined : { action: offSiteActions[cause] ?? 'inspect', text: mend }
+}
+
+export const lapseId = (peer: string): string => `off-site/${peer}`
+
+function forLapse({ peer, site, how }: Lapse): Advice {
+  const zone = shellWord(site)
+  const all: Record<Lapse['how'], [Remedy['action'], string]> = {
+    left: [
+      'inviteStorage',
+      `invite it or another machine there with 'potluck invite --role storage --zone ${zone} --once'`,
+    ],
+    noSpace: ['giveSpace', "run 'potluck config capacity SIZE' there"],
+    moved: ['nameZone', `if it has not moved, run 'potluck config zone ${zone}' there`],
+  }
+  const [action, text] = all[how]
+  return {
+    action,
+    peers: [peer],
+    text: `${text}; to do without one, run 'potluck alerts dismiss ${lapseId(peer)}' on an admin`,
+  }
+}

@@ -1,0 +1,185 @@
+// What a finding says to people. The verdict shows only the first finding, so some sentences also count the others of their kind.
+// remedies.ts has the advice. Pure.
+import type { LostFiles } from '../../../api/pins.ts'
+import { counted } from '../../../core/units.ts'
+import type { Doubt } from '../../../content/pins/messages.ts'
+import type { Shortage } from '../../../content/pins/ports.ts'
+import { endings } from '../../access-keys/record.ts'
+import { stagedIn } from '../../mounts/text.ts'
+import type { SafetyFacts } from '../safety.ts'
+import type { Cause, Finding, Lapse } from './causes.ts'
+import { pinsIn } from './list.ts'
+
+export interface Context {
+  facts: SafetyFacts
+  /** The findings that the sentence stands for. */
+  findings: readonly Finding[]
+}
+
+export const unmetText = 'this machine has not reached its cluster yet, and knows nothing about the copies there'
+export const lostCatalogText =
+  'this machine has lost its catalog, and with it its open folders and all versions and pins that no other machine has'
+export const incompleteLockText =
+  'this machine has lost blocks that a lock keeps, and no member has given them back yet'
+
+export const doubts: Record<Doubt, string> = {
+  records: 'the machines are still exchanging their lists of folders and pins',
+  damage: 'a machine has found damaged blocks, and is checking which copies they affect',
+  silence: 'a machine does not answer, so its copies cannot be checked',
+  presence: 'a machine has just gone away, and the others are still counting the copies without it',
+}
+
+const lapses: Record<Lapse['how'], string> = {
+  left: 'has left the cluster',
+  noSpace: 'gives no space any more',
+  moved: 'is in another zone now',
+}
+
+const alone = 'on this machine alone, and lost if its disk fails'
+
+const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => string } = {
+  excluded: ({ trouble }) => trouble.what,
+  unmet: () => unmetText,
+  catalog: () => lostCatalogText,
+  unreadable: ({ folder, lost }) => `in ${folder} ${lostText(lost)}`,
+  unopened: ({ folder, why }) => `the folder ${folder} cannot be opened: ${why}`,
+  failing: ({ folder, why }) => `in the folder ${folder} ${why}`,
+  onlyStorage: ({ folder }) => `the folder ${folder} is ${alone}`,
+  sparse: ({ folder, copies: { copies, hasDirectory } }) =>
+    `the folder ${folder} has ${copies === 0 ? 'no proven copy' : 'only one proven copy'}${hasDirectory === false ? '' : ': the files on this machine do not count, because an edit destroys them'}`,
+  onlyMachine: ({ folder }, context) =>
+    `${context.findings.length > 0 ? allFolders(context.facts) : `the folder ${folder} is`} ${alone}${othersAlone(context)}`,
+  uncounted: ({ folder }, { facts }) =>
+    `the copies of the folder ${folder} cannot be counted ${facts.isStorerAway ? 'while other machines are away' : 'until the machines have exchanged its records'}`,
+  blocked: ({ folder, copies: { why } }) =>
+    `the folder ${folder} has fewer copies than wanted, and no more are made for now (${why})`,
+  single: (finding, context) => `${withAlike(finding, context)} ${alone}${othersAlone(context)}`,
+  pinsShort: (_, context) =>
+    afterAwaited(context) +
+    waitingText(
+      context.facts.waiting!,
+      context.facts.isStorage || context.facts.isOnlyPrivateShort ? 'private folder' : 'pin',
+    ),
+  pinsSingle({ count }, context) {
+    const noun = context.facts.isStorage ? 'private folder' : 'pin'
+    return `${afterAwaited(context)}${counted(count, `${noun} is`, `${noun}s are`)} on one machine alone, and lost if its disk fails`
+  },
+  offSiteEnded: ({ lapse: { name, site, how } }) =>
+    `nothing has an off-site copy any more: ${name}, in the zone ${site}, ${lapses[how]}`,
+  stuck: ({ mount }) => stagedIn(mount),
+  offline: (_, { facts }) =>
+    facts.isAlone
+      ? 'no other machine is connected, so changes are copied later'
+      : 'the machines that stay on are out of reach, so some copies are made later',
+  asleep: ({ folder, lost }) =>
+    `${counted(lost.files, 'file')} in ${folder} can be read when ${lost.away.join(' or ')} is awake again`,
+  offSite: ({ lack }, { findings }) => {
+    const more = findings.reduce((sum, one) => sum + ('lack' in one && one.lack !== lack ? one.lack.count : 0), 0)
+    return more === 0 ? lack.message : `${lack.message}; ${more} more ${more === 1 ? 'has' : 'have'} none either`
+  },
+  hidden: () => 'so many machines are away that the copies of some pins and folders cannot be checked',
+  doubt: ({ doubt }) => doubts[doubt],
+  staged: ({ mount }) => stagedIn(mount),
+  sleepers: (_, { facts }) => {
+    const names = facts.folders.flatMap(({ name, is }) => (is === 'alone' || is === 'awaited' ? [name] : []))
+    return `${names.length > 0 ? newIn(names) : 'some content'} is on one machine alone until another one wakes`
+  },
+  unconnected: () => 'what is new is on this machine alone until another one is back',
+  copying: (finding, context) => {
+    if (finding.copies.awaitsKeys)
+      return `${finding.folder} was made private, and changes stay here until its keys arrive; if they do not, run 'potluck folder grant' on a reader`
+    const isCopied = alike(finding, context).some(({ copies }) => !copies.why)
+    return `${withAlike(finding, context)} being ${isCopied ? 'copied to other machines' : 'checked for changes'}`
+  },
+  awaited: (finding, context) =>
+    `${newIn(alike(finding, context).map(({ folder }) => folder))} is on this machine alone until another one is back`,
+  pinsCopying: () => 'some pins or folders are being copied',
+  offSitePending: ({ lack }) => lack.message,
+  revoked: ({ folder }) => `changes to ${folder} stay on this disk, since this machine has lost its access`,
+  versions: ({ folder }) => `some earlier versions in ${folder} cannot be read`,
+  paused: ({ folder }) => `${folder} is paused here`,
+  held: ({ folder }) => `held files in ${folder} wait for 'potluck folder accept' or 'revert'`,
+  unshareable: ({ folder }) => `some files in ${folder} cannot be shared`,
+  localChanges: ({ folder }) => `local changes in ${folder} have no copies`,
+  stranded: ({ folder }) => `incomplete or unshared files in a mount of ${folder} have no copies`,
+  ignored: ({ folder }) => `ignored files in a mount of ${folder} have no copies`,
+  recent: ({ folder }) => `the latest changes in ${folder} have no copies yet`,
+  lock: () => incompleteLockText,
+  keyEnded: ({ key }) => `the access key ${key.name} has stopped working: ${endings[key.why]}`,
+  kitOutdated: (finding, context) =>
+    `no kit for ${keylessFolders(finding, context)} has the present address of a holder that would survive the loss of ${lostPlace(finding)}`,
+  keyUnprinted: (finding, context) =>
+    `everything in ${keylessFolders(finding, context)} would be lost with ${lostPlace(finding)}: the other copies are encrypted, and no recovery kit or key was printed`,
+}
+
+export function sentenceOfFinding<C extends Cause>(finding: Finding<C>, context: Context): string {
+  return sentences[finding.cause](finding, context)
+}
+
+/** For a list without any finding but notes. */
+export function safeText(facts: SafetyFacts): string {
+  const { folders, machines, replicas, waiting } = facts
+  // An empty folder has no blocks to copy.
+  const least = Math.min(...folders.map(({ copies }) => copies || machines))
+  if (folders.length > 0) return `${allFolders(facts)} safe on ${counted(least, 'machine')}`
+  if (!replicas || !waiting) return 'this machine keeps nothing for a cluster'
+  if (waiting.pins === 0) return 'every folder and pin has its copies'
+  return waiting.reasons.some(({ cause }) => cause === 'away')
+    ? 'everything is on two machines or more, counting those that are away for now'
+    : 'everything is on every machine that can store it; more copies are made when more machines join'
+}
+
+/** `3 files cannot be read from any machine that is here: a, b, c`. */
+export function lostText({ files, paths }: Pick<LostFiles, 'files' | 'paths'>): string {
+  const named = paths.slice(0, 5).map((path) => JSON.stringify(path))
+  const more = files > named.length ? ` and ${files - named.length} more` : ''
+  return `${files === 1 ? '1 file' : `${files} files`} cannot be read from any machine that is here: ${named.join(', ')}${more}`
+}
+
+/** How many pins have too few copies, and why. */
+export function waitingText({ pins, reasons }: Shortage, noun = 'pin'): string {
+  const which = pins === 1 ? `1 ${noun} has` : `${pins} ${noun}s have`
+  const why = reasons.map((reason) => (reasons.length > 1 ? `${reason.pins} of them: ${reason.why}` : reason.why))
+  return `${which} fewer copies than wanted, and no more are made for now (${why.join(' · ')})`
+}
+
+type KeyFinding = Finding<'kitOutdated' | 'keyUnprinted'>
+
+const lostPlace = ({ loss, reader }: KeyFinding): string =>
+  loss === 'zone' ? 'this house' : (reader?.name ?? 'this machine')
+
+/** All that the same loss would make unreadable: `docs, photos and 2 other private folders`. */
+function keylessFolders(finding: KeyFinding, context: Context): string {
+  const all = alike(finding, context).filter((one) => finding.loss === 'zone' || lostPlace(one) === lostPlace(finding))
+  const names = all.flatMap(({ folder }) => folder ?? []).slice(0, 3)
+  if (all.length > names.length)
+    names.push(counted(all.length - names.length, `${names.length > 0 ? 'other ' : ''}private folder`))
+  return [names.slice(0, -1).join(', '), names.at(-1)].filter(Boolean).join(' and ')
+}
+
+const newIn = (names: readonly string[]): string => `what is new in ${names.slice(0, 3).join(', ')}`
+
+function alike<F extends Finding>(finding: F, { findings }: Context): F[] {
+  return [finding, ...findings.filter((one): one is F => one !== finding && one.cause === finding.cause)]
+}
+
+function withAlike(finding: Finding, context: Context): string {
+  const more = alike(finding, context).length - 1
+  return more > 0 ? `the folders ${finding.folder} and ${more} more are` : `the folder ${finding.folder} is`
+}
+
+function allFolders({ folders }: SafetyFacts): string {
+  if (folders.length === 1) return `the folder ${folders[0]!.name} is`
+  return `${folders.length === 2 ? 'both' : `all ${folders.length}`} folders are`
+}
+
+function afterAwaited({ findings }: Context): string {
+  const names = findings.flatMap((one) => (one.cause === 'awaited' ? one.folder : []))
+  return names.length > 0 ? `${newIn(names)} is on this machine alone, and ` : ''
+}
+
+/** The folders that are open here may not be all that is in danger. */
+function othersAlone({ facts: { waiting }, findings }: Context): string {
+  const count = findings.length > 0 && pinsIn(waiting?.reasons.filter(({ copies }) => copies === 1) ?? [])
+  return count ? `; ${counted(count, 'other folder or pin has', 'other folders or pins have')} only one copy too` : ''
+}

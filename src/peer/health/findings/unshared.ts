@@ -1,0 +1,47 @@
+// The findings about what has not got from a disk or a mount into its folder, and so has no copy at all. They need no other machine,
+// so `wait` and the monitor can ask for them as often as they like. Pure.
+import type { MountInfo } from '../../../api/mounts.ts'
+import { leavesFileBehind } from '../../../folders/disk/reports.ts'
+import type { Finding } from './causes.ts'
+import type { FolderCopies } from './folder-copies.ts'
+
+export function unopenedFindings(folders: readonly { name: string; why: string }[]): Finding[] {
+  return folders.map(({ name, why }) => ({ cause: 'unopened', folder: name, why }))
+}
+
+/** A change that cannot be counted is assumed to exist. */
+export function mountFindings(mounts: readonly MountInfo[]): Finding[] {
+  return mounts.flatMap((mount): Finding[] => {
+    const { name: folder, staged, stagedWhy, localIn, stranded } = mount
+    return [
+      ...(stagedWhy || staged !== 0 ? [{ cause: stagedWhy ? 'stuck' : 'staged', folder, mount } as const] : []),
+      ...(localIn ? [{ cause: stranded ? 'stranded' : 'ignored', folder, mount } as const] : []),
+    ]
+  })
+}
+
+export function diskFindings(folder: string, disk: NonNullable<FolderCopies['disk']>): Finding[] {
+  const { state, why, failure, held, problems, localChanges: changes = [], pending } = disk
+  const pathsOf = (all: readonly { path: string }[]): string[] => all.map(({ path }) => path)
+  const found: Finding[] = []
+  if (state === 'paused') found.push({ cause: 'paused', folder, why })
+  if (failure !== undefined) found.push({ cause: 'failing', folder, why: failure })
+  if (held) {
+    // A file that only looks damaged, or that others have deleted or replaced, has its copy.
+    const isStranded = held.reasons.some(({ reason }) => reason === 'different' || reason === 'rolledBack')
+    found.push({ cause: 'held', folder, files: held.files, paths: pathsOf(held.paths), isStranded })
+  }
+  if (problems[0]) {
+    const details = { files: problems.length, paths: pathsOf(problems), why: problems[0].why }
+    found.push({ cause: 'unshareable', folder, ...details, isStranded: problems.some(leavesFileBehind) })
+  }
+  if (changes.length > 0)
+    found.push({
+      cause: 'localChanges',
+      folder,
+      changes,
+      isStranded: changes.some(({ change }) => change !== 'deleted'),
+    })
+  if (pending) found.push({ cause: 'recent', folder, files: pending })
+  return found
+}

@@ -1,0 +1,78 @@
+// Names the files of pins and folders that no member who is here can give completely.
+// It looks only at content whose drivers report that some part has no proven copy.
+import { CID } from 'multiformats/cid'
+import type { LostFiles, PinInfo } from '../../api/pins.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { limits } from '../../core/limits.ts'
+import type { BlockReader } from '../../core/ports.ts'
+import { incompleteFiles } from '../../content/files/read/incomplete.ts'
+import { listDirectory } from '../../content/files/read/list.ts'
+import { resolvePath } from '../../content/files/read/resolve.ts'
+import type { Components } from '../node/assemble.ts'
+import type { Online } from '../node/online.ts'
+import { PinsError } from '../../content/pins/errors.ts'
+import type { Shortage } from '../../content/pins/ports.ts'
+
+type Named = LostFiles & { name: string }
+
+/** Undefined if every file of the pin can be had. A directory that cannot be listed counts as one file. */
+export async function lostFilesOfPin(
+  { pins, exchange }: Pick<Components, 'pins' | 'exchange'>,
+  { cid: text, label = text }: Pick<PinInfo, 'cid' | 'label'>,
+  options: Abortable & { isStalled?: boolean },
+): Promise<LostFiles | undefined> {
+  const root = CID.parse(text)
+  const losses = await pins.losses(root, options)
+  if (!losses) return undefined
+  await using session = exchange.session(root, undefined, options)
+  const reader: BlockReader = {
+    async get(cid, options) {
+      if ((await pins.pool.groups.probe([cid], options)).absent.length > 0)
+        throw new PinsError('NOT_KEPT', `no member has ${cid}`)
+      return await session.get(cid, options)
+    },
+  }
+  const lost: LostFiles = { files: 0, versions: 0, paths: [], away: losses.away }
+  const paths: string[] = []
+  const note = (path: string): void => {
+    options.signal?.throwIfAborted()
+    if (lost.files++ < limits.lostPathsNamed) paths.push(path)
+  }
+  async function* filesIn(directory: CID, above: string): AsyncGenerator<{ cid: CID; path: string }> {
+    try {
+      for await (const { name, cid, type } of listDirectory(reader, directory, options))
+        if (type === 'directory') yield* filesIn(cid, `${above}${name}/`)
+        else yield { cid, path: above + name }
+    } catch {
+      note(above || label)
+    }
+  }
+  async function* files(): AsyncGenerator<{ cid: CID; path: string }> {
+    const top = await resolvePath(reader, { root, path: [] }, options).catch(() => undefined)
+    if (top?.type === 'directory') yield* filesIn(root, '')
+    else yield { cid: root, path: label }
+  }
+  for await (const { path } of incompleteFiles({ ...losses, reader }, files(), options)) note(path)
+  return lost.files > 0 ? { ...lost, paths: paths.sort() } : undefined
+}
+
+export async function lostContent(
+  { components, folders }: Pick<Online, 'components' | 'folders'>,
+  down: NonNullable<Shortage['down']>,
+  { signal = new AbortController().signal }: Abortable,
+): Promise<Named[]> {
+  const ofPin = async (cid: string): Promise<Named | undefined> => {
+    const pin = await components.pins.status(CID.parse(cid), { signal })
+    const lost = pin && (await lostFilesOfPin(components, pin, { signal }))
+    return lost && { name: pin.label ?? cid, ...lost }
+  }
+  const ofFolder = async (name: string): Promise<Named | undefined> => {
+    using handle = folders?.get(name) ? undefined : await folders?.read(name, signal)
+    const lost = (await handle?.folder.replication.status({ signal }))?.lost
+    return lost?.files ? { name, ...lost } : undefined
+  }
+  // What cannot be looked into is still reported as lacking copies.
+  const found = await Promise.allSettled([...down.pins.map(ofPin), ...down.folders.map(ofFolder)])
+  signal.throwIfAborted()
+  return found.flatMap((one) => (one.status === 'fulfilled' && one.value ? [one.value] : []))
+}

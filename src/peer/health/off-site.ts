@@ -1,0 +1,149 @@
+// What has no copy in a second zone, in sentences, and what is doubtful about the zones themselves. Pure.
+// src/content/pins/safety/sites.ts says what counts as a second zone.
+import type { OffSite, OffSiteLack, ZoneWarning } from '../../api/off-site.ts'
+import { shellWord } from '../../base/shell-word.ts'
+import type { RingMember } from '../../core/member.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { typedIdOf } from '../../folders/registry/namesakes.ts'
+import type { OnOneSite } from '../../content/pins/messages.ts'
+import { siteOf, sitesOf } from '../../content/pins/safety/sites.ts'
+
+export interface SiteFacts {
+  /** All that have joined, storage machines too. */
+  members: readonly (RingMember & { name: string })[]
+  /** `name` is the one that a folder has on this machine, if it is open here. `isNamesake`: that name means a private folder here. */
+  onOne: readonly (OnOneSite & { isPrivate: boolean; isNamesake?: boolean })[]
+  /** Members that are here and did not say what they know. */
+  silent: readonly PeerId[]
+  /** Folders that the user wants no off-site copy of. */
+  except: readonly string[]
+}
+
+export type OffSiteFacts = Omit<OffSite, 'missing'> & { missing: (OffSiteLack & { isPrivate: boolean })[] }
+
+export const hasSites = (members: readonly RingMember[]): boolean => sitesOf(givers(members)).size > 1
+
+const givers = <T extends RingMember>(members: readonly T[]): T[] => members.filter(({ capacity }) => capacity > 0)
+
+/** Undefined for a cluster in one house. */
+export function offSiteOf(facts: SiteFacts): OffSiteFacts | undefined {
+  const bySite = Map.groupBy(givers(facts.members), siteOf)
+  const zones = [...bySite].flatMap(([site, [first]]) => (site === undefined ? [] : [first!.zone])).sort()
+  const warnings = warningsOf(facts)
+  if (zones.length < 2 && warnings.length === 0) return undefined
+  const isPlainStuck = !hasSites(facts.members.filter(({ isStorage }) => !isStorage))
+  const alike = Map.groupBy(facts.onOne, (one) =>
+    one.name === undefined ? `${one.cause} ${one.isFolder} ${one.isPrivate}` : one,
+  )
+  const missing = Array.from(alike.values(), (same) =>
+    lackOf({ ...same[0]!, count: same.reduce((sum, { count }) => sum + count, 0) }, isPlainStuck, facts.except),
+  )
+  const order = (lack: OffSiteLack): number => 2 * Number(lack.accepted) + Number(isTemporary(lack))
+  missing.sort((a, b) => order(a) - order(b) || a.message.localeCompare(b.message, 'en'))
+  return { zones, missing, warnings }
+}
+
+/** True if it ends by itself, or when a machine is back. */
+export const isTemporary = ({ cause }: OffSiteLack): boolean => cause === 'copying' || cause === 'away'
+
+function lackOf(
+  { name, set = '', isNamesake, isFolder, isPrivate, count, cause: found }: SiteFacts['onOne'][number],
+  isPlainStuck: boolean,
+  except: readonly string[],
+): OffSiteFacts['missing'][number] {
+  const cause = found !== 'members' ? found : !isPrivate && isPlainStuck ? 'plain' : 'excluded'
+  const kind = isFolder ? 'folder' : 'pin'
+  const what = `${count} ${isPrivate ? 'private ' : ''}${kind}${count === 1 ? ' has' : 's have'}`
+  const subject = name === undefined ? what : `${isNamesake ? 'a second, unencrypted' : 'the'} folder ${name} has`
+  const isExcepted = name !== undefined && except.includes(name)
+  // Pins cannot be private.
+  const accepted = isExcepted || cause === 'single' || (!isFolder && (cause === 'plain' || cause === 'excluded'))
+  const word = name === undefined ? 'NAME' : shellWord(name)
+  const [why, usual, isOptional] = isExcepted ? ["it is in 'offsite.except'"] : explanations(word)[cause]
+  const mend = isNamesake
+    ? `if it was shared by mistake, run 'potluck folder rm ${typedIdOf(set)}', which keeps its files, and grant its machine the private folder`
+    : usual
+  // The setting is replaced as a whole.
+  const doWithout =
+    except.length > 0
+      ? "or do without one: add its name to those in the setting 'offsite.except', with commas between them"
+      : `or do without one: 'potluck config offsite.except ${word}'`
+  // The one zone may be the friend's.
+  const lack = cause === 'excluded' ? 'no copy in a second zone' : 'no off-site copy'
+  const message = `${subject} ${lack}${cause === 'copying' && !isExcepted ? ' yet' : ''}: ${why}`
+  return {
+    ...(name !== undefined && { folder: name }),
+    kind,
+    count,
+    cause,
+    accepted,
+    isPrivate,
+    message,
+    ...(mend && !accepted && { mend: isOptional ? `${mend}, ${doWithout}` : mend }),
+  }
+}
+
+const explanations = (
+  folder: string,
+): Record<OffSiteLack['cause'], [why: string, mend?: string, isOptional?: true]> => ({
+  plain: [
+    'storage machines keep only private folders',
+    `encrypt it with 'potluck folder set ${folder} --private'`,
+    true,
+  ],
+  excluded: [
+    'the machines of only one zone keep copies of it',
+    'keep all of it on a machine in another zone that is not lean',
+    true,
+  ],
+  single: ['only one copy is wanted'],
+  room: [
+    'the machines in the other zones have no room for it',
+    "make room there ('potluck doctor' shows whether the capacity is reached or a disk is full or missing), or add a machine there",
+    true,
+  ],
+  failing: ['a machine in another zone cannot keep or prove its copy', "run 'potluck doctor' there"],
+  zones: [
+    'its copies go to zones that are unnamed or differ only in case',
+    "give each house one name with 'potluck config zone NAME'",
+  ],
+  away: [
+    'the machines in the other zones are away, or the one that has its last change is',
+    "start one of them: 'potluck members' shows them",
+  ],
+  copying: ['it is being copied'],
+})
+
+function warningsOf({ members, silent }: SiteFacts): ZoneWarning[] {
+  const warning = (kind: ZoneWarning['kind'], some: SiteFacts['members'], message: string, mend: string) => ({
+    ...{ kind, message, mend },
+    peers: some.map(({ peer }) => peer),
+  })
+  return [
+    ...Array.from(Map.groupBy(members, siteOf)).flatMap(([site, same]) => {
+      if (site === undefined)
+        return same.map((one) =>
+          warning(
+            'unnamed',
+            [one],
+            `the copies on ${one.name} do not count as off-site, because its zone has no name`,
+            "if it is in another house, run 'potluck config zone NAME' there",
+          ),
+        )
+      const spellings = [...new Set(same.map(({ zone }) => zone))].sort()
+      const message = `the zones ${spellings.join(' and ')} differ only in case, so copies that should be in two houses may be in one`
+      const mend = "give each house one name with 'potluck config zone NAME' on its machines"
+      return spellings.length > 1 ? [warning('case', same, message, mend)] : []
+    }),
+    ...members
+      .filter(({ peer }) => silent.includes(peer))
+      .map((one) =>
+        warning(
+          'unreported',
+          [one],
+          `${one.name} has not said what lacks an off-site copy, so there may be more`,
+          'if it runs an earlier release, update it',
+        ),
+      ),
+  ]
+}

@@ -1,0 +1,44 @@
+// What `start`, `join` and `doctor` say about the setting `presence`. They only suggest; the user sets it.
+import type { CheckResult } from '../../../api/peer.ts'
+import type { Presence } from '../../../core/member.ts'
+import type { PresenceFacts } from './facts.ts'
+
+export interface Suggestion {
+  presence: Presence
+  why: string
+}
+
+const dayMs = 86_400_000
+const watchedMinMs = 3 * dayMs
+
+/** Observed uptime counts for more than a battery: an old laptop may be the household's server. */
+export function suggestPresence({ hasBattery, uptime }: PresenceFacts): Suggestion | undefined {
+  if (uptime && uptime.watchedMs >= watchedMinMs) {
+    const share = uptime.onMs / uptime.watchedMs
+    const why = `this machine has been on for ${Math.round(100 * share)} % of the last ${Math.round(uptime.watchedMs / dayMs)} days`
+    if (share >= 0.95) return { presence: 'always', why }
+    if (share <= 0.8) return { presence: 'sometimes', why }
+  }
+  return hasBattery ? { presence: 'sometimes', why: 'this machine has a battery' } : undefined
+}
+
+export function adviceOn(suggestion: Suggestion | undefined, command = 'potluck'): string {
+  const ifSleeps = `'${command} config presence sometimes' lets the others write without it, and keeps its copies counted`
+  const ifStays = `'${command} config presence always' tells the others that its absence is a problem`
+  if (!suggestion) return `if this machine sleeps, ${ifSleeps}; if it stays on, ${ifStays}`
+  const { presence, why } = suggestion
+  return `${why}; ${presence === 'always' ? `if it stays on, ${ifStays}` : `if it sleeps, ${ifSleeps}`}`
+}
+
+/** `isIgnored`: the setting is `sometimes`, and a member's release does not know it. */
+export function presenceCheck(presence: Presence | '', facts: PresenceFacts & { isIgnored: boolean }): CheckResult {
+  const check = 'presence'
+  if (presence === '') return { check, ok: true, message: `presence is not set: ${adviceOn(suggestPresence(facts))}` }
+  if (!facts.isIgnored) return { check, ok: true, message: `this machine is on ${presence}` }
+  return {
+    check,
+    ok: false,
+    message: 'presence has no effect while a member runs a release before 0.3.0',
+    mend: 'upgrade potluck on every machine, and start it there once',
+  }
+}

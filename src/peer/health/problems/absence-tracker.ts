@@ -1,0 +1,170 @@
+// Follows the other members from look to look, and counts the time for which each has been gone. It reads no clock and no network.
+import { gapBetween } from '../../../base/sleep.ts'
+import type { Member } from '../../../core/member.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { times } from '../../../core/times.ts'
+import {
+  type Absence,
+  type AbsenceSettings,
+  allowedMs,
+  isInNetworks,
+  lasting,
+  mergeAbsence,
+  sharedNetworks,
+  type ToldAbsence,
+  withRouters,
+} from './absence.ts'
+import { problemLimits, soon } from './limits.ts'
+
+export interface Look {
+  monotonicMs: number
+  nowMs: number
+  /** The monotonic time by which this look was due. One that comes much later follows a sleep. */
+  dueMs: number
+  settings: AbsenceSettings
+  others: readonly (Pick<Member, 'peer' | 'liveness' | 'presence' | 'addresses'> & { isProven: boolean })[]
+  networks: readonly string[]
+}
+
+export interface LookoutState {
+  absences: readonly (Absence & { peer: PeerId })[]
+  isolatedMs: number
+  /** The networks from which the others were last reached. */
+  networks: readonly string[]
+}
+
+/** `gone`: it is dead, and this machine is in a position to know. */
+type Sight = 'here' | 'gone' | 'unknown'
+
+function settleMsFor({ presence }: Pick<Member, 'presence'>, settings: AbsenceSettings): number {
+  return Math.min(soon(problemLimits.settleMs, settings), Math.max(1_000, allowedMs(presence, settings)))
+}
+
+export class Lookout {
+  isolatedMs: number
+  /** The others are out of reach, and that is no surprise: this machine sleeps at times, or is not in its usual network. */
+  isOffline = false
+  #absences: Map<PeerId, Absence>
+  #networks: readonly string[]
+  #sights = new Map<PeerId, Sight>()
+  #wasIsolated = false
+  #hasSlept = false
+  #last: Look | undefined
+  /** Monotonic time of the first look after the start or the last sleep. */
+  #awakeAtMs = 0
+
+  constructor({ absences, isolatedMs, networks }: LookoutState) {
+    this.#absences = new Map(absences.map(({ peer, ...absence }) => [peer, absence]))
+    this.isolatedMs = isolatedMs
+    this.#networks = networks
+  }
+
+  get state(): LookoutState {
+    const absences = Array.from(this.#absences, ([peer, absence]) => ({ peer, ...absence }))
+    return { absences, isolatedMs: this.isolatedMs, networks: this.#networks }
+  }
+
+  /** Changes when a member comes or goes. */
+  get signature(): string {
+    return [...this.#sights, this.#networks].join()
+  }
+
+  absenceOf(peer: PeerId): Absence {
+    return this.#absences.get(peer) ?? { seenAtMs: undefined, watchedMs: 0 }
+  }
+
+  hear(peer: PeerId, told: ToldAbsence, nowMs: number): void {
+    if ((this.#sights.get(peer) ?? 'here') !== 'here')
+      this.#absences.set(peer, mergeAbsence(this.absenceOf(peer), told, nowMs))
+  }
+
+  /** Returns for how long this machine has been running since the last look. */
+  look(look: Look): number {
+    const { monotonicMs, nowMs, settings, others } = look
+    const passedMs = this.#advance(look)
+    const awakeMs = monotonicMs - this.#awakeAtMs
+    const isTrusted = awakeMs >= problemLimits.assumedAliveMs
+    const isHere = ({ liveness, isProven }: Look['others'][number]): boolean =>
+      liveness === 'alive' && (isProven || isTrusted)
+    const here = others.filter(isHere)
+    this.#noteNetworks(look, here)
+    const isHome = settings.presence === 'always' || isInNetworks(this.#networks, look.networks)
+    const isWitness = isHome || here.some(({ presence }) => presence !== 'sometimes')
+    const [absences, sights] = [new Map<PeerId, Absence>(), new Map<PeerId, Sight>()]
+    for (const member of others) {
+      const { peer, liveness } = member
+      const [before, was] = [this.absenceOf(peer), this.#sights.get(peer)]
+      const isSettled = awakeMs >= settleMsFor(member, settings)
+      const sight = isHere(member) ? 'here' : liveness === 'dead' && isWitness && isSettled ? 'gone' : 'unknown'
+      const countedMs = was === 'gone' && sight === 'gone' ? passedMs : 0
+      const watchedMs = sight === 'here' ? 0 : before.watchedMs + countedMs
+      // After a sleep, a connection that has died still looks open for a while.
+      const isSeen = was === 'here' ? isTrusted || !this.#hasSlept : sight === 'here'
+      const seenAtMs = isSeen ? nowMs : before.seenAtMs && Math.max(0, Math.min(before.seenAtMs, nowMs - watchedMs))
+      absences.set(peer, { seenAtMs, watchedMs })
+      sights.set(peer, sight)
+    }
+    const isAlone = others.length > 0 && here.length === 0
+    const isIsolated = isAlone && !isWitness
+    if (here.length > 0 || others.length === 0) this.isolatedMs = 0
+    else if (isIsolated && this.#wasIsolated) this.isolatedMs += passedMs
+    const lacksFixed = others.some(({ liveness, presence }) => liveness === 'dead' && presence !== 'sometimes')
+    const hasMoved = !isHome && !isTrusted && this.#hasSlept
+    this.isOffline =
+      isIsolated || hasMoved || (isAlone && settings.presence === 'sometimes') || (!isWitness && lacksFixed)
+    this.#wasIsolated = isIsolated
+    this.#absences = absences
+    this.#sights = sights
+    return passedMs
+  }
+
+  /** True while the time runs for a machine that should be on. */
+  get isWatching(): boolean {
+    return this.#counting().some(({ presence }) => presence !== 'sometimes')
+  }
+
+  /** The time from the last look to the next one that may change something without an event. */
+  get dueInMs(): number {
+    if (!this.#last) return Number.POSITIVE_INFINITY
+    const { monotonicMs, settings, others } = this.#last
+    const awakeMs = monotonicMs - this.#awakeAtMs
+    const marks =
+      others.length > 0 ? [...others.map((one) => settleMsFor(one, settings)), problemLimits.assumedAliveMs] : []
+    return Math.min(
+      ...marks.map((markMs) => markMs - awakeMs).filter((ms) => ms > 0),
+      ...this.#counting().map(({ leftMs }) => leftMs),
+      this.isWatching ? problemLimits.watchMs : Number.POSITIVE_INFINITY,
+    )
+  }
+
+  #counting(): (Pick<Member, 'presence'> & { leftMs: number })[] {
+    return (this.#last?.others ?? []).flatMap(({ peer, presence }) => {
+      const leftMs = allowedMs(presence, this.#last!.settings) - this.absenceOf(peer).watchedMs
+      return this.#sights.get(peer) === 'gone' && leftMs > 0 ? [{ presence, leftMs }] : []
+    })
+  }
+
+  #advance(look: Look): number {
+    const { monotonicMs, dueMs, settings } = look
+    const last = this.#last
+    this.#last = look
+    const passedMs = last ? monotonicMs - last.monotonicMs : 0
+    const patienceMs = Math.max(2_000, Math.min(times.sleptMs, settings['alerts.after'] / 2))
+    const { jumpMs, lateMs } = gapBetween(last, look, dueMs)
+    const [isLate, hasJumped] = [settings.presence !== 'always' && lateMs > patienceMs, jumpMs >= times.sleptMs]
+    this.#hasSlept ||= last !== undefined && (isLate || hasJumped)
+    if (!last || isLate || hasJumped) this.#awakeAtMs = monotonicMs
+    return isLate ? 0 : passedMs
+  }
+
+  /** A member that was here at the last look may have been left behind with the old network. */
+  #noteNetworks({ networks, others }: Look, here: Look['others']): void {
+    const hasFixed = others.some(({ presence }) => presence !== 'sometimes')
+    const anchors = here.filter(({ presence, isProven }) => isProven && (!hasFixed || presence !== 'sometimes'))
+    const shared = sharedNetworks(networks, anchors[0]?.addresses ?? [])
+    const hasMet = anchors.some(({ peer }) => this.#sights.get(peer) !== 'here')
+    if (hasMet) this.#networks = shared.length > 0 ? shared : lasting(networks)
+    else if (shared.length > 0 && isInNetworks(this.#networks, networks))
+      this.#networks = withRouters(shared, this.#networks)
+  }
+}

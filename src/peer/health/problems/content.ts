@@ -1,0 +1,144 @@
+// Which findings about content are problems, and for how long they have lasted. Pure.
+
+import type { Trouble } from '../../../core/member.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Finding } from '../findings/causes.ts'
+import { findingsOf, isOnSleepers } from '../findings/list.ts'
+import { adviceFor, lapseId } from '../findings/remedies.ts'
+import { sentenceOfFinding } from '../findings/sentences.ts'
+import type { SafetyFacts } from '../safety.ts'
+import { problemLimits } from './limits.ts'
+import { inFolder, type Problem, seeStatus } from './problem.ts'
+
+export interface Lack {
+  problem: Problem
+  /** It becomes a problem when `lastedMs` reaches this, and then stays one until it has its copies. */
+  allowedMs: number
+  lastedMs: number
+  /** False while the evidence is missing. Its time stands still then. */
+  isConfirmed: boolean
+}
+
+export interface Patience {
+  /** For how long a machine may be gone. */
+  allowedMs(peer: PeerId): number
+  lostMs: number
+  /** For how long a private folder may be without a printed key, as it is while a household is being set up. */
+  keylessMs: number
+}
+
+type Found = Pick<Lack, 'problem' | 'allowedMs'>
+
+export const isDue = ({ lastedMs, allowedMs }: Lack): boolean => lastedMs >= allowedMs
+
+/** The time until the next one becomes a problem. */
+export function dueInMs(lacks: readonly Lack[]): number {
+  return Math.min(...lacks.flatMap((lack) => (lack.isConfirmed && !isDue(lack) ? lack.allowedMs - lack.lastedMs : [])))
+}
+
+/** A pause that is longer than the interval of the checks counts only that long: the lack may have ended unseen. */
+export function lacksAfter(before: readonly Lack[], passedMs: number): Lack[] {
+  const watchedMs = Math.min(passedMs, problemLimits.copiesMostMs)
+  return before.map((lack) => (lack.isConfirmed ? { ...lack, lastedMs: lack.lastedMs + watchedMs } : lack))
+}
+
+/** Incomplete evidence neither ends a lack nor prolongs it. */
+export function lacksWith(before: readonly Lack[], facts: SafetyFacts, patience: Patience): Lack[] {
+  const { waiting, folders, isOffline, hasMetNobody } = facts
+  const found = isOffline || hasMetNobody ? [] : foundIn(facts, patience)
+  const isComplete = !isOffline && !waiting?.doubt && !waiting?.isPartial && !folders.some(({ is }) => is === 'unknown')
+  const isOver = ({ problem }: Lack): boolean =>
+    isComplete ||
+    (problem.id.startsWith('content/') && folders.some(({ name, is }) => name === problem.folder && is === 'safe'))
+  const earlier = new Map(before.map((lack) => [lack.problem.id, lack]))
+  const confirmed = found.map(({ problem, allowedMs }): Lack => {
+    const old = earlier.get(problem.id)
+    earlier.delete(problem.id)
+    return { problem, allowedMs: old && isDue(old) ? 0 : allowedMs, lastedMs: old?.lastedMs ?? 0, isConfirmed: true }
+  })
+  const open = [...earlier.values()].flatMap((lack) => (isOver(lack) ? [] : { ...lack, isConfirmed: false }))
+  return [...confirmed, ...open].slice(0, problemLimits.problemsMax)
+}
+
+function foundIn(facts: SafetyFacts, patience: Patience): Found[] {
+  const findings = findingsOf(facts)
+  const short = findings.flatMap((one) => lacking(one, facts) ?? [])
+  // One problem for all, since the cause is usually the same. A folder that lacks copies altogether is reported as that.
+  const offSite = findings.find((one) => 'lack' in one && !short.some(({ folder }) => folder === one.folder))
+  if (offSite) short.push(offSiteProblem(troubleOf(offSite, facts)))
+  const all = [
+    ...short.map((problem) => ({ problem, allowedMs: problemLimits.lackingMs })),
+    ...findings.flatMap((one) => ('lost' in one && one.lost.files > 0 ? unreadable(one, facts, patience) : [])),
+    ...findings.flatMap((one) => ended(one, facts) ?? []).map((problem) => ({ problem, allowedMs: 0 })),
+    ...keyless(findings, facts).map((problem) => ({ problem, allowedMs: patience.keylessMs })),
+  ]
+  return [...new Map(all.map((one) => [one.problem.id, one])).values()]
+}
+
+function troubleOf(finding: Finding, facts: SafetyFacts): Trouble {
+  const mend = adviceFor(finding, facts)?.text ?? 'keep the machines on until it is done'
+  return { what: sentenceOfFinding(finding, { facts, findings: [] }), mend }
+}
+
+function unreadable(finding: Finding<'unreadable' | 'asleep'>, facts: SafetyFacts, patience: Patience): Found {
+  const { folder, lost, copies } = finding
+  const summary = (it: string): string => `some files in ${it} cannot be read from any machine that is here`
+  const details = troubleOf({ ...finding, cause: 'unreadable' }, facts)
+  const text = copies
+    ? inFolder(copies, details, summary)
+    : { ...details, outside: { what: summary(folder), mend: seeStatus } }
+  const waitMs = isOnSleepers(lost, facts) ? problemLimits.lackingMs : Math.max(...lost.away.map(patience.allowedMs))
+  const allowedMs = Math.min(problemLimits.lackingMs, Math.max(patience.lostMs, waitMs))
+  return { problem: { id: `content/${folder}`, kind: 'lost', ...text, finding }, allowedMs }
+}
+
+function lacking(finding: Finding, facts: SafetyFacts): Problem | undefined {
+  const summary = (it: string): string => `${it} has lacked copies for more than a day`
+  if (finding.cause === 'pinsShort' || finding.cause === 'pinsSingle') {
+    // Their reasons are other members' sentences, which may name anything.
+    const [details, what] = [troubleOf(finding, facts), 'some pins or folders have lacked copies for more than a day']
+    return {
+      id: 'content',
+      kind: 'copies',
+      ...details,
+      what: `${what}: ${details.what}`,
+      outside: { ...details, what },
+    }
+  }
+  if (!('copies' in finding) || 'lost' in finding) return undefined
+  const { name, is, copies, why } = finding.copies
+  // The absence of the machines that count its copies is a problem of its own.
+  if (is === 'unknown' && facts.isStorerAway) return undefined
+  if (is === 'safe' || is === 'lost' || (is === 'copying' && copies > 1)) return undefined
+  const what = summary(`the folder ${name}`) + (why === undefined ? '' : ` (${why})`)
+  return {
+    id: `content/${name}`,
+    kind: 'copies',
+    ...inFolder(finding.copies, { ...troubleOf(finding, facts), what }, summary),
+  }
+}
+
+function offSiteProblem({ what: details, mend }: Trouble): Problem {
+  const what = 'some content has had no off-site copy for more than a day'
+  return { id: 'off-site', kind: 'copies', what: `${what}; ${details}`, mend, outside: { what, mend: seeStatus } }
+}
+
+/** One problem for all folders, since one kit opens them all. */
+function keyless(findings: readonly Finding[], facts: SafetyFacts): Problem[] {
+  const finding = findings.find(({ cause }) => cause === 'keyUnprinted')
+  if (!finding) return []
+  const [what, { mend }] = [sentenceOfFinding(finding, { facts, findings }), troubleOf(finding, facts)]
+  const outside = { what: 'a private folder has no printed recovery kit or key', mend }
+  return [{ id: 'kit-missing', kind: 'kit', what, mend, outside, finding }]
+}
+
+/** A protection that has ended is a problem at once. */
+function ended(finding: Finding, facts: SafetyFacts): Problem | undefined {
+  const trouble = (): Trouble => troubleOf(finding, facts)
+  if (finding.cause === 'offSiteEnded')
+    return { id: lapseId(finding.lapse.peer), kind: 'copies', ...trouble(), finding }
+  if (finding.cause === 'keyEnded') return { id: `key/${finding.key.id}`, kind: 'key', ...trouble() }
+  if (finding.cause !== 'kitOutdated') return undefined
+  const what = 'no recovery kit has the present address of a holder that would survive'
+  return { id: 'kit-addresses', kind: 'kit', ...trouble(), outside: { ...trouble(), what }, finding }
+}

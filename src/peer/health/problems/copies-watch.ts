@@ -1,0 +1,65 @@
+// Asks the safety model about copies while nobody looks at the status. That asks every member, so it is done shortly after one has
+// come or gone, at growing intervals while something lacks copies, and otherwise once an hour unless the cluster is idle.
+import { withDeadline } from '../../../base/abort.ts'
+import { backOffMs } from '../../../base/backoff.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
+import type { Config } from '../../home/config.ts'
+import { problemLimits, soon } from './limits.ts'
+
+interface CopiesWatchDeps {
+  clock: Clock
+  config: () => Config
+  members: () => number
+  /** The time until a lack of copies becomes a problem. It is checked once more shortly before. */
+  dueInMs: () => number
+  /** True if all content has its copies, or if nothing can be learned before a member comes. */
+  check: (signal: AbortSignal) => Promise<boolean>
+}
+
+/** Larger clusters wait longer in proportion, because all their members ask. */
+const householdMembers = 8
+
+export class CopiesWatch extends WakeableWorker {
+  readonly name = 'checking copies'
+  readonly #deps: CopiesWatchDeps
+  #dueMs = Number.POSITIVE_INFINITY
+  #checks = 0
+  #isCalm = false
+
+  constructor(deps: CopiesWatchDeps) {
+    super()
+    this.#deps = deps
+  }
+
+  status(): string {
+    return 'looks for content that lacks copies'
+  }
+
+  checkSoon(): void {
+    this.#checks = 0
+    this.#isCalm = false
+    this.#dueMs = Math.min(this.#dueMs, this.#deps.clock.monotonicMs() + this.#firstMs)
+    this.wake()
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { clock, check } = this.#deps
+    const { copiesMostMs: mostMs } = problemLimits
+    if (clock.monotonicMs() >= this.#dueMs) {
+      this.#dueMs = Number.POSITIVE_INFINITY
+      // Members come and go during a check, and the next one will tell.
+      const isCalm = await withDeadline(clock, problemLimits.lookMs, this.name, check, { signal }).catch(() => false)
+      this.#isCalm = isCalm && this.#dueMs === Number.POSITIVE_INFINITY
+      const delayMs = isCalm ? mostMs : backOffMs(++this.#checks, { firstMs: this.#firstMs, mostMs })
+      const lastMs = Math.max(this.#firstMs, this.#deps.dueInMs() - this.#firstMs)
+      this.#dueMs = Math.min(this.#dueMs, clock.monotonicMs() + Math.min(delayMs, lastMs))
+    }
+    return whileActive(Math.min(this.#dueMs - clock.monotonicMs(), mostMs), { unless: !this.#isCalm })
+  }
+
+  get #firstMs(): number {
+    const { config, members } = this.#deps
+    return soon(problemLimits.copiesFirstMs, config()) * Math.max(1, members() / householdMembers)
+  }
+}

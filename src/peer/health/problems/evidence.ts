@@ -1,0 +1,142 @@
+// Gathers what this machine knows about its own membership, folders and disks. It reads memory and the free space of the disks.
+
+import { type Abortable, abortable, withDeadline } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import type { Trouble } from '../../../core/member.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { may } from '../../../core/rights.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import type { Config } from '../../home/config.ts'
+import { missingAdmission } from '../../node/access/give-role.ts'
+import type { Online, OnlineDeps } from '../../node/online.ts'
+import { upgradeTrouble } from '../../../content/pins/upgrades.ts'
+import { isPrivateId } from '../../../network/rights/statement.ts'
+import { certificateCheck } from '../doctor/certificate-check.ts'
+import { outdatedSecret } from '../doctor/doctor.ts'
+import { diskFindings } from '../findings/unshared.ts'
+import { lockedHere } from '../../operations/folders/locked.ts'
+import { massChangeText } from '../../operations/folders/mass-change-text.ts'
+import { massChangesOf } from '../../operations/folders/snapshots.ts'
+import { spaceOf } from '../../operations/folders/space.ts'
+import type { Mounts } from '../../mounts/mounts.ts'
+import { mountProblems } from '../../mounts/reports.ts'
+import { orphansHere } from '../../operations/orphans.ts'
+import type { Sample } from '../../operations/overview/space-log.ts'
+import { kitProblems } from './kits.ts'
+import { problemLimits } from './limits.ts'
+import type { Evidence, FolderEvidence } from './list.ts'
+import { fullInMs } from './trend.ts'
+
+export interface EvidenceDeps extends Pick<OnlineDeps, 'home' | 'store' | 'clock' | 'activity' | 'activities'> {
+  config: () => Config
+  mounts: () => Mounts
+  online: () => Online | undefined
+  /** Of the room for blocks, oldest first. */
+  spaceSamples: () => readonly Sample[]
+}
+
+/** The rest has a history, which the monitor keeps. */
+export type LocalEvidence = Omit<Evidence, 'machines' | 'isolatedMs' | 'content' | 'rotten' | 'listed'>
+
+export async function localEvidence(deps: EvidenceDeps, options: Abortable): Promise<LocalEvidence> {
+  const { home, store, clock } = deps
+  const [online, settings] = [deps.online(), deps.config()]
+  const space = await home.space().catch(() => undefined)
+  const added = await store.disks.space({ mayBeOld: deps.activities?.store.isIdle === true })
+  const filling = added ?? space
+  const trend = filling && fullInMs(deps.spaceSamples(), { ...filling, atMs: clock.nowMs() })
+  const pins = online?.components.members.standing === 'member' ? online.components.pins : undefined
+  const open = online?.folders?.all() ?? []
+  const outdatedFor = online ? outdatedMembers(online) : () => []
+  return {
+    settings,
+    self: online?.components.members.self,
+    mayForget: online && may(online.components.ledger, online.components.members.self, 'forgetMachine'),
+    exclusion: online && exclusionOf(online),
+    voting: pins && online?.components.records.votes.status(),
+    folders: await Promise.all(
+      open.map((folder) => folderEvidence(folder, outdatedFor(folder), { ...options, clock })),
+    ),
+    unopened: online?.folders?.unopened().map((one) => ({ ...one, isPrivate: isPrivateId(one.id) })),
+    hasIncompleteLocks: online && lockedHere(online.components).some(({ incomplete }) => incomplete),
+    orphans: online && orphansHere(online.components),
+    disks: [
+      ...(space ? [{ path: home.path, ...space, fullInMs: added ? undefined : trend }] : []),
+      ...(added?.totalBytes ? [{ path: undefined, ...added, fullInMs: trend }] : []),
+    ],
+    mounts: deps
+      .mounts()
+      .all()
+      .flatMap((mount) => mountProblems(mount, online?.components.members.self)),
+    kits: pins && online && kitProblems(online),
+    failedDisks: store.disks.lastStatuses().filter(({ state }) => state !== 'ok'),
+    capacity: pins && { heldBytes: store.heldBytes ?? pins.summary().heldBytes, bytes: settings.capacity },
+    certificate: await certificateCheck(settings, clock.nowMs()),
+    hasLostCatalog: store.hasLostCatalog,
+  }
+}
+
+/** Whoever the others do not count on has to be told so: nothing else here looks ill. */
+export function exclusionOf({ components, host }: Online): Trouble | undefined {
+  const { members } = components
+  // Members know of each other who has missed a secret; a hub has nothing else to go by.
+  const refusal = members.standing === 'none' ? outdatedSecret(host.status().refusing) : undefined
+  const trouble = missingAdmission(components) ?? members.trouble ?? refusal
+  if (trouble || members.standing !== 'forgotten') return trouble
+  const { what, mend } = members.forgetting()
+  return { what: `${what}, so nobody keeps copies for it`, mend }
+}
+
+/** A member of an earlier release that joins later cannot open folders of a newer form, and does not say why. */
+function outdatedMembers({ components }: Online): (folder: OpenFolder) => PeerId[] {
+  const { upgrades } = components.pins.pool
+  const formOf = ({ state }: OpenFolder): number => state.state.form
+  const withoutGroups = upgrades.pending().filter((peer) => upgrades.isOutdated(peer))
+  const withoutForm3 = upgrades.knownWithoutForm3()
+  const withoutForm4 = upgrades.knownWithoutForm4()
+  return (folder) => [
+    ...(formOf(folder) >= 2 ? withoutGroups : []),
+    ...(formOf(folder) >= 3 ? withoutForm3 : []),
+    ...(formOf(folder) >= 4 ? withoutForm4 : []),
+  ]
+}
+
+type Measured = Pick<FolderEvidence, 'massChanges' | 'shortage'>
+
+const measured = new WeakMap<OpenFolder, Measured>()
+
+/** This reads the folder's map, which may be damaged or on another machine. The last result then stands, so that other problems are still reported. */
+async function measure(folder: OpenFolder, { clock, signal }: Abortable & { clock: Clock }): Promise<Measured> {
+  const read = async (signal: AbortSignal): Promise<void> => {
+    const { shortage } = await spaceOf(folder, { signal })
+    const changes = await massChangesOf(folder, { signal })
+    measured.set(folder, {
+      massChanges: changes.map((one) => ({ snapshot: one.snapshot, ...massChangeText(folder.options.name, one) })),
+      shortage: shortage && { what: shortage.why, mend: shortage.mend },
+    })
+  }
+  const reading = (signal: AbortSignal): Promise<void> => abortable(read(signal), signal)
+  await withDeadline(clock, problemLimits.measureMs, 'measuring', reading, { signal }).catch(() =>
+    signal?.throwIfAborted(),
+  )
+  return measured.get(folder) ?? { massChanges: [] }
+}
+
+async function folderEvidence(
+  folder: OpenFolder,
+  outdated: PeerId[],
+  options: Abortable & { clock: Clock },
+): Promise<FolderEvidence> {
+  const { id, name, isPaused } = folder.options
+  const disk = folder.disk.status()
+  const { state, why, failure, held } = disk
+  const stranded = diskFindings(name, disk).find((one) => 'paths' in one && one.isStranded)
+  return {
+    ...{ id, name, failure, isPrivate: folder.isPrivate },
+    pause: state === 'paused' && !isPaused && folder.access !== 'none' ? why : undefined,
+    suspects: held?.reasons.find(({ reason }) => reason === 'suspect')?.files ?? 0,
+    ...(await measure(folder, options)),
+    stranded: stranded && (stranded.cause === 'held' ? 'held' : 'unshareable'),
+    outdated: outdated.length > 0 ? upgradeTrouble(`opening the folder ${name}`, outdated) : undefined,
+  }
+}

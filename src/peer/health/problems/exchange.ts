@@ -1,0 +1,84 @@
+// Members tell each other their own problems, and whom they have seen to be gone. They do so when they meet and when a member's
+// problems change, and never otherwise. Storage machines and earlier releases take no part.
+import { backOffMs } from '../../../base/backoff.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { codeOf } from '../../../base/errors.ts'
+import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { times } from '../../../core/times.ts'
+import type { Online } from '../../node/online.ts'
+import { type Report, reports } from './formats.ts'
+import { problemLimits } from './limits.ts'
+
+interface ExchangeDeps {
+  clock: Clock
+  online: () => Online | undefined
+  report: () => Report
+  onReport: (from: PeerId, report: Report) => void
+}
+
+export class ReportExchange extends WakeableWorker {
+  readonly name = 'exchanging problems'
+  readonly #deps: ExchangeDeps
+  /** Grows when this machine's problems change. */
+  #version = 0
+  /** For each connected member: the version that it has, or when to try again. */
+  readonly #told = new Map<PeerId, { version?: number; failures: number; dueMs: number }>()
+  /** Gossip may say that a member is back before it has proven itself here, which no event announces. */
+  #recheckMs = 0
+
+  constructor(deps: ExchangeDeps) {
+    super()
+    this.#deps = deps
+  }
+
+  status(): string {
+    return `${this.#told.size} members are told of this machine's problems`
+  }
+
+  problemsChanged(): void {
+    this.#version++
+    this.wake()
+  }
+
+  membersChanged(): void {
+    const partners = new Set(this.#partners())
+    for (const peer of this.#told.keys()) if (!partners.has(peer)) this.#told.delete(peer)
+    this.#recheckMs = this.#deps.clock.monotonicMs() + times.proofMs
+    this.wake()
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { clock } = this.#deps
+    const dueMs = (peer: PeerId): number => {
+      const told = this.#told.get(peer)
+      return told?.version === this.#version ? Number.POSITIVE_INFINITY : (told?.dueMs ?? 0)
+    }
+    const due = this.#partners().filter((peer) => dueMs(peer) <= clock.monotonicMs())
+    await Promise.all(due.map((peer) => this.#exchange(peer, signal)))
+    const recheckMs = this.#recheckMs > clock.monotonicMs() ? [this.#recheckMs] : []
+    const delayMs = Math.min(...recheckMs, ...this.#partners().map(dueMs)) - clock.monotonicMs()
+    return { next: 'later', delayMs: Math.min(delayMs, problemLimits.askAgain.mostMs) }
+  }
+
+  #partners(): PeerId[] {
+    const membership = this.#deps.online()?.components.circles.readable.membership
+    return (membership?.members() ?? []).flatMap(({ peer, state, liveness }) =>
+      peer !== membership!.self && state !== 'left' && liveness === 'alive' && membership!.proven(peer) ? [peer] : [],
+    )
+  }
+
+  async #exchange(peer: PeerId, signal: AbortSignal): Promise<void> {
+    const { clock, online, report, onReport } = this.#deps
+    const [version, failures] = [this.#version, (this.#told.get(peer)?.failures ?? 0) + 1]
+    try {
+      onReport(peer, reports.decode(await online()!.problemCalls.call(peer, reports.encode(report()), { signal })))
+      this.#told.set(peer, { version, failures: 0, dueMs: 0 })
+    } catch (error) {
+      signal.throwIfAborted()
+      const dueMs = clock.monotonicMs() + backOffMs(failures, problemLimits.askAgain)
+      // A member that has only just started, or is upgraded later, begins the exchange itself.
+      this.#told.set(peer, { failures, dueMs, ...(codeOf(error) === 'PROTOCOL_UNSUPPORTED' && { version }) })
+    }
+  }
+}

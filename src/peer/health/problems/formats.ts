@@ -1,0 +1,75 @@
+// What the monitor stores, and what members tell each other about their problems. docs/internals/formats.md describes both.
+import { type ProblemKind, problemKinds } from '../../../api/alerts.ts'
+import { limits } from '../../../core/limits.ts'
+import { flag, list, maybe, message, peerId, row, type Shape, sentence, type TypeOf, text } from '../../../core/shapes.ts'
+import { NodeError } from '../../home/errors.ts'
+import { problemLimits } from './limits.ts'
+
+/** A time or duration. Clocks give fractions, and wrong ones give anything. */
+export const milliseconds: Shape<number> = {
+  pack: (value) => Math.min(Math.max(0, Math.ceil(value)), Number.MAX_SAFE_INTEGER),
+  read(value, refuse) {
+    if (!Number.isSafeInteger(value) || Number(value) < 0) throw refuse('a bad time')
+    return Number(value)
+  },
+}
+
+export const words = sentence('sentence', problemLimits.sentenceCharactersMax)
+/** Later releases may have more kinds. */
+export const kind = text<ProblemKind>('kind', 40)
+export const isKnownKind = (problem: { kind: ProblemKind }): boolean => problemKinds.includes(problem.kind)
+
+const trouble = { what: words, mend: words }
+const told = { id: words, kind, folder: maybe(words), ...trouble }
+const problems = list('problems', row('problem', told), problemLimits.problemsMax)
+const ofMembers = <T>(what: string, item: Shape<T>): Shape<readonly T[]> => list(what, item, limits.membersMax)
+
+const report = row('report', {
+  /** Undefined right after a start, when they are not known yet. */
+  problems: maybe(problems),
+  absences: ofMembers(
+    'absences',
+    row('absence', { peer: peerId, seenAgoMs: maybe(milliseconds), watchedMs: milliseconds }),
+  ),
+})
+export type Report = TypeOf<typeof report>
+
+/** Both the request and the answer. */
+export const reports = message(report, {
+  bytesMax: 1024 * 1024,
+  refuse: (what) => new NodeError('REQUEST_INVALID', `a member sent ${what}`),
+})
+
+const lack = row('lack', {
+  problem: row('problem', { ...told, isPrivate: flag, outside: maybe(row('summary', trouble)) }),
+  allowedMs: milliseconds,
+  lastedMs: milliseconds,
+})
+
+const state = row('monitor', {
+  absences: ofMembers(
+    'absences',
+    row('absence', { peer: peerId, seenAtMs: maybe(milliseconds), watchedMs: milliseconds }),
+  ),
+  isolatedMs: milliseconds,
+  networks: list('networks', text('network', 200), Number.POSITIVE_INFINITY),
+  lacks: list('lacks', lack, problemLimits.problemsMax),
+  rot: row('rot', { blocks: milliseconds, quietMs: milliseconds }),
+  reported: ofMembers('reports', row('report', { peer: peerId, problems })),
+  listed: list('IDs', words, Number.POSITIVE_INFINITY),
+})
+export type MonitorState = TypeOf<typeof state>
+
+export const refuseStored = (what: string): Error => new NodeError('HOME_INVALID', `the home has ${what} in its alerts`)
+
+export const monitorStates = message(state, { refuse: refuseStored })
+
+export const emptyState: MonitorState = {
+  absences: [],
+  isolatedMs: 0,
+  networks: [],
+  lacks: [],
+  rot: { blocks: 0, quietMs: 0 },
+  reported: [],
+  listed: [],
+}

@@ -1,0 +1,115 @@
+// Protections that have ended although no admin asked for that: the only off-site copy, access keys and kits. Nothing in the present
+// state of a cluster shows that it had a second house, so each machine remembers it.
+import type { Abortable } from '../../../base/abort.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { count, list, message, peerId, row } from '../../../core/shapes.ts'
+import { decoded } from '../../../folders/registry/definitions.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { Online } from '../../node/online.ts'
+import type { Finding, Lapse } from '../findings/causes.ts'
+import { lapseId } from '../findings/remedies.ts'
+import type { EndedKey } from '../../access-keys/record.ts'
+import { paperFindings } from '../../kits/papers.ts'
+import { refuseStored, words } from './formats.ts'
+import { type Keeper, keepersAfter } from './off-site-keepers.ts'
+import { StoredRow } from './stored.ts'
+
+export type LapsesDeps = ConstructorParameters<typeof StoredRow>[0] & {
+  endedKeys: (options: Abortable) => Promise<EndedKey[]>
+}
+
+const keeper = row('keeper', { peer: peerId, name: words, site: words, incarnation: count('incarnation') })
+const keepers = message(list('keepers', keeper, limits.membersMax), { refuse: refuseStored })
+/** The value of a dismissal. It applies to a machine that last gave space with a lower incarnation, and so not to its next end. */
+const incarnations = message(count('incarnation'), { refuse: refuseStored })
+const dismissalKey = (peer: PeerId): string => `dismissed/${lapseId(peer)}`
+
+export class Lapses {
+  readonly #deps: LapsesDeps
+  readonly #row: StoredRow<readonly Keeper[]>
+  #keepers: readonly Keeper[]
+  #hasEnded = false
+
+  constructor(deps: LapsesDeps) {
+    this.#deps = deps
+    this.#row = new StoredRow(deps, 'keepers', keepers)
+    this.#keepers = this.#row.read() ?? []
+  }
+
+  /** Follows a change of the members. True if the off-site copy has ended or returned with it. */
+  observe({ components: { members, ledger, circles }, machines }: Online): boolean {
+    if (members.standing !== 'member' || ledger.roleOf(members.self) === 'storage') return false
+    const { keepers, hasEnded } = keepersAfter(this.#keepers, {
+      members: circles.vault.membership.view().members.map((one) => ({
+        ...one,
+        name: machines.names.get(one.peer) ?? one.peer,
+        incarnation: members.member(one.peer)?.incarnation ?? 0,
+      })),
+      isGuest: (peer) =>
+        peer !== members.self &&
+        !members.isForgotten(peer) &&
+        ['member', 'storage', 'left'].includes(ledger.standingOf(peer) ?? ''),
+      hasPrivateFolders: ledger.state.folders.size > 0,
+    })
+    const isChanged = hasEnded !== this.#hasEnded
+    this.#hasEnded = hasEnded
+    void this.#remember(keepers)
+    return isChanged
+  }
+
+  async find(online: Online, options: Abortable): Promise<Finding[]> {
+    const { members, ledger } = online.components
+    if (members.standing !== 'member' || (ledger.roleOf(members.self) ?? 'storage') === 'storage') return []
+    this.observe(online)
+    for (const one of this.#hasEnded ? this.#keepers : [])
+      if (await isDismissed(online, one, options)) await this.#forget(one.peer)
+    return [
+      ...(this.#hasEnded ? this.#keepers : []).map(
+        (one): Finding => ({ cause: 'offSiteEnded', lapse: lapseOf(online, one) }),
+      ),
+      ...(await this.#deps.endedKeys(options)).map((key): Finding => ({ cause: 'keyEnded', key })),
+      ...(await paperFindings(online, options)),
+    ]
+  }
+
+  /** Throws REQUEST_INVALID for any other problem, and what writing a record throws. */
+  async dismiss(online: Online, id: string, options: Abortable): Promise<void> {
+    const { members, records } = online.components
+    this.observe(online)
+    const found = this.#hasEnded && this.#keepers.find(({ peer }) => lapseId(peer) === id)
+    if (!found)
+      throw new NodeError(
+        'REQUEST_INVALID',
+        "only the end of an off-site copy can be dismissed, and there is none with this ID; 'potluck status' says what ends each problem",
+      )
+    const incarnation = Math.max(found.incarnation + 1, members.member(found.peer)?.incarnation ?? 0)
+    await records.put(dismissalKey(found.peer), incarnations.encode(incarnation), options)
+    await this.#forget(found.peer)
+  }
+
+  #forget(gone: PeerId): Promise<void> {
+    return this.#remember(this.#keepers.filter(({ peer }) => peer !== gone))
+  }
+
+  async #remember(next: readonly Keeper[]): Promise<void> {
+    if (JSON.stringify(next) === JSON.stringify(this.#keepers)) return
+    this.#keepers = next
+    await this.#row.write(next)
+  }
+}
+
+async function isDismissed(
+  { components }: Online,
+  { peer, incarnation }: Keeper,
+  options: Abortable,
+): Promise<boolean> {
+  const found = await components.records.get(dismissalKey(peer), options).catch(() => options.signal?.throwIfAborted())
+  const byAdmins = found?.siblings.filter(({ author, atMs }) => components.ledger.wasAdmin(author, atMs)) ?? []
+  return byAdmins.some(({ value }) => value && decoded(incarnations, value).some((one) => one > incarnation))
+}
+
+function lapseOf({ components }: Online, { peer, name, site }: Keeper): Lapse {
+  const member = components.members.member(peer)
+  return { peer, name, site, how: member?.state !== 'joined' ? 'left' : member.capacity === 0 ? 'noSpace' : 'moved' }
+}

@@ -1,0 +1,333 @@
+// The one list of problems, from which status, doctor, the page, the metrics and the alerts are made. Pure.
+// To add a kind, add its facts to `Evidence` (evidence.ts gathers them) and a function to `rows`.
+import type { CheckResult } from '../../../api/peer.ts'
+import { shellWord } from '../../../base/shell-word.ts'
+import { limits } from '../../../core/limits.ts'
+import type { Member, Trouble } from '../../../core/member.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { counted, formatSize, givenSize } from '../../../core/units.ts'
+import type { Voting } from '../../../content/records/types.ts'
+import type { DiskSpace } from '../../../content/store/disk-space.ts'
+import type { DiskStatus } from '../../../content/store/disks/disks.ts'
+import { findLockedBlocks, heldAdvice, restoreHome, unshareableAdvice } from '../findings/remedies.ts'
+import { incompleteLockText, lostCatalogText } from '../findings/sentences.ts'
+import { type AbsenceSettings, allowedMs } from './absence.ts'
+import { problemLimits } from './limits.ts'
+import { type FolderName, inFolder, onMachine, type Problem, spanText } from './problem.ts'
+
+export interface Evidence {
+  settings: AbsenceSettings
+  /** Undefined while no peer runs. */
+  self: PeerId | undefined
+  /** Why the others do not count on this machine. */
+  exclusion?: Trouble | undefined
+  mayForget?: boolean | undefined
+  /** The other members. */
+  machines: readonly MachineEvidence[]
+  voting?: Voting | undefined
+  /** For how long this machine has run without any other, on a network where it does not expect one. */
+  isolatedMs: number
+  folders: readonly FolderEvidence[]
+  /** Folders that should be open here, and why they are not. */
+  unopened?: readonly (FolderName & { id: string; why: string })[] | undefined
+  hasIncompleteLocks?: boolean | undefined
+  /** Pins and folders of which this machine keeps copies without a record. */
+  orphans?: readonly { sizeBytes: number }[] | undefined
+  /** Content that has lacked copies for too long (content.ts). */
+  content: readonly Problem[]
+  /** Kits that wait for this machine's confirmation. */
+  kits?: readonly Problem[] | undefined
+  mounts?: readonly Problem[] | undefined
+  disks: readonly DiskEvidence[]
+  /** Added disks that are missing, have failed or take no writes. */
+  failedDisks?: readonly Pick<DiskStatus, 'path' | 'state' | 'why'>[] | undefined
+  capacity?: { heldBytes: number; bytes: number } | undefined
+  /** Blocks that were found damaged or missing lately. */
+  rotten: number
+  hasLostCatalog: boolean
+  certificate?: CheckResult | undefined
+  /** IDs in the last list. A disk at the threshold must not enter and leave it by turns. */
+  listed: ReadonlySet<string>
+}
+
+export interface MachineEvidence extends Pick<Member, 'peer' | 'presence' | 'trouble'> {
+  /** Its ID if it has no name, or shares it. */
+  name: string
+  /** For how long it has been seen to be gone, and how long ago it was last seen. */
+  watchedMs: number
+  seenAgoMs: number | undefined
+  /** Its own problems, as it last told them. */
+  reported: readonly Problem[]
+}
+
+export interface FolderEvidence extends FolderName {
+  id: string
+  /** Why it has paused itself, and why its changes are not read. */
+  pause?: string | undefined
+  failure?: string | undefined
+  /** Files whose content changed although their size and times did not. */
+  suspects: number
+  /** Files on the disk have no copy, because they wait for a decision or cannot be read. */
+  stranded?: 'held' | 'unshareable' | undefined
+  massChanges: readonly (Trouble & { snapshot: string })[]
+  shortage?: Trouble | undefined
+  /** Why some members cannot open it. */
+  outdated?: Trouble | undefined
+}
+
+export interface DiskEvidence extends DiskSpace {
+  /** Undefined for the added disks together. */
+  path: string | undefined
+  /** When it will be full at the recent rate. */
+  fullInMs?: number | undefined
+}
+
+/** The most urgent first. */
+const rows: readonly ((evidence: Evidence) => Problem[])[] = [
+  exclusions,
+  absences,
+  majority,
+  isolation,
+  ({ content }) => [...content],
+  diskFailures,
+  damage,
+  unopenedFolders,
+  ({ folders, self }) => folders.flatMap((folder) => [...ofFolder(folder, self), ...strandedFiles(folder, self)]),
+  ({ mounts = [] }) => [...mounts],
+  ({ kits = [] }) => [...kits],
+  badCertificate,
+  orphanedCopies,
+  fullDisks,
+  fullCapacity,
+  reported,
+]
+
+export function problemsOf(evidence: Evidence): Problem[] {
+  return rows.flatMap((row) => row(evidence))
+}
+
+function exclusions({ exclusion, machines }: Evidence): Problem[] {
+  const all = [{ peer: undefined, trouble: exclusion }, ...machines].flatMap(({ peer, trouble }): Problem[] =>
+    trouble
+      ? [
+          {
+            id: `membership/${peer ?? 'self'}`,
+            kind: 'membership',
+            peer,
+            ...trouble,
+            finding: peer ? undefined : { cause: 'excluded' },
+          },
+        ]
+      : [],
+  )
+  // A machine that is shut out has the same trouble with every other.
+  return Array.from(Map.groupBy(all, ({ what }) => what).values(), ([first]) => first!)
+}
+
+function absences({ machines, settings, exclusion, mayForget = true }: Evidence): Problem[] {
+  const gone = machines.filter((one) => !one.trouble && one.watchedMs >= allowedMs(one.presence, settings))
+  return (exclusion ? [] : gone).map(({ peer, name, presence, watchedMs, seenAgoMs }) => {
+    const span = spanText(seenAgoMs ?? watchedMs)
+    const forget = `if it is lost for good, run 'potluck forget ${shellWord(name)}'${mayForget ? '' : ' on an admin'}`
+    const texts = {
+      always: {
+        what: `${name} should stay on, and has been gone for ${span}`,
+        mend: `check its power and network, and that potluck runs there; ${forget}`,
+      },
+      sometimes: {
+        what: `${name} has been gone for ${span}, longer than a machine may sleep (repair.sleep)`,
+        mend: `start it; ${forget}`,
+      },
+      unset: {
+        what: `${name} has been gone for ${span}, and its presence is not set`,
+        mend: `start it; if it is often off, run 'potluck config presence sometimes' there; ${forget}`,
+      },
+    }
+    return { id: `absent/${peer}`, kind: 'absent', peer, ...texts[presence ?? 'unset'] }
+  })
+}
+
+/** Until their grace is over, absent voters are reported only as absent. */
+function majority({ voting, machines, settings, exclusion, mayForget = true }: Evidence): Problem[] {
+  if (exclusion || !voting?.advice || !voting.isInUse) return []
+  const absent = machines.filter(({ peer }) => voting.absent.includes(peer))
+  const isOverdue = ({ watchedMs, presence }: MachineEvidence): boolean =>
+    watchedMs >= Math.max(settings['repair.grace'], allowedMs(presence, settings))
+  if (voting.state === 'waiting' && !(absent.length > 0 && absent.every(isOverdue))) return []
+  const what =
+    voting.state === 'lost'
+      ? 'strict operations and S3 writes have lost their majority'
+      : `strict operations and S3 writes fail without ${absent.map(({ name }) => name).join(', ')}`
+  const advice = `${voting.advice}. Access keys that a forgotten machine made stop working until you run 'potluck key keep NAME'`
+  const mend = mayForget ? advice : `${advice}. Only an admin can forget a machine or recover`
+  return [{ id: 'majority', kind: 'majority', what, mend }]
+}
+
+function isolation({ isolatedMs, settings, exclusion }: Evidence): Problem[] {
+  const isUnset = settings.presence === ''
+  if (exclusion || isolatedMs < Math.max(1, settings[isUnset ? 'repair.grace' : 'repair.sleep'])) return []
+  const what = `this machine has reached no other for ${spanText(isolatedMs)}, so its changes have no copies`
+  const setting = isUnset ? "; if it is often away, run 'potluck config presence sometimes'" : ''
+  return [{ id: 'isolated', kind: 'isolated', what, mend: `connect it to the network of the others${setting}` }]
+}
+
+function diskFailures({ failedDisks = [], self: peer }: Evidence): Problem[] {
+  return failedDisks.map(({ path, state, why }) => {
+    const remove = `potluck disk remove ${shellWord(path)}`
+    const text =
+      state === 'readonly'
+        ? {
+            what: `the disk ${path} takes no writes (${why})`,
+            mend: `check it and mount it for writing, or move its blocks away with '${remove}'`,
+          }
+        : {
+            what: `the disk ${path} ${state === 'missing' ? 'is missing' : 'has failed'} (${why})`,
+            mend: `${state === 'missing' ? 'mount' : 'repair'} it, or give it up with '${remove} --lost'; what other machines have is fetched again`,
+          }
+    return { id: `disk/${path}`, kind: 'disk', peer, ...text }
+  })
+}
+
+function unopenedFolders({ unopened = [], self: peer }: Evidence): Problem[] {
+  return unopened.map((folder) => ({
+    ...{ id: `paused/${folder.id}`, kind: 'paused', peer, finding: { cause: 'unopened', folder: folder.name } },
+    ...inFolder(
+      folder,
+      {
+        what: `the folder ${folder.name} cannot be opened: ${folder.why}`,
+        mend: 'it opens by itself once that is fixed',
+      },
+      (it) => `${it} cannot be opened`,
+    ),
+  }))
+}
+
+function damage({ rotten, hasLostCatalog, hasIncompleteLocks, self: peer }: Evidence): Problem[] {
+  const locks = { what: incompleteLockText, mend: findLockedBlocks.text }
+  const rot = {
+    what: `${rotten} ${rotten === 1 ? 'block was' : 'blocks were'} found damaged or missing`,
+    mend: "they are fetched again if another machine has them; 'potluck verify' reads all blocks, and ends this report if it finds no more damage; replace a disk on which this recurs",
+  }
+  return [
+    ...(hasLostCatalog
+      ? [
+          {
+            id: 'catalog',
+            kind: 'catalog',
+            peer,
+            what: lostCatalogText,
+            mend: restoreHome.text,
+            finding: { cause: 'catalog' },
+          } as const,
+        ]
+      : []),
+    ...(hasIncompleteLocks ? [{ id: 'locks', kind: 'lost', peer, ...locks, finding: { cause: 'lock' } } as const] : []),
+    ...(rotten > 0 ? [{ id: 'rot', kind: 'rot', peer, ...rot } as const] : []),
+  ]
+}
+
+function ofFolder(folder: FolderEvidence, peer: PeerId | undefined): Problem[] {
+  const { name, pause, failure, suspects, massChanges, shortage, outdated } = folder
+  const problems: Problem[] = []
+  const add = (kind: Problem['kind'], text: ReturnType<typeof inFolder>, suffix = ''): void =>
+    void problems.push({ id: `${kind}/${folder.id}${suffix}`, kind, peer, ...text })
+  const mend = 'it resumes by itself once that is fixed'
+  const stop = pause === undefined ? `in the folder ${name} ${failure}` : `the folder ${name} has paused: ${pause}`
+  if (pause !== undefined || (failure !== undefined && !shortage))
+    add('paused', {
+      ...inFolder(folder, { what: stop, mend }, (it) => `${it} has paused itself`),
+      finding: { cause: pause === undefined ? 'failing' : 'paused', folder: name },
+    })
+  const files = suspects === 1 ? '1 file' : `${suspects} files`
+  const rot = {
+    what: `${files} in the folder ${name} changed without an edit, and may be damaged`,
+    mend: heldAdvice(name),
+  }
+  if (suspects > 0)
+    add(
+      'rot',
+      inFolder(folder, rot, (it) => `${files} in ${it} may be damaged`, { isHarmless: true }),
+    )
+  for (const { snapshot, ...details } of massChanges) {
+    const text = inFolder(folder, details, (it) => `mass change in ${it}`, { isHarmless: true })
+    add('mass-change', text, `/${snapshot}`)
+  }
+  if (shortage)
+    add(
+      'space',
+      inFolder(folder, shortage, (it) => `the disk has no room for ${it}`),
+    )
+  if (outdated) {
+    const text = inFolder(folder, outdated, (it) => `some members need an upgrade to open ${it}`, { isHarmless: true })
+    add('upgrade', { ...text, peer: undefined })
+  }
+  return problems
+}
+
+function strandedFiles(folder: FolderEvidence, peer: PeerId | undefined): Problem[] {
+  if (!folder.stranded) return []
+  const [why, advice] =
+    folder.stranded === 'held' ? ['wait for a decision', heldAdvice] : ['cannot be shared', unshareableAdvice]
+  const summary = (it: string): string => `some files in ${it} have no copy, because they ${why}`
+  const details = { what: summary(`the folder ${folder.name}`), mend: advice(folder.name) }
+  return [
+    {
+      id: `stranded/${folder.id}`,
+      kind: 'copies',
+      peer,
+      finding: { cause: folder.stranded, folder: folder.name },
+      ...inFolder(folder, details, summary, { isHarmless: true }),
+    },
+  ]
+}
+
+function badCertificate({ certificate, self: peer }: Evidence): Problem[] {
+  const { message: what, mend } = certificate ?? {}
+  return what && mend ? [{ id: 'certificate', kind: 'certificate', peer, what, mend }] : []
+}
+
+function orphanedCopies({ orphans = [], self: peer }: Evidence): Problem[] {
+  if (orphans.length === 0) return []
+  const size = formatSize(orphans.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0))
+  const what = `after a long absence, the cluster has no record of ${counted(orphans.length, 'pin or folder', 'pins or folders')} kept here (${size}); these may be the last copies, or were removed on purpose`
+  const mend = "'potluck pin orphans' on an admin lists them, and can restore or release each"
+  return [{ id: 'orphans', kind: 'orphans', peer, what, mend }]
+}
+
+export function freeText({ path, freeBytes, totalBytes }: DiskEvidence): string {
+  return `${formatSize(freeBytes)} of ${formatSize(totalBytes)} are free on ${path === undefined ? 'the added disks' : `the disk of ${path}`}`
+}
+
+function fullDisks({ disks, listed, self: peer }: Evidence): Problem[] {
+  return disks.flatMap((disk): Problem[] => {
+    const { path, freeBytes, totalBytes, fullInMs = Number.POSITIVE_INFINITY } = disk
+    const id = `space/${path ?? 'disks'}`
+    const margin = listed.has(id) ? 1.2 : 1
+    const isLow = freeBytes < totalBytes * limits.diskFreePart * margin
+    if (!isLow && fullInMs >= problemLimits.fullSoonMs * margin) return []
+    const what = isLow ? `only ${freeText(disk)}` : `${freeText(disk)}, enough for about ${spanText(fullInMs)}`
+    const mend =
+      "'potluck gc' frees what nothing needs, and 'potluck folder status --disk' shows what folders and their versions take; or add a disk with 'potluck disk add PATH'"
+    return [{ id, kind: 'space', peer, what, mend }]
+  })
+}
+
+function fullCapacity({ capacity, listed, self: peer }: Evidence): Problem[] {
+  const { heldBytes = 0, bytes = 0 } = capacity ?? {}
+  if (bytes === 0 || heldBytes <= bytes * limits.highWaterPart * (listed.has('capacity') ? 0.98 : 1)) return []
+  const what = `${formatSize(heldBytes)} of the ${givenSize(bytes)} that this machine offers are used`
+  const mend = "offer more with 'potluck config capacity SIZE', or add a machine with 'potluck invite'"
+  return [{ id: 'capacity', kind: 'capacity', peer, what, mend }]
+}
+
+/** Every machine that has a folder open sees its mass changes, and each is listed once. */
+function reported({ machines, folders }: Evidence): Problem[] {
+  const all = machines.flatMap(({ peer, name, reported }) =>
+    reported.flatMap((problem): Problem[] => {
+      const isShared = problem.kind === 'mass-change'
+      if (isShared && folders.some(({ id }) => problem.id.startsWith(`mass-change/${id}/`))) return []
+      return [{ ...problem, id: isShared ? problem.id : `${peer}/${problem.id}`, peer, ...onMachine(problem, name) }]
+    }),
+  )
+  return [...new Map(all.map((problem) => [problem.id, problem])).values()]
+}

@@ -1,0 +1,358 @@
+// Keeps the list of problems current, and the history that it needs: who has been gone for how long, what lacks copies, what other
+// members have reported. It looks when something happens or a deadline comes, and hands each list to the alerts.
+import type { Abortable } from '../../../base/abort.ts'
+import type { StepResult, Worker } from '../../../base/worker.ts'
+import type { Member } from '../../../core/member.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Observer } from '../../node/observer.ts'
+import type { Online, OnlineDeps } from '../../node/online.ts'
+import { Alerts } from '../alerts/alerts.ts'
+import { lockedHere } from '../../operations/folders/locked.ts'
+import type { Operations } from '../../operations/in-flight.ts'
+import type { SafetyFacts } from '../safety.ts'
+import { safetyFacts } from '../safety-facts.ts'
+import { allowedMs, seenAgoMs } from './absence.ts'
+import { dueInMs, isDue, type Lack, lacksAfter, lacksWith } from './content.ts'
+import { CopiesWatch } from './copies-watch.ts'
+import { type EvidenceDeps, localEvidence } from './evidence.ts'
+import { ReportExchange } from './exchange.ts'
+import { emptyState, isKnownKind, type MonitorState, monitorStates, type Report, reports } from './formats.ts'
+import { kitEvents } from './kits.ts'
+import { Lapses, type LapsesDeps } from './lapses.ts'
+import { problemLimits, soon } from './limits.ts'
+import { type MachineEvidence, problemsOf } from './list.ts'
+import { Lookout } from './absence-tracker.ts'
+import { Notices } from './notices.ts'
+import { forOutside, type Problem } from './problem.ts'
+import { StoredRow } from './stored.ts'
+
+export interface MonitorDeps
+  extends EvidenceDeps,
+    Pick<LapsesDeps, 'endedKeys'>,
+    Pick<OnlineDeps, 'random' | 'log' | 'environment'> {
+  operations: Operations
+}
+
+type Reported = NonNullable<Report['problems']>
+
+export class Monitor implements Worker, Observer, AsyncDisposable {
+  readonly name = 'looking for problems'
+  readonly alerts: Alerts
+  readonly workers: readonly Worker[]
+  readonly #deps: MonitorDeps
+  readonly #row: StoredRow<MonitorState>
+  readonly #lookout: Lookout
+  readonly #notices: Notices
+  readonly #lapses: Lapses
+  readonly #copies: CopiesWatch
+  readonly #exchange: ReportExchange
+  readonly #reported: Map<PeerId, Reported>
+  #lacks: Lack[]
+  #rot: MonitorState['rot']
+  #listed: ReadonlySet<string>
+  /** What the other members are told; undefined until it is known. */
+  #own: Reported | undefined
+  /** Monotonic times: of the first step with this online part, of the last one, and by which the next is due. */
+  #started: { online: Online | undefined; atMs: number } | undefined
+  #steppedMs = Number.NEGATIVE_INFINITY
+  #dueMs = Number.POSITIVE_INFINITY
+  #restMs = 0
+  #saved: { signature: string; atMs: number }
+  #cancelLook: (() => void) | undefined
+  #wake = (): void => {}
+
+  constructor(deps: MonitorDeps) {
+    this.#deps = deps
+    this.#row = new StoredRow(deps, 'monitor', monitorStates)
+    const state = this.#row.read() ?? emptyState
+    this.#lookout = new Lookout(state)
+    this.#notices = new Notices(deps)
+    this.#lapses = new Lapses(deps)
+    this.#lacks = state.lacks.map((lack) => ({ ...lack, isConfirmed: false }))
+    this.#rot = state.rot
+    this.#listed = new Set(state.listed)
+    this.#reported = new Map(state.reported.map(({ peer, problems }) => [peer, problems]))
+    this.#saved = { signature: this.#signature, atMs: deps.clock.monotonicMs() }
+    this.alerts = new Alerts({ ...deps, names: () => deps.online()?.machines.names ?? new Map() })
+    const members = (): number => this.#others().length
+    this.#copies = new CopiesWatch({
+      ...deps,
+      members,
+      dueInMs: () => dueInMs(this.#lacks),
+      check: (signal) => this.#checkCopies(signal),
+    })
+    const onReport = (from: PeerId, report: Report): void => this.#hear(from, report)
+    this.#exchange = new ReportExchange({ ...deps, report: () => this.#report(), onReport })
+    this.workers = [this, this.#copies, this.#exchange, ...this.alerts.workers]
+    deps.activity?.onResume(() => this.#lookSoon())
+    deps.store.disks.changes.add(() => this.#lookSoon())
+    deps.store.onDamage = (blocks) => {
+      this.#rot = { blocks: this.#rot.blocks + blocks, quietMs: 0 }
+      this.#lookSoon()
+    }
+  }
+
+  onWork(wake: () => void): void {
+    this.#wake = wake
+  }
+
+  status(): string {
+    return this.#listed.size === 1 ? '1 problem' : `${this.#listed.size} problems`
+  }
+
+  wake(): void {
+    this.#wake()
+    this.#copies.checkSoon()
+    this.alerts.wake()
+  }
+
+  membersChanged(): void {
+    this.#exchange.membersChanged()
+    if (this.#started) this.#observe()
+    this.#wake()
+  }
+
+  folderChanged(): void {
+    this.#lookSoon()
+  }
+
+  readonly answer: Observer['answer'] = async (request, from) => {
+    this.#hear(from, reports.decode(request))
+    return reports.encode(this.#report())
+  }
+
+  /** `potluck verify` has read every block, and found no damage. */
+  verified(): void {
+    this.#rot = emptyState.rot
+    this.#wake()
+  }
+
+  /** Throws REQUEST_INVALID for a problem that cannot be dismissed. */
+  async dismiss(online: Online, id: string, options: Abortable): Promise<void> {
+    await this.#lapses.dismiss(online, id, options)
+    this.#lacks = this.#lacks.filter(({ problem }) => problem.id !== id)
+    this.wake()
+  }
+
+  /** For each member, the wall time at which this one or another last saw it. */
+  lastSeen(): ReadonlyMap<PeerId, number | undefined> {
+    this.#observe()
+    return new Map(this.#lookout.state.absences.map(({ peer, seenAtMs }) => [peer, seenAtMs]))
+  }
+
+  /** What the safety model knows now. It asks every member that is here. */
+  async safety(online: Online, options: Abortable): Promise<SafetyFacts> {
+    const { store, config } = this.#deps
+    const own = { hasLostCatalog: store.hasLostCatalog, except: config()['offsite.except'] }
+    const mounts = this.#deps
+      .mounts()
+      .all()
+      .map(({ info }) => info)
+    const found = await safetyFacts(online, own, options)
+    const protections = await this.#lapses.find(online, options)
+    if (lockedHere(online.components).some(({ incomplete }) => incomplete)) protections.push({ cause: 'lock' })
+    this.#observe()
+    const mayBeGoneMs = (peer: PeerId): number => allowedMs(online.components.members.member(peer)?.presence, config())
+    const others = this.#others()
+    const isAsleep = ({ peer, presence }: Member): boolean =>
+      presence === 'sometimes' && this.#lookout.absenceOf(peer).watchedMs < mayBeGoneMs(peer)
+    const away = others.filter(({ liveness }) => liveness === 'dead')
+    const facts = {
+      ...found,
+      mounts,
+      protections,
+      isOffline: this.#lookout.isOffline,
+      hasNoPresence: config().presence === '',
+      isAlone: away.length > 0 && away.length === others.length,
+      areOnlySleepersAway: away.length > 0 && away.every(isAsleep),
+      sleepers: others.filter(isAsleep).map(({ peer }) => peer),
+    }
+    const confirmed = (): string => this.#lacks.map((lack) => lack.isConfirmed && lack.problem.id).join()
+    const before = confirmed()
+    const patience = {
+      allowedMs: mayBeGoneMs,
+      lostMs: soon(problemLimits.lostMs, config()),
+      keylessMs: config()['alerts.after'],
+    }
+    this.#lacks = lacksWith(this.#lacks, facts, patience)
+    if (confirmed() !== before) this.wake()
+    return facts
+  }
+
+  /** Asks no other machine. Content is as of the last call of `safety`. */
+  async list(options: Abortable): Promise<Problem[]> {
+    const local = await localEvidence(this.#deps, options)
+    this.#observe()
+    const problems = problemsOf({
+      ...local,
+      machines: this.#machines(),
+      isolatedMs: this.#lookout.isolatedMs,
+      content: this.#lacks.filter(isDue).map(({ problem }) => problem),
+      rotten: this.#rot.blocks,
+      listed: this.#listed,
+    })
+    const listed = new Set(problems.map(({ id }) => id))
+    if (local.self !== undefined && listed.symmetricDifference(this.#listed).size > 0) {
+      this.#listed = listed
+      this.#wake()
+      // Rot and failed disks cost copies.
+      this.#copies.checkSoon()
+    }
+    return problems
+  }
+
+  notices(): Problem[] {
+    const online = this.#deps.online()
+    const latest = online ? kitEvents(online).filter(({ isLast }) => isLast) : []
+    return this.#notices.recent(latest, this.#deps.clock.nowMs())
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { clock, config } = this.#deps
+    const online = this.#deps.online()
+    if (!this.#started || this.#started.online !== online) {
+      this.#started = { online, atMs: clock.monotonicMs() }
+      this.#copies.checkSoon()
+    }
+    if (online && this.#lapses.observe(online)) this.#copies.checkSoon()
+    const beganMs = clock.monotonicMs()
+    const problems = await this.list({ signal })
+    this.#steppedMs = clock.monotonicMs()
+    this.#restMs = Math.max(problemLimits.folderLookMs, (this.#steppedMs - beganMs) * problemLimits.folderLookFactor)
+    const startLeftMs = this.#started.atMs + problemLimits.startMs - this.#steppedMs
+    const isComplete = online !== undefined && startLeftMs <= 0
+    this.#share(problems, isComplete)
+    if (online) await this.#notices.update(kitEvents(online), clock.nowMs(), (news) => this.alerts.announce(news))
+    const savedMs = this.#lookout.isWatching ? soon(problemLimits.saveWatchedMs, config()) : problemLimits.saveMs
+    const mayWait = this.#deps.activity?.isIdle && !this.#lookout.isWatching && this.#lacks.length === 0
+    const isSaveDue = !mayWait && this.#steppedMs - this.#saved.atMs >= savedMs
+    if (this.#signature !== this.#saved.signature || isSaveDue) await this.#save()
+    const delayMs = Math.min(
+      await this.alerts.update(problems, { isComplete, self: online?.components.members.self }),
+      startLeftMs > 0 ? startLeftMs : Number.POSITIVE_INFINITY,
+      soon(
+        this.#own?.some(({ kind }) => kind === 'paused') ? problemLimits.pausedLookMs : problemLimits.lookMs,
+        config(),
+      ),
+      this.#lookout.dueInMs,
+      dueInMs(this.#lacks),
+    )
+    this.#dueMs = clock.monotonicMs() + delayMs
+    return { next: 'later', delayMs }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#cancelLook?.()
+    this.#wake = () => {}
+    if (this.#started) this.#observe()
+    const isChanged = this.#started !== undefined || this.#signature !== this.#saved.signature
+    // Folders and the store close later, and must start no timer.
+    this.#started = undefined
+    if (isChanged) await this.#save()
+  }
+
+  #lookSoon(): void {
+    const { clock } = this.#deps
+    const delayMs = this.#steppedMs + this.#restMs - clock.monotonicMs()
+    if (!this.#started) return
+    this.#cancelLook ??= clock.timer(delayMs, () => {
+      this.#cancelLook = undefined
+      this.#wake()
+    })
+  }
+
+  #others(): Member[] {
+    const members = this.#deps.online()?.components.members
+    if (members?.standing !== 'member') return []
+    return members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')
+  }
+
+  /** Counts the time since the last call. */
+  #observe(): void {
+    const { clock, config, environment } = this.#deps
+    const members = this.#deps.online()?.components.members
+    if (!members) return
+    const [before, monotonicMs] = [this.#lookout.signature, clock.monotonicMs()]
+    const others = this.#others().map((member) => ({ ...member, isProven: members.proven(member.peer) }))
+    const networks = others.length > 0 ? environment.alerts.networks() : []
+    const times = { monotonicMs, nowMs: clock.nowMs(), dueMs: this.#dueMs }
+    const passedMs = this.#lookout.look({ ...times, settings: config(), others, networks })
+    this.#dueMs = Math.max(this.#dueMs, monotonicMs)
+    this.#lacks = lacksAfter(this.#lacks, passedMs)
+    const quietMs = this.#rot.quietMs + passedMs
+    this.#rot = this.#rot.blocks > 0 && quietMs < problemLimits.rotMs ? { ...this.#rot, quietMs } : emptyState.rot
+    for (const peer of this.#reported.keys()) if (!others.some((one) => one.peer === peer)) this.#reported.delete(peer)
+    if (this.#lookout.signature === before) return
+    this.#copies.checkSoon()
+    this.#wake()
+  }
+
+  #machines(): MachineEvidence[] {
+    const names = this.#deps.online()?.machines.names ?? new Map<PeerId, string>()
+    const uses = Map.groupBy(names.values(), (name) => name)
+    return this.#others().map(({ peer, presence, trouble }) => {
+      const [name = peer, absence] = [names.get(peer), this.#lookout.absenceOf(peer)]
+      return {
+        ...{ peer, presence, trouble, name: uses.get(name)?.length === 1 ? name : peer },
+        watchedMs: absence.watchedMs,
+        seenAgoMs: seenAgoMs(absence, this.#deps.clock.nowMs()),
+        reported: this.#reported.get(peer) ?? [],
+      }
+    })
+  }
+
+  async #checkCopies(signal: AbortSignal): Promise<boolean> {
+    const online = this.#deps.online()
+    if (online?.components.members.standing !== 'member') return true
+    const { isOffline, waiting, folders } = await this.safety(online, { signal })
+    // A copy that is being made may yet fail.
+    const isOpen = waiting?.doubt || waiting?.isCopying || folders.some(({ is }) => is === 'copying')
+    return isOffline === true || (this.#lacks.length === 0 && !isOpen)
+  }
+
+  #share(problems: readonly Problem[], isComplete: boolean): void {
+    const self = this.#deps.online()?.components.members.self
+    const own = problems.filter(({ peer }) => peer !== undefined && peer === self).slice(0, problemLimits.problemsMax)
+    const ids = (some: readonly Pick<Problem, 'id'>[] | undefined): string | undefined =>
+      some?.map(({ id }) => id).join()
+    // Right after a start, an empty list would end problems that are about to be found again.
+    if (!isComplete) return
+    if (ids(own) !== ids(this.#own)) this.#exchange.problemsChanged()
+    this.#own = own.map(forOutside).map(({ id, kind, folder, what, mend }) => ({ id, kind, folder, what, mend }))
+  }
+
+  #report(): Report {
+    this.#observe()
+    const away = new Set(this.#others().flatMap(({ peer, liveness }) => (liveness === 'dead' ? [peer] : [])))
+    return { problems: this.#own, absences: this.#machines().filter(({ peer }) => away.has(peer)) }
+  }
+
+  #hear(from: PeerId, { problems, absences }: Report): void {
+    this.#observe()
+    if (problems?.length) this.#reported.set(from, problems.filter(isKnownKind))
+    else if (problems) this.#reported.delete(from)
+    for (const { peer, ...told } of absences) this.#lookout.hear(peer, told, this.#deps.clock.nowMs())
+    this.#wake()
+  }
+
+  /** Changes when the state must be saved at once. */
+  get #signature(): string {
+    // Every new file lacks copies for a moment.
+    const lacks = this.#lacks.flatMap(({ problem, lastedMs }) => (lastedMs > problemLimits.saveMs ? problem.id : []))
+    return JSON.stringify([this.#lookout.signature, lacks, this.#rot.blocks > 0, [...this.#listed]])
+  }
+
+  async #save(): Promise<void> {
+    this.#saved = { signature: this.#signature, atMs: this.#deps.clock.monotonicMs() }
+    await this.#row.write({
+      ...this.#lookout.state,
+      lacks: this.#lacks.map(({ problem: { folder, outside, isPrivate = false, finding: _, ...rest }, ...times }) => ({
+        ...times,
+        problem: { ...rest, folder, outside, isPrivate },
+      })),
+      rot: this.#rot,
+      reported: Array.from(this.#reported, ([peer, problems]) => ({ peer, problems })),
+      listed: [...this.#listed],
+    })
+  }
+}

@@ -1,0 +1,35 @@
+// Events that somebody should know of, and that are no lasting problem. Each raises one alert and is shown by `status` for a week,
+// counted from when this machine first saw it: whoever caused it chooses its date.
+import { list, message, row } from '../../../core/shapes.ts'
+import { milliseconds, refuseStored, words } from './formats.ts'
+import { problemLimits } from './limits.ts'
+import type { Problem } from './problem.ts'
+import { StoredRow } from './stored.ts'
+
+const seen = list('notices', row('notice', { id: words, seenAtMs: milliseconds }), Number.POSITIVE_INFINITY)
+const format = message(seen, { refuse: refuseStored })
+
+export class Notices {
+  readonly #row: StoredRow<ReturnType<typeof format.decode>>
+  /** By ID, a wall time. */
+  readonly #seen: Map<string, number>
+
+  constructor(deps: ConstructorParameters<typeof StoredRow>[0]) {
+    this.#row = new StoredRow(deps, 'notices', format)
+    this.#seen = new Map(this.#row.read()?.map(({ id, seenAtMs }) => [id, seenAtMs]))
+  }
+
+  recent(events: readonly Problem[], nowMs: number): Problem[] {
+    const isRecent = ({ id }: Problem): boolean => nowMs - (this.#seen.get(id) ?? nowMs) < problemLimits.noticeMs
+    return events.filter(isRecent).slice(-problemLimits.problemsMax)
+  }
+
+  /** Passes the new ones to `announce`, before they are stored as seen. */
+  async update(events: readonly Problem[], nowMs: number, announce: (news: Problem[]) => Promise<void>): Promise<void> {
+    const news = events.filter(({ id }) => !this.#seen.has(id))
+    if (news.length === 0) return
+    await announce(news)
+    for (const { id } of news) this.#seen.set(id, nowMs)
+    await this.#row.write(Array.from(this.#seen, ([id, seenAtMs]) => ({ id, seenAtMs })))
+  }
+}

@@ -1,0 +1,69 @@
+// Collects evidence for the risk report from the other members: who has which record, and what the drivers know of the copies.
+// decide.ts says what it means.
+import type { Abortable } from '../../../base/abort.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { isGroup, isWanted, type Pin, pinOf } from '../../../content/pins/pin.ts'
+import type { Pool } from '../../../content/pins/pool.ts'
+import { type Exposure, exposureOfCopies, levels, type Scenario } from '../../../content/pins/safety/exposure.ts'
+import type { GroupState } from '../../../content/pins/safety/verdict.ts'
+import type { Records } from '../../../content/records/records.ts'
+import type { Found, RecordCopy } from '../../../content/records/types.ts'
+
+export interface Check extends Scenario {
+  self: PeerId
+  silent: Set<PeerId>
+  isMember(peer: PeerId): boolean
+  signal: AbortSignal
+}
+
+export const isOnlyThisMachine = ({ targets, self }: Check): boolean => targets.size === 1 && targets.has(self)
+
+export interface ListedRecord extends Found {
+  copies: readonly RecordCopy[]
+}
+
+/** Asks every member, and adds those that do not answer to `silent`. */
+export async function* recordsBelow(records: Records, prefix: string, check: Check): AsyncGenerator<ListedRecord> {
+  for (let after: string | undefined = ''; after !== undefined; ) {
+    const options = { after, r: 'one', withCopies: true, signal: check.signal } as const
+    const page: Awaited<ReturnType<Records['list']>> = await records.list(prefix, options)
+    check.signal.throwIfAborted()
+    for (const peer of page.unreached) check.silent.add(peer)
+    for (const found of page.entries) yield { ...found, copies: page.copies?.get(found.key) ?? [] }
+    after = page.next
+  }
+}
+
+/** Undefined for a record that is in the trash or has ended. */
+export function wantedPin(record: Found): Pin | undefined {
+  const pin = pinOf(record)
+  return pin && isWanted(pin) ? pin : undefined
+}
+
+/** The drivers' reports on groups or whole pins, by key. */
+export function statesOf(
+  groups: Pool['groups'],
+  known: Iterable<readonly [key: string, pin: Pin | undefined]>,
+  options: Abortable,
+): Promise<GroupState[]> {
+  return groups.states(new Map(Array.from(known, ([key, pin]) => [key, isGroup(pin) ? pin : undefined])), options)
+}
+
+/** `keepers`: see CopyEvidence. `involved`: machines that may have blocks although the record does not say so. */
+export function exposureOfState(
+  { pin, report, isBehind = false }: GroupState,
+  check: Check,
+  { keepers = [], involved = [] }: { keepers?: readonly PeerId[]; involved?: readonly PeerId[] } = {},
+): Exposure {
+  const { group, label, holders = [], wishes = [] }: Partial<Pin> = pin ?? {}
+  if (group?.blocks === 0) return { level: levels.proven, obstacles: [] }
+  const { preferred = [], excluded = [] } = group?.placement ?? {}
+  const writers = [...wishes.flatMap(({ by, offload }) => (offload ? [] : [by])), ...(group && label ? [label.by] : [])]
+  const evidence = {
+    holders: report?.holders.filter(({ peer }) => check.isMember(peer)),
+    isBehind,
+    keepers: keepers.filter(check.isMember),
+    involved: [...involved, ...holders, ...writers, ...preferred, ...excluded],
+  }
+  return exposureOfCopies(evidence, check)
+}

@@ -1,0 +1,116 @@
+// What one folder would lose with a machine: the files and versions with a block that no other machine has proven.
+// The folder is walked only if some of its groups lack proof.
+import type { CID } from 'multiformats/cid'
+import type { Obstacle, RiskFinding } from '../../../api/risk.ts'
+import { Breaks } from '../../../base/breaks.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { codecs, impliedBytes } from '../../../core/block.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { Seen } from '../../../content/files/read/dag.ts'
+import { linksOf } from '../../../content/files/unixfs/links.ts'
+import { keptIn } from '../../../folders/map/contents.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { distinct, type Exposure, type Level, levelOfWrite, levels, worstOf } from '../../../content/pins/safety/exposure.ts'
+import type { GroupState } from '../../../content/pins/safety/verdict.ts'
+import type { Remainder } from '../../operations/barrier.ts'
+import { findingOf, Tally } from './decide.ts'
+import { type Check, exposureOfState, isOnlyThisMachine } from './evidence.ts'
+
+export interface FolderCheck extends Check {
+  clock: Clock
+  isZone: boolean
+  /** 0 for a member that is online. */
+  awayMs(peer: PeerId): number
+  /** Folders are held whole while a member runs a release without groups. */
+  hasOutdatedMembers: boolean
+}
+
+type Judged = GroupState & Exposure
+
+/** A directory that the barrier has not scanned. What a scan leaves behind is in the list of findings. */
+export function scanRisk(folder: OpenFolder, { unscanned }: Remainder): RiskFinding[] {
+  const [{ state }, failed] = [folder.disk.status(), unscanned.find((one) => one.folder === folder)]
+  if (folder.options.path === undefined || state === 'paused' || (!failed && state !== 'scanning')) return []
+  const why = failed && codeOf(failed.error) !== 'TIMED_OUT' ? sentenceOf(failed.error) : undefined
+  return [findingOf('unscanned', 'unknown', { folder: folder.options.name, why })]
+}
+
+export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promise<RiskFinding[]> {
+  // Before the groups are read, which then include at least this state.
+  const { cid, state } = folder.state
+  if (folder.replication.pushes.awaitsCheckpoint) await folder.replication.requestCheckpoint(check)
+  const { states, isComplete } = await folder.replication.set.survey(check)
+  const involved = folder.options.isView ? [] : [check.self]
+  const groups = states.map((one): Judged => ({ ...one, ...exposureOfState(one, check, { involved }) }))
+  const all = worstOf(groups)
+  if (!cid) return all.level === levels.proven ? [] : [findingOf('changes', 'unknown', { obstacles: all.obstacles })]
+  if (groups.length === 0 && check.hasOutdatedMembers)
+    return [findingOf('unchecked', 'unknown', { why: 'update potluck on all machines first' })]
+  if (isComplete && all.level === levels.proven) return []
+
+  const levelOf = await blockLevels(folder, groups, check)
+  const index = groups.filter(({ pin }) => pin?.group.kind === 'index')
+  // Without any part of the file list, no file can be found.
+  const floor = (index.length > 0 ? Math.min(...index.map(({ level }) => level)) : levelOf(cid)) as Level
+  const obstacles = distinct([...all.obstacles, ...leanMachines(folder, check)])
+  const lastSeenMs = lastSeenOf(folder, all.obstacles, check)
+  const [files, versions] = [new Tally('files'), new Tally('versions')]
+  for await (const entry of keptIn(folder.state.nodes, state, new Breaks(check.clock), check)) {
+    const ofBlocks = floor === levels.loss ? floor : await levelOfContent(folder, entry.cid, levelOf, check)
+    const level = levelOfWrite(Math.max(floor, ofBlocks) as Level, { atMs: entry.atMs, lastSeenMs })
+    ;(entry.isCurrent ? files : versions).add({ level, obstacles: [] }, entry.path, entry.sizeBytes)
+  }
+  const found = [...files.findings, ...versions.findings].map((finding) => ({ ...finding, obstacles }))
+  // A group without proof may also hold renames and deletions, or files of a state that has not been merged here.
+  const isProven = all.level === levels.proven && levelOf(cid) === levels.proven
+  return isProven || found.length > 0 ? found : [findingOf('changes', 'unknown', { obstacles })]
+}
+
+/** A block is as safe as the safest group that lists it. */
+async function blockLevels(folder: OpenFolder, groups: Judged[], check: Check): Promise<(cid: CID) => Level> {
+  const listed = await folder.replication.set.levels(groups, check)
+  const isSelf = isOnlyThisMachine(check)
+  const ungrouped = isSelf && listed.isComplete ? levels.loss : levels.unknown
+  return (cid) => {
+    if (impliedBytes(cid)) return levels.proven
+    const level = (listed.levelOf(cid) as Level | undefined) ?? ungrouped
+    if (level === levels.proven || !isSelf) return level
+    // A block that is not here is not lost with this machine.
+    return listed.isHere(cid) ? level : levels.proven
+  }
+}
+
+async function levelOfContent(
+  { replication, state }: OpenFolder,
+  root: CID,
+  levelOf: (cid: CID) => Level,
+  { signal }: Check,
+): Promise<Level> {
+  const [waiting, seen] = [[root], new Seen()]
+  let worst: number = levels.proven
+  for (let cid = waiting.pop(); cid && worst < levels.loss; cid = waiting.pop()) {
+    worst = Math.max(worst, levelOf(cid))
+    if (cid.code === codecs.raw || !seen.add(cid)) continue
+    // A fetch would wait for a node that no member has.
+    const isAbsent = !impliedBytes(cid) && (await replication.set.probe([cid], { signal })).absent.length > 0
+    const block = isAbsent ? undefined : await state.reader.get(cid, { signal }).catch(() => signal.throwIfAborted())
+    if (block) waiting.push(...linksOf(block))
+    else worst = Math.max(worst, levels.unknown)
+  }
+  return worst as Level
+}
+
+function leanMachines({ others, self, state }: OpenFolder, { targets }: Check): Obstacle[] {
+  return [...others, { peer: self, keeps: state.roots.keeps }].flatMap(({ peer, keeps }): Obstacle[] =>
+    keeps === 'files' && !targets.has(peer) ? [{ reason: 'lean', peerId: peer }] : [],
+  )
+}
+
+/** When the last machine that could have a copy went offline; infinite if one is online, or if that cannot be told. */
+function lastSeenOf({ others }: OpenFolder, obstacles: readonly Obstacle[], check: FolderCheck): number {
+  if (!isOnlyThisMachine(check) || obstacles.some(({ peerId }) => !peerId)) return Number.POSITIVE_INFINITY
+  const assigned = obstacles.flatMap(({ reason, peerId }) => (reason === 'full' ? [] : [peerId!]))
+  const awayMs = Math.min(...[...assigned, ...others.map(({ peer }) => peer)].map(check.awayMs))
+  return awayMs > 0 && Number.isFinite(awayMs) ? check.clock.nowMs() - awayMs : Number.POSITIVE_INFINITY
+}

@@ -1,0 +1,281 @@
+// The risk report: what would be lost if a machine or a zone were lost now. It goes through the cluster's pins, names, folders and rights, and
+// reports as unknown whatever it cannot check. It changes nothing, apart from scanning this machine's folders.
+
+import type { Obstacle, RiskFinding, RiskReport } from '../../../api/risk.ts'
+import { type Abortable, withDeadline } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { times } from '../../../core/times.ts'
+import { definitionOf, folderPrefix } from '../../../folders/registry/definitions.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { readersOf } from '../../../folders/private/access.ts'
+import type { Components } from '../../node/assemble.ts'
+import { hasMetNobody, requireMember } from '../../node/membership.ts'
+import type { Online } from '../../node/online.ts'
+import { groupPrefix, isOfPin, keysOfSet, setOfKey } from '../../../content/pins/group-keys.ts'
+import { type Pin, pinKey, pinPrefix } from '../../../content/pins/pin.ts'
+import { type Exposure, levels, worstOf } from '../../../content/pins/safety/exposure.ts'
+import { takeIn } from '../../operations/barrier.ts'
+import { findingsOf } from '../findings/list.ts'
+import { wayBack } from '../../kits/papers.ts'
+import type { Mounts } from '../../mounts/mounts.ts'
+import { localRisks } from '../../mounts/reports.ts'
+import { exclusionOf } from '../problems/evidence.ts'
+import type { SafetyFacts } from '../safety.ts'
+import { absentHeirs, conclude, exposureOfRecord, findingOf, repeats, Tally, untracked } from './decide.ts'
+import { type Check, exposureOfState, recordsBelow, statesOf, wantedPin } from './evidence.ts'
+import { contentRisk, type FolderCheck, scanRisk } from './folder-risk.ts'
+import { riskLimits } from './limits.ts'
+import { withListed } from './listed.ts'
+import { remoteRisk } from './remote.ts'
+import { subjectOf } from './subject.ts'
+
+type Circle = Pick<Components, 'records' | 'pins'>
+
+/** The groups of one folder. */
+interface GroupSet extends Exposure {
+  exposedBytes: number
+}
+
+interface Section {
+  checked: number
+  findings: RiskFinding[]
+}
+
+const none: Section = { checked: 0, findings: [] }
+
+export interface RiskQuestion {
+  machine: string | undefined
+  zone: string | undefined
+  /** How many members store each record. */
+  copies: number
+  hasLostCatalog: boolean
+  mounts: Pick<Mounts, 'flush'>
+  safety: (options: Abortable) => Promise<SafetyFacts>
+  /** Another machine of the zone asks, and sees to the others itself. */
+  isOwnPart?: boolean
+  clock: Clock
+  signal: AbortSignal
+}
+
+/** Throws NO_MEMBER, and REF_NOT_FOUND for an unknown machine. */
+export async function riskReport(
+  online: Online,
+  { machine, zone: asked, mounts, safety, copies, hasLostCatalog, isOwnPart = false, clock, signal }: RiskQuestion,
+): Promise<RiskReport> {
+  const components = requireMember(online.components)
+  const { members, ledger, pins } = components
+  const { self } = members
+  const { names } = online.machines
+  const { peers, zone } = subjectOf(online, { machine, zone: asked })
+  const [target, targets] = [peers[0]!, new Set(peers)]
+  const at = new Date(clock.nowMs()).toISOString()
+  const check: FolderCheck = {
+    ...{ targets, self, clock, signal, silent: new Set<PeerId>(), isZone: zone !== undefined },
+    isAlone:
+      !hasMetNobody(components) && members.members().every(({ peer, state }) => targets.has(peer) || state === 'left'),
+    isMember: (peer) => (members.member(peer)?.state ?? 'left') !== 'left',
+    // The readable pins do not know a storage machine, and would say that it has left.
+    awayMs: (peer) => ((ledger.roleOf(peer) === 'storage' && components.vault()?.pins) || pins).awayMs(peer),
+    hasOutdatedMembers: pins.pool.upgrades.pending().length > 0,
+  }
+  const isStorage = ledger.roleOf(self) === 'storage'
+  const own = (targets.has(self) && online.folders?.all()) || []
+  const scope = { folders: own, mounts: targets.has(self) ? 'all' : 'none', scanMs: riskLimits.scanMs, signal } as const
+  const left = await takeIn({ mounts: () => mounts, clock }, scope)
+  const scans = [...(await localRisks(left.mounts)), ...own.flatMap((one) => scanRisk(one, left))]
+  // It runs beside the rest, since both wait for members that do not answer.
+  const facts = safety(check)
+  facts.catch(() => {})
+  const records = new Tally('records')
+  const replaced = (!isStorage && (await online.folders?.conversions.replaced(check))) || []
+  const named = isStorage ? none : await nameRisk(components, records, check, replaced)
+  const pinned = isStorage ? none : await pinRisk(components, records, check)
+  // Each record is on `copies` members, so fewer silent ones hide none.
+  const hidden = check.silent.size >= copies ? [...check.silent] : []
+  const vault = components.vault()
+  const plain = isStorage ? [] : await folderSets(components, check, { records, replaced })
+  const sets = new Map([...plain, ...(vault ? await folderSets(vault, check) : [])])
+  const folders = await folderRisk(online, sets, check)
+  const obstacles = hidden.map((peerId) => ({ reason: 'offline', peerId }) as const)
+  const listed = findingsOf({ ...(await facts), mounts: left.mounts, exclusion: exclusionOf(online) })
+  // Other members may know what it kept, but not what only its catalog listed.
+  if (hasLostCatalog && !listed.some(({ cause }) => cause === 'catalog')) listed.push({ cause: 'catalog' })
+  const remote = isOwnPart ? [] : peers.filter((peer) => peer !== self && ledger.roleOf(peer) !== 'storage')
+  const detailed = [...folders.findings, ...scans, ...pinned.findings, ...named.findings]
+  const content = withListed(detailed, listed, { isSelfLost: targets.has(self), targets, isOwnPart })
+  const { verdict, findings } = conclude([
+    ...content,
+    ...records.findings.filter((finding) => !repeats(finding, content)),
+    ...(hidden.length > 0 ? [findingOf('unchecked', 'unknown', { obstacles })] : []),
+    ...(await remoteRisk(online, { remote, zone, signal })),
+    ...adminRisk(components, check),
+  ])
+  for (const finding of findings)
+    finding.obstacles = finding.obstacles.map((one) => ({ ...one, machine: one.peerId && names.get(one.peerId) }))
+  return {
+    ...{ peerId: target, self: target === self, at, verdict, findings },
+    ...(zone === undefined
+      ? { machine: names.get(target) }
+      : { zone, machines: peers.map((peer) => names.get(peer) ?? peer) }),
+    checked: { folders: folders.checked, pins: pinned.checked, names: named.checked },
+    itemsMax: riskLimits.itemsMax,
+    proofAgeMs: times.proofCountsMs,
+  }
+}
+
+/** Also adds the definitions and heads of plain folders to `records`, except of those that have ended or are `replaced`. */
+async function nameRisk(
+  circle: Components,
+  records: Tally,
+  check: Check,
+  replaced: readonly string[],
+): Promise<Section> {
+  const names = new Tally('names')
+  let checked = 0
+  for await (const { key, copies } of recordsBelow(circle.records, 'name/', check)) {
+    checked++
+    names.add(exposureOfRecord(copies, check), key.slice('name/'.length))
+  }
+  // A survivor finds a folder that was made private only through the record of the plain one.
+  const hasSurvivor = circle.circles.readable.membership
+    .members()
+    .some(({ peer, state }) => state === 'joined' && !check.targets.has(peer))
+  for await (const found of recordsBelow(circle.records, folderPrefix, check)) {
+    const { isEnded, converted = [] } = definitionOf(found) ?? {}
+    if (!isEnded || (hasSurvivor && converted.length > 0))
+      records.add(untracked(exposureOfRecord(found.copies, check)), found.key.slice(folderPrefix.length))
+  }
+  for await (const { key, copies } of recordsBelow(circle.records, 'folder-head/', check))
+    if (!replaced.includes(key.split('/')[1]!)) records.add(untracked(exposureOfRecord(copies, check)), undefined)
+  return { checked, findings: names.findings }
+}
+
+async function pinRisk(components: Components, records: Tally, check: Check): Promise<Section> {
+  const known = new Set<string>()
+  const wanted: { pin: Pin; keys: string[]; record: Exposure }[] = []
+  for await (const found of recordsBelow(components.records, pinPrefix, check)) {
+    known.add(found.key)
+    const pin = wantedPin(found)
+    // A series holds the states of a folder, which is checked as such.
+    if (!pin || pin.series) continue
+    const keys = pin.set ? keysOfSet(pin.set) : [found.key]
+    wanted.push({ pin, keys, record: exposureOfRecord(found.copies, check) })
+  }
+  const asked = wanted.flatMap(({ keys }) => keys.map((key) => [key, undefined] as const))
+  const states = new Map((await statesOf(components.pins.pool.groups, asked, check)).map((one) => [one.key, one]))
+  const pins = new Tally('pins')
+  for (const { pin, keys, record } of wanted) {
+    const keepers = pin.wishes.flatMap(({ by, offload }) => (offload ? [] : [by]))
+    const exposure = worstOf(keys.map((key) => exposureOfState(states.get(key)!, check, { keepers })))
+    const label = pin.label?.name === undefined ? pin.cid : `${pin.label.name} (${pin.cid})`
+    pins.add(exposure, label, pin.sizeBytes)
+    if (exposure.level === levels.proven) records.add(untracked(record), label)
+  }
+  const local = check.targets.has(check.self)
+    ? [...components.roots.list()].filter((cid) => !known.has(pinKey(cid)))
+    : []
+  for (const cid of local) pins.add(exposureOfRecord([], check), cid.toString())
+  return { checked: wanted.length + local.length, findings: pins.findings }
+}
+
+/** By folder ID. `records` gets the groups whose record is on the target alone. */
+async function folderSets(
+  circle: Circle,
+  check: Check,
+  { records, replaced = [] }: { records?: Tally; replaced?: readonly string[] } = {},
+): Promise<Map<string, GroupSet>> {
+  const known = new Map<string, Pin>()
+  for await (const found of recordsBelow(circle.records, groupPrefix, check)) {
+    const pin = replaced.includes(setOfKey(found.key)) ? undefined : wantedPin(found)
+    if (pin) records?.add(untracked(exposureOfRecord(found.copies, check)), pin.label?.name)
+    if (pin && !isOfPin(found.key)) known.set(found.key, pin)
+  }
+  const states = await statesOf(circle.pins.pool.groups, known, check)
+  const sets = new Map<string, GroupSet>()
+  for (const [id, groups] of Map.groupBy(states, ({ key }) => setOfKey(key))) {
+    const judged = groups.map((state) => ({ ...exposureOfState(state, check), bytes: state.pin?.sizeBytes ?? 0 }))
+    const exposedBytes = judged.reduce((sum, { level, bytes }) => sum + (level === levels.proven ? 0 : bytes), 0)
+    sets.set(id, { ...worstOf(judged), exposedBytes })
+  }
+  return sets
+}
+
+async function folderRisk(online: Online, sets: Map<string, GroupSet>, check: FolderCheck): Promise<Section> {
+  const { components } = online
+  const { ledger } = components
+  const all = await foldersOf(online, check)
+  const soleReads = ledger.soleReaderOf(...check.targets)
+  const readerRisk = async (id: string): Promise<RiskFinding[]> => {
+    if (soleReads.includes(id)) return [findingOf('soleReader', 'loss', await wayBack(online, id, check))]
+    const readers = readersOf(components, id)
+    const heirs = readers.flatMap(({ peer }) => (check.targets.has(peer) ? [] : [peer]))
+    return heirs.length < readers.length ? absentHeirs('soleReader', heirs, isAbsent(components.members, check)) : []
+  }
+  const findings: RiskFinding[] = []
+  for (const { name, ids, open } of all) {
+    const isExposed = ids.some((id) => (sets.get(id)?.level ?? levels.proven) !== levels.proven)
+    const work = async (signal: AbortSignal): Promise<RiskFinding[]> => {
+      if (open) return open.access === 'none' ? [] : await contentRisk(open, { ...check, signal })
+      using view = await online.folders!.read(ids.find((id) => ledger.state.folders.has(id)) ?? name, signal)
+      return await contentRisk(view.folder, { ...check, signal })
+    }
+    const checking = open || isExposed ? withDeadline(check.clock, riskLimits.folderMs, 'the check', work, check) : []
+    const content = await Promise.resolve(checking).catch((error: unknown) => {
+      check.signal.throwIfAborted()
+      return [findingOf('unchecked', 'unknown', { why: sentenceOf(error) })]
+    })
+    const isPlain = !ids.some((id) => ledger.state.folders.has(id))
+    for (const one of isPlain && check.isZone ? content : [])
+      if (one.kind === 'files' || one.kind === 'versions')
+        one.obstacles = [...one.obstacles, ...onlyStorage(components, check)]
+    const ofReaders = (await Promise.all(ids.map(readerRisk))).flat()
+    findings.push(...[...content, ...ofReaders].map((one) => ({ ...one, folder: name })))
+  }
+  const readable = new Set(all.flatMap(({ ids, open }) => (open?.access === 'none' ? [] : ids)))
+  const encrypted = new Tally('encrypted')
+  const sealed = [...sets].filter(([id]) => !readable.has(id) && ledger.state.folders.has(id))
+  for (const [id, set] of sealed) {
+    encrypted.add(set, undefined, set.exposedBytes)
+    findings.push(...(await readerRisk(id)))
+  }
+  return { checked: all.length + sealed.length, findings: [...findings, ...encrypted.findings] }
+}
+
+/** The machines that would survive, if all of them are storage machines. */
+function onlyStorage({ members, ledger }: Components, { targets }: Check): Obstacle[] {
+  const others = members.members().filter(({ peer, state }) => !targets.has(peer) && state === 'joined')
+  return others.every(({ peer }) => ledger.roleOf(peer) === 'storage')
+    ? others.map(({ peer }) => ({ reason: 'plain', peerId: peer }))
+    : []
+}
+
+/** Those that are open here, and the others that this machine can read. */
+async function foldersOf(
+  { folders, components: { ledger } }: Online,
+  { self, signal }: Check,
+): Promise<{ name: string; ids: readonly string[]; open?: OpenFolder }[]> {
+  const here = (folders?.all() ?? []).map((open) => ({ name: open.options.name, ids: open.ids, open }))
+  if (!folders || ledger.roleOf(self) === 'storage') return here
+  const openIds = new Set(here.flatMap(({ ids }) => ids))
+  const known = await Array.fromAsync(folders.known({ signal }))
+  return [...here, ...known.filter(({ ids }) => !ids.some((id) => openIds.has(id)))]
+}
+
+function adminRisk({ members, ledger }: Components, check: Check): RiskFinding[] {
+  const others = members
+    .members()
+    .flatMap(({ peer, state }) => (!check.targets.has(peer) && state === 'joined' ? [peer] : []))
+  const admins = others.filter((peer) => ledger.roleOf(peer) === 'admin')
+  // Where all are admins, whoever survives is one.
+  if (![...check.targets].some((peer) => ledger.roleOf(peer) === 'admin') || admins.length === others.length) return []
+  return admins.length === 0
+    ? [findingOf('soleAdmin', 'access')]
+    : absentHeirs('soleAdmin', admins, isAbsent(members, check))
+}
+
+/** A member that stores no records is never asked for any, so its silence goes unnoticed. */
+function isAbsent(members: Components['members'], { silent, self }: Check): (peer: PeerId) => boolean {
+  return (peer) => peer !== self && (silent.has(peer) || members.member(peer)?.liveness !== 'alive')
+}

@@ -1,0 +1,51 @@
+// What a risk report is about: this machine, another member, or all machines of a zone.
+// A name means a machine if there is one, as it did before zones could be asked for.
+import { codeOf } from '../../../base/errors.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { NodeError } from '../../home/errors.ts'
+import { memberNamed } from '../../node/membership.ts'
+import type { Online } from '../../node/online.ts'
+import { siteOf, siteOfZone } from '../../../content/pins/safety/sites.ts'
+
+export interface Subject {
+  /** This machine comes first if it is among them. */
+  peers: PeerId[]
+  zone?: string
+}
+
+/** Throws REF_NOT_FOUND, and REQUEST_INVALID if the name is not unique or both are given. */
+export function subjectOf(
+  online: Pick<Online, 'components' | 'machines'>,
+  { machine, zone }: { machine: string | undefined; zone: string | undefined },
+): Subject {
+  const { members } = online.components
+  if (zone !== undefined) {
+    if (machine !== undefined) throw new NodeError('REQUEST_INVALID', 'name a machine or a zone, not both')
+    const found = zoneNamed(online, zone)
+    if (!found)
+      throw new NodeError('REF_NOT_FOUND', `no machine is in the zone '${zone}'; 'potluck members' shows the zones`)
+    return found
+  }
+  if (machine === undefined) return { peers: [members.self] }
+  try {
+    return { peers: [memberNamed(members, online.machines.names, machine).peer] }
+  } catch (error) {
+    const found = codeOf(error) === 'REF_NOT_FOUND' && zoneNamed(online, machine)
+    if (found) return found
+    if (error instanceof NodeError && error.code === 'REF_NOT_FOUND') error.message += ', and their zones'
+    throw error
+  }
+}
+
+/** A storage machine whose zone has no name may stand anywhere, so it is lost with every zone. */
+export function zoneNamed({ components }: Pick<Online, 'components'>, name: string): Subject | undefined {
+  const { members, ledger } = components
+  const present = members.members().filter(({ state }) => state !== 'left')
+  const named = present.find(({ zone }) => siteOfZone(zone) === siteOfZone(name))
+  if (!named) return undefined
+  const peers = present.flatMap(({ peer, zone }) => {
+    const site = siteOf({ zone, ...(ledger.roleOf(peer) === 'storage' && { isStorage: true }) })
+    return site === undefined || site === siteOfZone(name) ? [peer] : []
+  })
+  return { peers: peers.sort((a, b) => Number(b === members.self) - Number(a === members.self)), zone: named.zone }
+}

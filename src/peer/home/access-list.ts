@@ -1,0 +1,18 @@
+// The Windows counterpart of modes 0700 and 0600: an access control list for the current user and SYSTEM, with nothing inherited.
+import { windowsProgram } from '../../base/platform.ts'
+import { programOutput } from '../../content/store/program-output.ts'
+
+/** Accounts are given by security identifier because their names depend on the language. */
+const systemSid = 'S-1-5-18'
+let userSid: string | undefined
+
+/** False if the list could not be set, as on FAT. What is created in a directory inherits its list. */
+export async function restrictToUser(path: string, kind: 'file' | 'directory'): Promise<boolean> {
+  userSid ??= (await programOutput(windowsProgram('whoami'), ['/user', '/fo', 'csv', '/nh']))
+    ?.match(/S-1-\d+(-\d+)+/g)
+    ?.at(-1)
+  if (userSid === undefined) return false
+  const rights = kind === 'directory' ? '(OI)(CI)F' : 'F'
+  const grants = [userSid, systemSid].flatMap((sid) => ['/grant:r', `*${sid}:${rights}`])
+  return (await programOutput(windowsProgram('icacls'), [path, '/inheritance:r', ...grants])) !== undefined
+}

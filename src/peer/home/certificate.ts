@@ -1,0 +1,43 @@
+// The TLS certificate that `tls.cert` and `tls.key` name, read and checked in the same way for every listener and for `doctor`.
+import { createPrivateKey, X509Certificate } from 'node:crypto'
+import { readFile } from 'node:fs/promises'
+import { sentenceOf } from '../../base/errors.ts'
+import type { Config } from './config.ts'
+import { NodeError } from './errors.ts'
+
+export type TlsSettings = Pick<Config, 'tls.cert' | 'tls.key'>
+
+export interface Certificate {
+  pem: { cert: Buffer | string; key: Buffer | string }
+  x509: X509Certificate
+}
+
+/** Undefined if none is configured. Throws CONFIG_INVALID. */
+export async function readCertificate(settings: TlsSettings): Promise<Certificate | undefined> {
+  if (!settings['tls.cert'] && !settings['tls.key']) return undefined
+  const read = async (name: keyof TlsSettings): Promise<Buffer> => {
+    if (!settings[name])
+      throw new NodeError('CONFIG_INVALID', `TLS needs both tls.cert and tls.key, and ${name} is not set`)
+    return await readFile(settings[name]).catch((error: unknown) => {
+      throw new NodeError('CONFIG_INVALID', `${name} cannot be read: ${sentenceOf(error)}`)
+    })
+  }
+  const pem = { cert: await read('tls.cert'), key: await read('tls.key') }
+  const x509 = await parseCertificate(pem)
+  if (typeof x509 !== 'string') return { pem, x509 }
+  throw new NodeError('CONFIG_INVALID', `tls.cert and tls.key must be a certificate and its key in PEM: ${x509}`)
+}
+
+/** The certificate, or what is wrong with the pair. */
+export async function parseCertificate({ cert, key }: Certificate['pem']): Promise<X509Certificate | string> {
+  const { createSecureContext } = process.getBuiltinModule('node:tls')
+  try {
+    const x509 = new X509Certificate(cert)
+    if (!x509.checkPrivateKey(createPrivateKey(key))) return 'the key belongs to another certificate'
+    // TLS also reads the rest of the chain, and refuses weak keys.
+    createSecureContext({ cert, key })
+    return x509
+  } catch (error) {
+    return sentenceOf(error)
+  }
+}

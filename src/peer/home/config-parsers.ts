@@ -1,0 +1,123 @@
+// Parsers for the values of settings, which come from the command line as text and from config.json as JSON. Each throws an error
+// whose message completes the sentence "the key must be".
+
+import { isAbsolute } from 'node:path'
+import { CoreError } from '../../core/block.ts'
+import { normalizeValue } from '../../core/input/text.ts'
+import { limits } from '../../core/limits.ts'
+import { times } from '../../core/times.ts'
+import { exactSize, parseRate } from '../../core/units.ts'
+
+export const textList = (value: unknown): string[] => {
+  const list = typeof value === 'string' ? value.split(/[\s,]+/).filter((item) => item !== '') : value
+  if (!Array.isArray(list) || list.some((item) => typeof item !== 'string')) throw invalid('a list of texts')
+  return list as string[]
+}
+
+export const hostPort = (example: string) => (value: unknown) => {
+  // `start` prints these addresses as URLs.
+  const match = typeof value === 'string' && /^(?:http:\/\/)?([^\s/]+:(\d{1,5}))\/?$/.exec(value)
+  if (!match || Number(match[2]) > 65_535) throw invalid(`HOST:PORT, such as ${example}`)
+  return match[1]!
+}
+
+/** The address of a listener that is off by default. */
+export function listener(port: number): (value: unknown) => string {
+  const read = hostPort(`127.0.0.1:${port}, or off`)
+  return (value) => (value === '' || value === 'off' ? '' : read(value))
+}
+
+export function httpsOrigin(value: unknown): string {
+  const url = typeof value === 'string' ? URL.parse(value) : null
+  if (value === '' || (url?.protocol === 'https:' && url.href === `${url.origin}/`)) return url?.origin ?? ''
+  throw invalid('an https URL without a path, such as https://nas.lan:8443')
+}
+
+/** In lowercase and Punycode, as clients send it. */
+export function domainName(value: unknown): string {
+  if (value === '') return value
+  const url = typeof value === 'string' && !/[/:?#@\\]/.test(value) ? URL.parse(`http://${value}`) : null
+  const name = url?.hostname.replace(/\.$/, '') ?? ''
+  if (name.length <= 253 && /^([\w-]{1,63}\.)*(?!\d+$)[\w-]{1,63}$/.test(name)) return name
+  throw invalid('a host name without a scheme, port or wildcard, such as s3.example.org')
+}
+
+/** A relative path would mean another file to the peer than to the command that sets it. */
+export function absolutePath(value: unknown): string {
+  if (typeof value === 'string' && (value === '' || isAbsolute(value))) return value
+  throw invalid('an absolute path')
+}
+
+export const loopbackPort = (value: unknown): string => {
+  const read = hostPort('127.0.0.1:5101')(value)
+  if (!['127.0.0.1', 'localhost', '[::1]'].includes(read.replace(/:\d+$/, '')))
+    throw invalid('a loopback address (127.0.0.1, localhost or [::1]): whoever reaches the API owns the peer')
+  return read
+}
+
+export const webUrls = (expected: string) => (value: unknown) =>
+  textList(value).map((text) => {
+    const url = URL.canParse(text) ? new URL(text) : undefined
+    const isPlain = url && /^https?:$/.test(url.protocol) && !url.username && !url.password && !url.search && !url.hash
+    if (!isPlain) throw invalid(expected)
+    return url.href.replace(/\/$/, '')
+  })
+
+/** Base URLs of hubs: what the specification adds to them is left away. */
+export const hubUrls = (value: unknown): string[] =>
+  webUrls('a list of URLs such as https://hub.example or http://192.168.1.20:8102')(value).map((url) =>
+    url.replace(/\/routing\/v1$/, ''),
+  )
+
+export const flag = (value: unknown): boolean => {
+  const word = typeof value === 'object' ? '' : normalizeValue(String(value))
+  if (['true', 'on', 'yes', '1', 'enabled'].includes(word)) return true
+  if (['false', 'off', 'no', '0', 'disabled'].includes(word)) return false
+  throw invalid('true or false')
+}
+
+export const countTo = (most: number) => (value: unknown) => {
+  const count = typeof value === 'string' && /^\d+$/.test(value) ? Number(value) : value
+  if (typeof count === 'number' && Number.isInteger(count) && count >= 1 && count <= most) return count
+  throw invalid(`a number from 1 to ${most}`)
+}
+
+/** A whole amount of 0 or more: a number as it is, text by its unit. */
+export const amount = (parse: (text: string) => number, most: number, expected: string) => (value: unknown) => {
+  const read = typeof value === 'string' ? readOr(parse, value, expected) : value
+  if (typeof read === 'number' && Number.isSafeInteger(read) && read >= 0 && read <= most) return read
+  throw invalid(expected)
+}
+
+/** The part of a declaration that allows some words. */
+export function oneOf<const W extends string>(choices: readonly W[]) {
+  const parse = (value: unknown): W => {
+    const found = choices.find((choice) => typeof value === 'string' && choice === normalizeValue(value))
+    if (found === undefined) throw invalid(choices.map((choice) => `'${choice}'`).join(' or '))
+    return found
+  }
+  return { choices, parse }
+}
+
+/** The next multiple of 1 kB above the rate at which receivers drop a supplier as stalled. */
+const transferRateMin = Math.ceil(limits.stallBytes / times.stallMs) * 1_000
+
+/** A limit for block traffic in bytes per second; 0 is none. */
+export function transferRate(value: unknown): number {
+  const expected = `a size per second such as 2MB, at least ${exactSize(transferRateMin)}, or 0 for no limit`
+  const rate = amount(parseRate, Number.MAX_SAFE_INTEGER, expected)(value)
+  if (rate > 0 && rate < transferRateMin) throw invalid(expected)
+  return rate
+}
+
+function readOr(parse: (text: string) => number, text: string, expected: string): number {
+  try {
+    return parse(text)
+  } catch (error) {
+    throw invalid(error instanceof CoreError ? `${expected} (${error.message})` : expected)
+  }
+}
+
+export function invalid(expected: string): Error {
+  return new Error(expected)
+}

@@ -1,0 +1,23 @@
+// The setting that lets machines behind NAT find each other without an open port. It is part of `configKeys` in config.ts.
+// It is off by default, because third parties learn something; its explanation says what.
+import { disclosureOf, parseNodes, rendezvousForms } from '../../core/rendezvous.ts'
+import { invalid } from './config-parsers.ts'
+
+export interface RendezvousConfig {
+  /** `off`, `public`, or bootstrap nodes as `HOST:PORT,HOST:PORT`. */
+  readonly rendezvous: string
+}
+
+export const rendezvousKeys = {
+  rendezvous: {
+    atOnce: true,
+    fallback: 'off',
+    explain: `connect to members in other homes without an open port: \`off\`, \`public\`, or bootstrap nodes of your choice as HOST:PORT,HOST:PORT. With \`public\`, ${disclosureOf('public')}`,
+    parse: (value: unknown): string => {
+      const text = Array.isArray(value) && value.every((node) => typeof node === 'string') ? value.join() : value
+      const setting = typeof text !== 'string' ? undefined : text.toLowerCase() === 'off' ? 'off' : parseNodes(text)
+      if (setting === undefined) throw invalid(rendezvousForms)
+      return setting
+    },
+  },
+} as const

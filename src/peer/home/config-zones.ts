@@ -1,0 +1,42 @@
+// The settings that say where this machine stands, and what needs no copy in another zone.
+// They are part of `configKeys` in config.ts.
+import { isLabel } from '../../core/input/names.ts'
+import { limits } from '../../core/limits.ts'
+import { defaultZone } from '../../core/member.ts'
+import { invalid } from './config-parsers.ts'
+
+export interface ZoneConfig {
+  readonly zone: string
+  readonly 'offsite.except': readonly string[]
+}
+
+export const zoneKeys = {
+  zone: {
+    atOnce: true,
+    fallback: defaultZone,
+    explain: 'location of this machine, such as a house or a data center; copies are spread across zones',
+    parse: (value: unknown): string => {
+      if (typeof value === 'string' && isLabel(value) && Buffer.byteLength(value) <= limits.zoneBytesMax) return value
+      throw invalid(
+        `a name of letters, digits, spaces and punctuation such as . _ - ' ( ) after the first character, at most ${limits.zoneBytesMax} bytes`,
+      )
+    },
+  },
+  'offsite.except': {
+    atOnce: true,
+    fallback: [],
+    explain: 'folders that this machine reports as safe without a copy in a second zone, separated by commas',
+    show: (names: readonly string[]): string => names.join(', '),
+    // Names of folders may have spaces.
+    parse: (value: unknown): string[] => {
+      const names = typeof value === 'string' ? value.split(',') : value
+      if (
+        !Array.isArray(names) ||
+        names.length > limits.oneSiteListed ||
+        names.some((name) => typeof name !== 'string')
+      )
+        throw invalid(`at most ${limits.oneSiteListed} names of folders, separated by commas`)
+      return names.map((name: string) => name.trim().normalize('NFC')).filter((name) => name !== '')
+    },
+  },
+} as const

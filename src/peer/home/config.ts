@@ -1,0 +1,398 @@
+// What the user may set, each key declared, explained, defaulted and parsed here and nowhere else. Flags of a command go
+// before the file, the file before the defaults; the result is frozen. `config.json` holds only what was set.
+
+import { hostname } from 'node:os'
+import { parseEditedJson } from '../../core/input/edited-json.ts'
+import { isLabel } from '../../core/input/names.ts'
+import { limits } from '../../core/limits.ts'
+import { exactSize, parseRate, parseSize } from '../../core/units.ts'
+import { storeLimits } from '../../content/store/limits.ts'
+import { isBootstrapAllowed, requireBootstrapAllowed } from './bootstrap.ts'
+import { type AlertsConfig, alertKeys } from './config-alerts.ts'
+import { type LockConfig, lockKeys } from './config-locks.ts'
+import {
+  absolutePath,
+  amount,
+  countTo,
+  domainName,
+  flag,
+  hostPort,
+  httpsOrigin,
+  hubUrls,
+  invalid,
+  listener,
+  loopbackPort,
+  oneOf,
+  textList,
+  transferRate,
+} from './config-parsers.ts'
+import { type PresenceConfig, presenceKeys } from './config-presence.ts'
+import { type RendezvousConfig, rendezvousKeys } from './config-rendezvous.ts'
+import { requireSeparateOrigins, type WebConfig, webKeys } from './config-web.ts'
+import { type ZoneConfig, zoneKeys } from './config-zones.ts'
+import { dnslinksIn } from './dnslinks.ts'
+import { NodeError } from './errors.ts'
+import type { Home } from './home.ts'
+
+export interface Config extends WebConfig, PresenceConfig, AlertsConfig, ZoneConfig, RendezvousConfig, LockConfig {
+  /** What people call this machine. */
+  readonly name: string
+  readonly listen: readonly string[]
+  readonly api: string
+  readonly 'api.published': boolean
+  readonly gateway: string
+  /** HOST:PORT each; empty: off. */
+  readonly s3: string
+  readonly 's3.domain': string
+  readonly webdav: string
+  readonly devices: string
+  readonly 'devices.url': string
+  readonly 'tls.cert': string
+  readonly 'tls.key': string
+  readonly insecure: boolean
+  readonly 'pins.origins': boolean
+  /** `NAME=PATH` each. */
+  readonly dnslinks: readonly string[]
+  readonly bootstrap: readonly string[]
+  readonly network: 'private' | 'open'
+  readonly hub: boolean
+  readonly routing: string
+  readonly hubs: readonly string[]
+  readonly mdns: boolean
+  readonly upnp: boolean
+  /** Multiaddrs to tell others instead of those that were found. */
+  readonly announce: readonly string[]
+  /** Bytes per second that this machine relays for others; 0 is no limit. */
+  readonly 'relay.rate': number
+  readonly profile: string
+  readonly capacity: number
+  readonly 'cache.size': number
+  readonly copies: number
+  /** Bytes per second; 0 is no limit. */
+  readonly 'repair.rate': number
+  readonly 'repair.concurrency': number
+  /** Bytes per second of all block traffic; 0 is no limit. */
+  readonly 'limit.upload': number
+  readonly 'limit.download': number
+}
+
+export type ConfigKey = keyof Config
+
+interface KeyDoc<T> {
+  fallback: T
+  explain: string
+  /** A running peer takes it over when it is set; others wait for the next start. */
+  atOnce?: true
+  /** Where only a few words are allowed. */
+  choices?: readonly string[]
+  /** As people write it; left out where that is the value itself. */
+  show?: (value: T) => string
+  /** Throws CONFIG_INVALID. Values come from the command line as text, from the file as JSON. */
+  parse(value: unknown): T
+}
+
+type KeyDocs = { [K in ConfigKey]: KeyDoc<Config[K]> }
+
+/** Letters, digits and little else: it is shown to people, and typed by them. */
+export function isMachineName(name: string): boolean {
+  return isLabel(name) && Buffer.byteLength(name) <= limits.machineNameBytesMax
+}
+
+/** What the host is called, as far as that can be a name. */
+function hostName(): string {
+  const [name = ''] = hostname().split('.')
+  return isMachineName(name) ? name : 'unnamed'
+}
+
+export const configKeys: KeyDocs = {
+  name: {
+    atOnce: true,
+    fallback: hostName(),
+    explain: 'name of this machine, shown on all members',
+    parse: (value) => {
+      if (typeof value === 'string' && isMachineName(value)) return value
+      throw invalid(
+        `letters, digits, spaces and punctuation such as . _ - ' ( ) after the first character, at most ${limits.machineNameBytesMax} bytes`,
+      )
+    },
+  },
+  listen: {
+    fallback: ['/ip4/0.0.0.0/tcp/4101', '/ip6/::/tcp/4101'],
+    explain:
+      'multiaddrs to listen on for other peers; port 0 picks a free port; with /p2p-circuit alone, others connect only through relays',
+    parse: (value) => textList(value).filter((address) => address !== '/p2p-circuit'),
+  },
+  api: { fallback: '127.0.0.1:5101', explain: 'HOST:PORT of the HTTP API, loopback only', parse: loopbackPort },
+  'api.published': {
+    fallback: false,
+    explain:
+      "in a container: the API listens on all addresses, so that its port can be published on the host's 127.0.0.1; it still requires the token and a loopback host name",
+    parse: flag,
+  },
+  gateway: {
+    fallback: '127.0.0.1:8101',
+    explain:
+      'HOST:PORT at which browsers and IPFS programs read content; in a private network, other machines can only open links',
+    parse: hostPort('127.0.0.1:8101'),
+  },
+  s3: {
+    fallback: '',
+    explain: 'HOST:PORT at which folders are served as S3 buckets; empty: off',
+    parse: listener(9000),
+  },
+  's3.domain': {
+    atOnce: true,
+    fallback: '',
+    explain: 'host name of the S3 server, such as s3.example.org, for addressing buckets as BUCKET.s3.example.org',
+    parse: domainName,
+  },
+  webdav: {
+    fallback: '',
+    explain: 'HOST:PORT at which folders are served over WebDAV; empty: off',
+    parse: listener(8080),
+  },
+  devices: {
+    atOnce: true,
+    fallback: '0.0.0.0:0',
+    explain:
+      'HOST:PORT for paired devices, open only while there are any; port 0 picks a port and keeps it; `off` refuses all devices',
+    parse: listener(8443),
+  },
+  'devices.url': {
+    atOnce: true,
+    fallback: '',
+    explain:
+      'URL at which paired devices reach this machine, such as https://nas.lan:8443; empty: an address of this machine',
+    parse: httpsOrigin,
+  },
+  'tls.cert': {
+    fallback: '',
+    explain: 'PEM file with the certificate chain for S3, WebDAV and paired devices',
+    parse: absolutePath,
+  },
+  'tls.key': { fallback: '', explain: 'PEM file with the private key for `tls.cert`', parse: absolutePath },
+  insecure: {
+    fallback: false,
+    explain: 'allow S3 and WebDAV without TLS on addresses other than loopback',
+    parse: flag,
+  },
+  'pins.origins': {
+    atOnce: true,
+    fallback: false,
+    explain: 'in a private cluster, let the Pinning Service API fetch from the origins that a request names',
+    parse: flag,
+  },
+  ...webKeys,
+  dnslinks: {
+    atOnce: true,
+    fallback: [],
+    explain:
+      'DNS names and the content served for them: NAME=/ipfs/CID or NAME=/ipns/KEY, such as site.example=/ipfs/bafy…',
+    parse: (value) => {
+      const texts = textList(value)
+      if (dnslinksIn(texts)) return texts
+      throw invalid('a list of NAME=/ipfs/CID')
+    },
+  },
+  bootstrap: {
+    fallback: [],
+    explain:
+      'multiaddrs (with /p2p/PEERID) of peers through which to discover others; `potluck join` adds to it; in the open network, `public` selects the well-known IPFS peers',
+    parse: textList,
+  },
+  network: {
+    fallback: 'private',
+    explain:
+      '`private`: only peers with the cluster secret connect; `open`: join the public IPFS network, where all content is public',
+    ...oneOf(['private', 'open']),
+  },
+  hub: {
+    fallback: false,
+    explain: 'act as a hub: relay connections and answer provider queries over HTTP',
+    parse: flag,
+  },
+  routing: {
+    fallback: '0.0.0.0:8102',
+    explain: "HOST:PORT of a hub's HTTP routing API; port 0 picks a free port",
+    parse: hostPort('0.0.0.0:8102'),
+  },
+  hubs: {
+    atOnce: true,
+    fallback: [],
+    explain:
+      'URLs of hubs to query for providers, in addition to connected hubs; in a private network, requests include a token',
+    parse: hubUrls,
+  },
+  mdns: { fallback: true, explain: 'find peers on the local network by multicast DNS', parse: flag },
+  upnp: { fallback: true, explain: 'ask the router to map a port to this machine (UPnP)', parse: flag },
+  announce: {
+    atOnce: true,
+    fallback: [],
+    explain:
+      'multiaddrs to advertise ahead of the listening addresses (in the open network: instead of them), such as /dns4/home.example/tcp/4101',
+    parse: textList,
+  },
+  ...rendezvousKeys,
+  'relay.rate': {
+    atOnce: true,
+    fallback: 16e6,
+    explain:
+      'bytes per second that this machine relays between peers that cannot dial each other, such as 16MB; 0 is no limit',
+    show: exactSize,
+    parse: amount(parseRate, Number.MAX_SAFE_INTEGER, 'a size per second such as 16MB, or 0 for no limit'),
+  },
+  profile: {
+    atOnce: true,
+    fallback: 'unixfs-v1-2025',
+    explain: 'how `add` builds files: `unixfs-v1-2025`, or `unixfs-v0-2015` for the CIDs of older Kubo',
+    ...oneOf(['unixfs-v1-2025', 'unixfs-v0-2015']),
+  },
+  ...zoneKeys,
+  capacity: {
+    atOnce: true,
+    fallback: 100e9,
+    explain:
+      'storage that this machine offers to the cluster, such as 500GB; 0 stores nothing for others; unless set, it follows the size of added disks',
+    show: exactSize,
+    parse: amount(parseSize, Number.MAX_SAFE_INTEGER, 'a size such as 500GB'),
+  },
+  'cache.size': {
+    atOnce: true,
+    fallback: storeLimits.recentBytes,
+    explain: 'disk space for content that was read through mounts, such as 10GB; 0 caches nothing',
+    show: exactSize,
+    parse: amount(parseSize, Number.MAX_SAFE_INTEGER, 'a size such as 10GB'),
+  },
+  copies: {
+    atOnce: true,
+    fallback: 3,
+    explain:
+      'number of machines that store each folder and record, and the default for pins; a smaller cluster keeps as many copies as it can',
+    parse: countTo(limits.copiesMax),
+  },
+  ...presenceKeys,
+  ...alertKeys,
+  ...lockKeys,
+  'repair.rate': {
+    atOnce: true,
+    fallback: 0,
+    explain: 'bytes per second at which this machine fetches replicas, such as 20MB; 0 is no limit',
+    show: exactSize,
+    parse: amount(parseRate, Number.MAX_SAFE_INTEGER, 'a size per second such as 20MB, or 0 for no limit'),
+  },
+  'repair.concurrency': {
+    atOnce: true,
+    fallback: 3,
+    explain: 'number of pins, batches of small pins or groups of blocks that this machine replicates at a time',
+    parse: countTo(limits.repairConcurrencyMax),
+  },
+  'limit.upload': {
+    atOnce: true,
+    fallback: 0,
+    explain: 'bytes per second of content that this machine sends to other peers, such as 2MB; 0 is no limit',
+    show: exactSize,
+    parse: transferRate,
+  },
+  'limit.download': {
+    atOnce: true,
+    fallback: 0,
+    explain: 'bytes per second of content that this machine receives from other peers, such as 10MB; 0 is no limit',
+    show: exactSize,
+    parse: transferRate,
+  },
+}
+
+const fileVersion = 1
+
+/** What the file holds. Throws CONFIG_INVALID naming the file and the key. */
+export async function readSettings(home: Home): Promise<Partial<Config>> {
+  const text = await home.readConfig()
+  if (text === undefined) return {}
+  const where = home.at('config.json')
+  let file: unknown
+  try {
+    file = parseEditedJson(text)
+  } catch (error) {
+    const reason = text.trim() === '' ? 'it is empty' : (error as Error).message.replace(/\s+/g, ' ')
+    throw new NodeError(
+      'CONFIG_INVALID',
+      `${where} is not JSON: ${reason}; correct it, or move it away to use the defaults`,
+    )
+  }
+  if (typeof file !== 'object' || file === null || Array.isArray(file))
+    throw new NodeError('CONFIG_INVALID', `${where} must hold a JSON object`)
+  const { version, ...settings } = file as Record<string, unknown>
+  if (typeof version === 'number' && version > fileVersion)
+    throw new NodeError('HOME_INVALID', `${where} was written by a newer potluck; use that one, or a newer one still`)
+  const parsed = Object.entries(settings).map(([key, value]) => [key, parseSetting(key, value, where)])
+  return Object.fromEntries(parsed) as Partial<Config>
+}
+
+export async function writeSettings(home: Home, settings: Partial<Config>): Promise<void> {
+  await home.make()
+  await home.writeConfig(settingsText(settings))
+}
+
+/** What config.json holds for these settings. */
+export function settingsText(settings: Partial<Config>): string {
+  return `${JSON.stringify({ version: fileVersion, ...settings }, null, 2)}\n`
+}
+
+/**
+ * What a machine is told at a start stays: flags whose keys nobody has set yet are written to config.json. Gives the others that
+ * differ from what is there; they count for this start alone. To be called by whoever holds the home.
+ */
+export async function keepFlags(home: Home, flags: Partial<Config>): Promise<ConfigKey[]> {
+  const settings = await readSettings(home)
+  // Keeping `public` in a home that is open for this start only would prevent its next start.
+  const { bootstrap: _, ...withoutBootstrap } = flags
+  const kept = isBootstrapAllowed(mergeConfig(settings, flags)) ? flags : withoutBootstrap
+  const isNew = (key: string) => Object.hasOwn(kept, key) && !Object.hasOwn(settings, key)
+  if (Object.keys(flags).some(isNew)) await writeSettings(home, { ...kept, ...settings })
+  const keys = Object.keys(flags) as ConfigKey[]
+  return keys.filter((key) => !isNew(key) && JSON.stringify(flags[key]) !== JSON.stringify(settings[key]))
+}
+
+/** A setting as people write it. */
+export function showSetting<K extends ConfigKey>(key: K, value: Config[K]): string {
+  const { show } = configKeys[key]
+  if (show) return show(value)
+  return Array.isArray(value) ? value.join(' ') || '(none)' : String(value)
+}
+
+/** Shows all settings or one, or sets one. Throws CONFIG_INVALID. */
+export async function configure(home: Home, key?: string, value?: string): Promise<Partial<Config>> {
+  const settings = await readSettings(home)
+  if (key === undefined) return mergeConfig({}, settings)
+  // Which says that there is no such key.
+  if (!Object.hasOwn(configKeys, key)) parseSetting(key, value)
+  const parsed = value === undefined ? settings[key as ConfigKey] : parseSetting(key, value)
+  if (value !== undefined) {
+    const changed = { ...settings, [key]: parsed }
+    if (key === 'bootstrap' || key === 'network') requireBootstrapAllowed(mergeConfig({}, changed))
+    if (Object.hasOwn(webKeys, key)) requireSeparateOrigins(mergeConfig({}, changed))
+    await writeSettings(home, changed)
+  }
+  return { [key]: parsed ?? configKeys[key as ConfigKey].fallback }
+}
+
+/** One setting from text or JSON. Throws CONFIG_INVALID. */
+export function parseSetting(key: string, value: unknown, where = 'config'): Config[ConfigKey] {
+  if (!Object.hasOwn(configKeys, key))
+    throw new NodeError(
+      'CONFIG_INVALID',
+      `${where}: there is no key '${key}'; the keys are ${Object.keys(configKeys).join(', ')}`,
+    )
+  try {
+    return configKeys[key as ConfigKey].parse(typeof value === 'string' ? value.replace(/\p{Zs}/gu, ' ').trim() : value)
+  } catch (error) {
+    throw new NodeError('CONFIG_INVALID', `${where}: '${key}' must be ${(error as Error).message}`)
+  }
+}
+
+/** Flags over file over defaults. */
+export function mergeConfig(flags: Partial<Config>, settings: Partial<Config>): Config {
+  const keys = Object.keys(configKeys) as ConfigKey[]
+  const merged = keys.map((key) => [key, flags[key] ?? settings[key] ?? configKeys[key].fallback])
+  return Object.freeze(Object.fromEntries(merged)) as Config
+}

@@ -1,0 +1,48 @@
+// Gives a home other ports where the default ones are taken, as by another peer on this machine. They are saved, because members,
+// kits and links remember them.
+import { createServer } from 'node:net'
+import { codeOf } from '../../base/errors.ts'
+import { type Config, configKeys, readSettings, writeSettings } from './config.ts'
+import { type Home, homePath } from './home.ts'
+
+const keys = ['listen', 'api', 'gateway'] as const
+export type Ports = Partial<Pick<Config, (typeof keys)[number]>>
+
+/** The ports right after the defaults have other uses. */
+const step = 10
+const portPattern = /(?<=\/tcp\/|:)[1-9]\d*$/
+const portsIn = (value: string | readonly string[]): number[] =>
+  [value].flat().map((address) => Number(portPattern.exec(address)?.[0] ?? 0))
+
+/**
+ * For a home whose peer does not run. What its user has set stays. `beside`: the settings of other homes, whose ports are avoided even
+ * if they are not running; the hosts are those of the first. Returns the settings that it has saved.
+ */
+export async function chooseFreePorts(home: Home, beside: readonly Config[] = []): Promise<Ports> {
+  // The usual home keeps the ports at which it is known.
+  if (home.path === homePath(undefined, {}) && (await home.readFile('identity.key'))) return {}
+  const settings = await readSettings(home)
+  const taken = new Set(beside.flatMap((config) => keys.flatMap((key) => portsIn(config[key]))))
+  const chosen: Record<string, string | string[]> = {}
+  for (const key of keys.filter((key) => settings[key] === undefined)) {
+    const usual = beside[0]?.[key] ?? configKeys[key].fallback
+    const [first = 0] = portsIn(configKeys[key].fallback)
+    let port = first
+    while (taken.has(port) || (await isInUse(port))) port += step
+    const moved = (address: string): string => address.replace(portPattern, String(port))
+    if (port !== first || beside.length > 0) chosen[key] = typeof usual === 'string' ? moved(usual) : usual.map(moved)
+  }
+  if (Object.keys(chosen).length > 0) await writeSettings(home, { ...settings, ...chosen })
+  return chosen
+}
+
+/** Only Linux lets one of these addresses conflict with the other. */
+async function isInUse(port: number): Promise<boolean> {
+  const isTakenAt = (host: string): Promise<boolean> =>
+    new Promise((resolve) => {
+      const server = createServer((socket) => socket.destroy())
+      server.on('error', (error) => resolve(codeOf(error) === 'EADDRINUSE'))
+      server.listen(port, host, () => server.close(() => resolve(false)))
+    })
+  return (await isTakenAt('127.0.0.1')) || (await isTakenAt('0.0.0.0'))
+}

@@ -1,0 +1,221 @@
+// The home is the folder that makes a peer: its identity, its cluster's secret, what the user set, its blocks. This file
+// knows the names and permissions of what lies in it; it does not open the store or the network.
+
+import { readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { homedir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { whenFree } from '../../base/open-files.ts'
+import { platform } from '../../base/platform.ts'
+import { sharingRetry } from '../../base/sharing-retry.ts'
+import { decodeText } from '../../base/text-file.ts'
+import { makeFolders } from '../../content/files/system/make-folders.ts'
+import { type DiskSpace, diskSpace } from '../../content/store/disk-space.ts'
+import { syncDirectory } from '../../content/store/sync-directory.ts'
+import { restrictToUser } from './access-list.ts'
+import { NodeError } from './errors.ts'
+import { expandPath } from './local-path.ts'
+
+export interface ApiFile {
+  /** `http://127.0.0.1:5101` */
+  address: string
+  token: string
+  /** Process id of the running peer. */
+  pid: number
+}
+
+/** What binds a home to a cluster. */
+export type HomeFile = 'cluster.key' | 'identity.key' | 'config.json'
+
+const changeFile = 'change.json'
+const retry = sharingRetry()
+
+export class Home {
+  /** Absolute path. */
+  readonly path: string
+  #requireSame: (() => void) | undefined
+  #lacksAccessList = false
+
+  constructor(path: string) {
+    this.path = resolve(path)
+  }
+
+  /**
+   * Until the returned function is called, files are read and written only after `requireSame`, which throws if another home
+   * lies here by now, or none: the secrets of a running peer belong to the one that it opened.
+   */
+  guard(requireSame: () => void): () => void {
+    this.#requireSame = requireSame
+    return () => {
+      this.#requireSame = undefined
+    }
+  }
+
+  at(name: string): string {
+    return join(this.path, name)
+  }
+
+  /** Of the disk that it is on. */
+  space(): Promise<DiskSpace> {
+    return diskSpace(this.path)
+  }
+
+  /** True if the directory does not exist or has none of a home's files. Other errors show when it is opened. */
+  async isMissing(): Promise<boolean> {
+    const own = ['catalog', 'blocks', 'config.json', 'identity.key', 'cluster.key', 'lock', changeFile]
+    return await readdir(this.path).then(
+      (names) => !names.some((name) => own.includes(name)),
+      (error) => codeOf(error) === 'ENOENT',
+    )
+  }
+
+  /** Makes the folder if it is missing, for its owner alone. Throws HOME_INVALID. */
+  async make(): Promise<void> {
+    this.#requireSame?.()
+    try {
+      await makeFolders(this.path, { mode: 0o700 })
+      if (!platform.hasModes && (await readdir(this.path)).length === 0) await restrictToUser(this.path, 'directory')
+    } catch (error) {
+      throw new NodeError('HOME_INVALID', `the home ${this.path} cannot be made: ${sentenceOf(error)}`, {
+        cause: error,
+      })
+    }
+  }
+
+  /** True if other users may be able to read the keys, as on a disk without permissions. On Windows a write reveals it. */
+  async exposesKeys(): Promise<boolean> {
+    if (!platform.hasModes) return this.#lacksAccessList
+    const modeOf = async (name: string): Promise<number> =>
+      (await stat(this.at(name)).catch(() => undefined))?.mode ?? 0
+    const keys = (await modeOf('identity.key')) | (await modeOf('cluster.key'))
+    return (keys & 0o044) !== 0 && ((await modeOf('.')) & 0o011) !== 0
+  }
+
+  /** A secret file, or undefined if there is none yet. */
+  async readSecret(name: 'identity.key' | 'cluster.key'): Promise<Uint8Array | undefined> {
+    const text = await this.#read(name)
+    if (text === undefined) return undefined
+    const bytes = Buffer.from(text.trim(), 'base64url')
+    if (bytes.byteLength === 0)
+      throw new NodeError('HOME_INVALID', `${this.at(name)} is empty or damaged; restore it from a backup`)
+    return new Uint8Array(bytes)
+  }
+
+  async writeSecret(name: 'identity.key' | 'cluster.key', secret: Uint8Array): Promise<void> {
+    await this.#write(name, secretText(secret))
+  }
+
+  async readFile(name: HomeFile): Promise<string | undefined> {
+    return await this.#read(name)
+  }
+
+  /** Gives a file other text, or null to remove it. A secret is kept under another name: it is the only way back. */
+  async replace(name: HomeFile, text: string | null): Promise<void> {
+    const old = await this.#read(name)
+    if (old === (text ?? undefined)) return
+    if (old !== undefined && name !== 'config.json') await this.#write(`${name}.previous`, old)
+    if (text === null) await this.#remove(name)
+    else await this.#write(name, text)
+  }
+
+  /** A change of several files that is to be carried out, if there is one. */
+  async readChange(): Promise<string | undefined> {
+    return await this.#read(changeFile)
+  }
+
+  async writeChange(text: string): Promise<void> {
+    await this.#write(changeFile, text)
+  }
+
+  async removeChange(): Promise<void> {
+    await this.#remove(changeFile)
+  }
+
+  async readApi(): Promise<ApiFile | undefined> {
+    const text = await this.#read('api.json')
+    if (text === undefined) return undefined
+    try {
+      return JSON.parse(text) as ApiFile
+    } catch {
+      return undefined
+    }
+  }
+
+  async writeApi(api: ApiFile): Promise<void> {
+    await this.#write('api.json', `${JSON.stringify(api)}\n`)
+  }
+
+  /** Another peer may have written its own since, if it found no lock. */
+  async removeApi({ token }: Pick<ApiFile, 'token'>): Promise<void> {
+    const text = await readFile(this.at('api.json'), 'utf8').catch(() => '')
+    if (text.includes(token)) await retry(() => rm(this.at('api.json'), { force: true }))
+  }
+
+  /** The certificate that the peer made for paired devices, with its key. */
+  async readDeviceCertificate(): Promise<string | undefined> {
+    return await this.#read('devices.pem')
+  }
+
+  async writeDeviceCertificate(pem: string): Promise<void> {
+    await this.#write('devices.pem', pem)
+  }
+
+  async readConfig(): Promise<string | undefined> {
+    return await this.#read('config.json')
+  }
+
+  async writeConfig(text: string): Promise<void> {
+    await this.#write('config.json', text)
+  }
+
+  async #read(name: string): Promise<string | undefined> {
+    this.#requireSame?.()
+    try {
+      const bytes = await retry(() => whenFree(() => readFile(this.at(name))))
+      return name === 'config.json' ? decodeText(bytes) : bytes.toString()
+    } catch (error) {
+      if (codeOf(error) === 'ENOENT') return undefined
+      const code = error instanceof SyntaxError ? 'CONFIG_INVALID' : 'HOME_INVALID'
+      const hint = codeOf(error) === 'EACCES' ? '; if its peer runs as root or another user, use sudo with --home' : ''
+      throw new NodeError(code, `${this.at(name)} cannot be read: ${sentenceOf(error)}${hint}`, { cause: error })
+    }
+  }
+
+  async #remove(name: string): Promise<void> {
+    this.#requireSame?.()
+    await retry(() => rm(this.at(name), { force: true }))
+    await syncDirectory(this.path)
+  }
+
+  // Written beside its name, synced and renamed: a crash leaves the old file or the new one, never half of one.
+  async #write(name: string, text: string): Promise<void> {
+    this.#requireSame?.()
+    const path = this.at(name)
+    const temporary = `${path}.new`
+    try {
+      const write = (content: string, flag: string): Promise<void> =>
+        retry(() => whenFree(() => writeFile(temporary, content, { flag, mode: 0o600, flush: true })))
+      if (!platform.hasModes) {
+        await write('', 'w')
+        this.#lacksAccessList = !(await restrictToUser(temporary, 'file'))
+      }
+      await write(text, platform.hasModes ? 'w' : 'r+')
+      await retry(() => rename(temporary, path))
+      await syncDirectory(this.path)
+    } catch (error) {
+      await rm(temporary, { force: true }).catch(() => {})
+      throw new NodeError('HOME_INVALID', `${path} cannot be written: ${sentenceOf(error)}`, { cause: error })
+    }
+    this.#requireSame?.()
+  }
+}
+
+/** A secret as its file holds it. */
+export function secretText(secret: Uint8Array): string {
+  return `${Buffer.from(secret).toString('base64url')}\n`
+}
+
+/** `--home`, else `$POTLUCK_HOME`, else `~/.potluck`. */
+export function homePath(flag: string | undefined, env: Record<string, string | undefined>): string {
+  return resolve(expandPath(flag ?? env.POTLUCK_HOME ?? join(homedir(), '.potluck')))
+}

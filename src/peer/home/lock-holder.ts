@@ -1,0 +1,104 @@
+// Identifies the process that holds a home's lock, and finds out whether it is still alive. Process IDs are reused, so the start
+// time is compared where the system reports it, and the pulse decides elsewhere. A holder that cannot be checked counts as alive.
+import fs from 'node:fs/promises'
+import { hostname } from 'node:os'
+import { codeOf } from '../../base/errors.ts'
+import { platform } from '../../base/platform.ts'
+import { fileSystemAt } from '../../content/files/system/mounts.ts'
+import { programOutput } from '../../content/store/program-output.ts'
+import type { Home } from './home.ts'
+import { hasPulse } from './pulse.ts'
+
+export interface ProcessIdentity {
+  pid: number
+  host: string
+  /** The start time in the system's own format; empty if it is unknown. */
+  started: string
+  /** The boot ID of the kernel and the PID namespace, on Linux. */
+  boot?: string
+  namespace?: string
+}
+
+export interface Holder extends ProcessIdentity {
+  /** See `siteOf`. */
+  site?: string | undefined
+  /** The name of its pulse, if it could create one. */
+  pulse?: string
+  /** `start`, or a command that needs the store for a moment. */
+  doing: string
+}
+
+export async function thisProcess(): Promise<ProcessIdentity> {
+  const [started = '', boot, namespace] = await Promise.all([
+    startOf(process.pid),
+    bootId(),
+    fs.readlink('/proc/self/ns/pid').catch(() => undefined),
+  ])
+  return { pid: process.pid, host: hostname(), started, ...(boot && namespace && { boot, namespace }) }
+}
+
+/**
+ * Two live processes with the same site are on one machine, whatever their host names: macOS changes its name with the network, and
+ * each new container has another. A disk is local to only one machine at a time.
+ */
+export async function siteOf(home: Home): Promise<string | undefined> {
+  if (platform.name === 'darwin') {
+    const hardware = await programOutput('/usr/sbin/ioreg', ['-rd1', '-c', 'IOPlatformExpertDevice'])
+    return hardware?.match(/"IOPlatformUUID" = "([\w-]+)"/)?.[1]
+  }
+  // A mapped network drive resolves to a UNC path.
+  if (platform.name === 'win32')
+    return /^[a-z]:/i.test(await fs.realpath(home.path).catch(() => '')) ? 'local drive' : undefined
+  const { type, remote } = await fileSystemAt(home.path)
+  return type === 'unknown' || remote ? undefined : 'local disk'
+}
+
+export async function isAlive(home: Home, holder: Holder): Promise<boolean> {
+  const own = await thisProcess()
+  const byPulse = async (): Promise<boolean> => holder.pulse === undefined || (await hasPulse(home.at(holder.pulse)))
+  const isSameBoot = own.boot !== undefined && holder.boot === own.boot
+  // The containers of one machine have their own process IDs but see each other's pulse.
+  if (isSameBoot && holder.namespace !== own.namespace) return await byPulse()
+  const isRenamed = !isSameBoot && holder.host !== own.host
+  if (isRenamed && (holder.site === undefined || holder.site !== (await siteOf(home)))) return true
+  const hasStartTimes = holder.started !== '' && own.started !== ''
+  if (!hasStartTimes && (holder.pulse !== undefined || isRenamed)) return await byPulse()
+  // Some containers have a boot ID of their own.
+  if (isRenamed && holder.pulse !== undefined) return await byPulse()
+  if (!exists(holder.pid)) return false
+  const started = hasStartTimes ? await startOf(holder.pid) : undefined
+  return started === undefined ? await byPulse() : started === holder.started
+}
+
+function exists(pid: number): boolean {
+  try {
+    return process.kill(pid, 0)
+  } catch (error) {
+    return codeOf(error) === 'EPERM'
+  }
+}
+
+async function bootId(): Promise<string | undefined> {
+  return (await readProc('sys/kernel/random/boot_id'))?.trim()
+}
+
+async function readProc(path: string): Promise<string | undefined> {
+  return platform.hasLinuxCalls ? await fs.readFile(`/proc/${path}`, 'utf8').catch(() => undefined) : undefined
+}
+
+/** Undefined if the system does not report it; empty for a zombie, which has ended but was not reaped. */
+export async function startOf(pid: number): Promise<string | undefined> {
+  if (platform.name === 'darwin') {
+    const line = await programOutput('/bin/ps', ['-o', 'state=', '-o', 'lstart=', '-p', String(pid)])
+    const [state, ...time] = line?.trim().split(/\s+/) ?? []
+    if (!state) return undefined
+    return state.startsWith('Z') ? '' : time.join(' ')
+  }
+  const [stat, boot] = await Promise.all([readProc(`${pid}/stat`), bootId()])
+  if (stat === undefined || boot === undefined) return undefined
+  // The command name may contain spaces and parentheses. The start time is in ticks since boot.
+  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
+  const [state, threads, started] = [fields[0], Number(fields[17]), fields[19]]
+  // The remaining threads of a zombie may still be writing.
+  return state === 'Z' && threads <= 1 ? '' : `${started}@${boot}`
+}

@@ -1,0 +1,188 @@
+// One process at a time opens a home. The lock is a file that names the process; it is taken by linking a finished file
+// into place, which is atomic, so two that start at once cannot both succeed. A lock whose process is gone (crash, power
+// loss) is stale and is recovered.
+
+import fs, { readFile, rm, writeFile } from 'node:fs/promises'
+import { hostname } from 'node:os'
+import { type Abortable, abortable } from '../../base/abort.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import type { Random } from '../../base/random.ts'
+import { sharingRetry } from '../../base/sharing-retry.ts'
+import { NodeError } from './errors.ts'
+import type { Home } from './home.ts'
+import { type Holder, isAlive, siteOf, thisProcess } from './lock-holder.ts'
+import { showPulse } from './pulse.ts'
+
+const retryMs = 100
+const recoveryMs = 10
+/** Without hard links a lock is empty for a moment. One that stays incomplete for this long is damaged. */
+const incompleteMs = 2_000
+
+const retry = sharingRetry()
+const remove = (path: string): Promise<void> => retry(() => rm(path, { force: true }))
+
+export interface LockOptions extends Abortable {
+  doing: string
+  /** How long to wait for a command that holds the home for a moment; a running peer is not waited for. */
+  waitMs: number
+}
+
+/** Takes the lock of a home; the returned function releases it. Throws ALREADY_RUNNING or HOME_BUSY. */
+export async function lockHome(
+  deps: { home: Home; clock: Clock; random: Random },
+  options: LockOptions,
+): Promise<() => Promise<void>> {
+  const { home, random } = deps
+  const draft = `lock.${process.pid}.${Buffer.from(random.bytes(6)).toString('hex')}`
+  const pulse = `${draft}.pulse`
+  const hidePulse = await showPulse(home.at(pulse))
+  try {
+    const own: Holder = {
+      ...(await thisProcess()),
+      site: await siteOf(home),
+      ...(hidePulse && { pulse }),
+      doing: options.doing,
+    }
+    await writeFile(home.at(draft), JSON.stringify(own), { mode: 0o600 })
+    await take(deps, home.at(draft), options)
+    return async () => {
+      // Where the home was replaced, or somebody has removed the lock, another process may have one there.
+      const text = await readFile(home.at('lock'), 'utf8').catch(() => '')
+      if (text === JSON.stringify(own)) await remove(home.at('lock'))
+      await hidePulse?.()
+    }
+  } catch (error) {
+    await hidePulse?.()
+    if (error instanceof NodeError || options.signal?.aborted) throw error
+    const full = ['ENOSPC', 'EDQUOT'].includes(codeOf(error) ?? '')
+    const why = full ? 'the disk is full; free some space and try again' : sentenceOf(error)
+    throw new NodeError('HOME_INVALID', `${home.at('lock')} cannot be written: ${why}`, { cause: error })
+  } finally {
+    await remove(home.at(draft))
+  }
+}
+
+/** True while a peer has this home, also one that is still starting, or stopping, and answers nobody. */
+export async function isTaken(home: Home): Promise<boolean> {
+  return (await runningPeerProcess(home)) !== undefined
+}
+
+/** The process of that peer. Its ID means something to this process only if it `isLocal`. */
+export async function runningPeerProcess(home: Home): Promise<{ pid: number; isLocal: boolean } | undefined> {
+  const holder = parseHolder(await readFile(home.at('lock'), 'utf8').catch(() => ''))
+  if (holder?.doing !== 'start' || !(await isAlive(home, holder))) return undefined
+  const own = await thisProcess()
+  return { pid: holder.pid, isLocal: holder.host === own.host && (holder.namespace ?? own.namespace) === own.namespace }
+}
+
+async function take(
+  { home, clock }: { home: Home; clock: Clock },
+  draft: string,
+  { waitMs, signal }: LockOptions,
+): Promise<void> {
+  const path = home.at('lock')
+  const until = clock.monotonicMs() + waitMs
+  for (;;) {
+    if (await linked(draft, path)) return
+    const text = await readComplete(path, clock)
+    const holder = parseHolder(text)
+    if (!holder || !(await isAlive(home, holder))) {
+      if (!(await removeStale({ home, clock }, text, draft))) await sleep(clock, recoveryMs, signal)
+    } else if (holder.doing === 'start') {
+      throw new NodeError('ALREADY_RUNNING', `a peer is already running in ${home.path} (${named(holder, path)})`)
+    } else if (clock.monotonicMs() >= until) {
+      const why = `'potluck ${holder.doing}' (${named(holder, path)}) is using ${home.path}; try again when it is done`
+      throw new NodeError('HOME_BUSY', why, { retryable: true })
+    } else {
+      await abortable(sleep(clock, retryMs, signal), signal)
+    }
+  }
+}
+
+async function linked(draft: string, path: string): Promise<boolean> {
+  try {
+    await fs.link(draft, path)
+    return true
+  } catch (error) {
+    return codeOf(error) !== 'EEXIST' && (await created(path, await readFile(draft, 'utf8')))
+  }
+}
+
+/** For disks without hard links, such as exFAT. */
+async function created(path: string, text: string): Promise<boolean> {
+  try {
+    await retry(() => writeFile(path, text, { flag: 'wx', mode: 0o600 }))
+  } catch (error) {
+    if (codeOf(error) === 'EEXIST') return false
+    throw error
+  }
+  // If this process stalled before writing, another one has replaced the file.
+  return (await readIfPresent(path)) === text
+}
+
+async function readIfPresent(path: string): Promise<string | undefined> {
+  try {
+    return await retry(() => readFile(path, 'utf8'))
+  } catch (error) {
+    if (codeOf(error) !== 'ENOENT') throw error
+    // A dangling symbolic link occupies the name, too.
+    return (await fs.lstat(path).catch(() => undefined))?.isSymbolicLink() ? '' : undefined
+  }
+}
+
+async function readComplete(path: string, clock: Clock): Promise<string | undefined> {
+  const untilMs = clock.monotonicMs() + incompleteMs
+  for (;;) {
+    const text = await readIfPresent(path)
+    if (text === undefined || parseHolder(text) || clock.monotonicMs() >= untilMs) return text
+    await sleep(clock, recoveryMs)
+  }
+}
+
+// Two may find the same stale lock, and the slower one must not remove the lock that the faster one has taken meanwhile:
+// so whoever recovers holds a guard, and looks again while holding it. False if somebody else is at it.
+async function removeStale(
+  { home, clock }: { home: Home; clock: Clock },
+  stale: string | undefined,
+  draft: string,
+): Promise<boolean> {
+  if (stale === undefined) return false
+  const path = home.at('lock')
+  const guard = `${path}.recovery`
+  if (!(await linked(draft, guard))) {
+    // Left by a recovery that was killed in its one millisecond.
+    const text = await readComplete(guard, clock)
+    const holder = parseHolder(text)
+    if (text !== undefined && !(holder && (await isAlive(home, holder)))) await remove(guard)
+    return false
+  }
+  try {
+    if ((await readComplete(path, clock)) !== stale) return true
+    const { pulse } = parseHolder(stale) ?? {}
+    if (pulse !== undefined) await remove(home.at(pulse))
+    await remove(path)
+    return true
+  } finally {
+    await remove(guard)
+  }
+}
+
+function parseHolder(text = ''): Holder | undefined {
+  try {
+    const holder = JSON.parse(text) as Holder
+    if (!Number.isInteger(holder.pid)) return undefined
+    if (holder.pulse === undefined || /^lock\.\d+\.[0-9a-f]+\.pulse$/.test(holder.pulse)) return holder
+    const { pulse: _unknown, ...rest } = holder
+    return rest
+  } catch {
+    return undefined
+  }
+}
+
+// Nobody here can tell whether a process of another host is gone, so people must.
+function named({ pid, host }: Holder, path: string): string {
+  return host === hostname()
+    ? `process ${pid}`
+    : `process ${pid} of the machine ${host}; if that is gone, remove ${path}`
+}

@@ -1,0 +1,229 @@
+// A running peer, through its HTTP API: the same methods as a peer in this process, made from the table of operations. Results
+// arrive as lines, content as a plain body; the signal ends the request, which stops the work on the other side.
+import { type IncomingMessage, request } from 'node:http'
+import { createInterface } from 'node:readline'
+import { Readable } from 'node:stream'
+import { json } from 'node:stream/consumers'
+import { type LongOptions, named, type Operation } from '../../api/operation.ts'
+import { operations, type Peer } from '../../api/operations.ts'
+import { type Abortable, withDeadline } from '../../base/abort.ts'
+import { systemClock } from '../../base/clock.ts'
+import { BaseError, codeOf } from '../../base/errors.ts'
+import type { OnProgress } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import { formatTime } from '../../core/units.ts'
+import { configKeys } from '../home/config.ts'
+import { NodeError, RelayedError, type ShownError } from '../home/errors.ts'
+import type { ApiFile } from '../home/home.ts'
+import { version } from '../home/version.ts'
+import { type ApiDescription, needsNewerPeer } from './outdated-peer.ts'
+
+type Line = { progress: Parameters<OnProgress>[0] } | { result: unknown } | { error: ShownError }
+
+type Args = Record<string, unknown>
+
+interface Call extends LongOptions {
+  args?: Args
+  body?: AsyncIterable<Uint8Array>
+}
+
+export interface RemotePeer extends Peer {
+  /**
+   * True if the peer of the token answers at the address: after a crash, another program may have got its port.
+   * Throws TIMED_OUT if the peer's process lives and says nothing: it is busy, not missing.
+   */
+  answers(options?: Abortable): Promise<boolean>
+  /** The release that it runs. */
+  version(options: Abortable): Promise<string>
+}
+
+export function remotePeer(api: ApiFile): RemotePeer {
+  const client = new Client(api)
+  const methods: Args = {
+    answers: (options?: Abortable) => client.answers(options),
+    version: async (options: Abortable) => (await client.description(options)).info.version,
+    [Symbol.asyncDispose]: async () => {},
+  }
+  for (const { name, operation } of named(operations)) {
+    let group = methods
+    for (const key of name.slice(0, -1)) {
+      group[key] ??= {}
+      group = group[key] as Args
+    }
+    group[name.at(-1)!] = (...given: unknown[]) => client.perform(operation, callOf(operation, given))
+  }
+  return methods as unknown as RemotePeer
+}
+
+/** What a method was given, by name. Options may stand in the place of arguments that were left out. */
+function callOf({ positional, body }: Operation, given: unknown[]): Call {
+  const names = Object.keys(positional.fields)
+  const at = given.findIndex((value, index) => index >= names.length || isOptions(value))
+  const { signal, onProgress, ...options } = (at < 0 ? {} : given[at]) as LongOptions & Args
+  const first = names.map((name, index) => [name, at < 0 || index < at ? given[index] : undefined] as const)
+  const args: Args = { ...options, ...Object.fromEntries(first) }
+  const call: Call = { args, signal, onProgress }
+  if (body === undefined || typeof args[body] === 'string') return call
+  call.body = args[body] as AsyncIterable<Uint8Array>
+  delete args[body]
+  return call
+}
+
+function isOptions(value: unknown): boolean {
+  return typeof value === 'object' && value !== null && !Array.isArray(value) && !(Symbol.asyncIterator in value)
+}
+
+class Client {
+  readonly #api: ApiFile
+
+  constructor(api: ApiFile) {
+    this.#api = api
+  }
+
+  async answers({ signal }: Abortable = {}): Promise<boolean> {
+    const ask = (signal: AbortSignal) => this.#send('HEAD', '/api/v1/openapi.json', { signal })
+    try {
+      const response = await withDeadline(systemClock, times.apiAnswerMs, 'the running peer', ask, { signal })
+      response.resume()
+      return response.statusCode === 200
+    } catch (error) {
+      signal?.throwIfAborted()
+      if (codeOf(error) !== 'TIMED_OUT' || !isAlive(this.#api.pid)) return false
+      const limit = formatTime(times.apiAnswerMs)
+      const what = `the running peer (process ${this.#api.pid}) did not answer within ${limit}; this machine may be busy: try again`
+      throw new BaseError('TIMED_OUT', what, { retryable: true, cause: error })
+    }
+  }
+
+  description({ signal }: Abortable): Promise<ApiDescription> {
+    const ask = async (signal: AbortSignal) =>
+      (await json(await this.#send('GET', '/api/v1/openapi.json', { signal }))) as ApiDescription
+    return withDeadline(systemClock, times.apiAnswerMs, 'the running peer', ask, { signal })
+  }
+
+  perform(operation: Operation, call: Call): Promise<unknown> | AsyncIterable<unknown> {
+    const { gives } = operation
+    if (gives === 'one') return this.#one(operation, call)
+    return gives === 'bytes' ? this.#bytes(operation, call) : this.#many(operation, call)
+  }
+
+  async #one(operation: Operation, call: Call): Promise<unknown> {
+    for await (const result of this.#many(operation, call)) return result
+    throw new NodeError('API_FAILED', 'the running peer gave no answer; its log may say why', { retryable: true })
+  }
+
+  async *#many(operation: Operation, call: Call): AsyncGenerator<unknown> {
+    const response = await this.#post(operation, call)
+    const lines = createInterface({ input: response, crlfDelay: Number.POSITIVE_INFINITY })
+    let ended = false
+    response.once('end', () => {
+      ended = true
+    })
+    try {
+      for await (const text of lines) {
+        const line = JSON.parse(text) as Line
+        if ('error' in line) throw await this.#explain(operation, call, line.error)
+        if ('progress' in line) call.onProgress?.(line.progress)
+        else yield line.result
+      }
+      call.signal?.throwIfAborted()
+      if (!ended) throw brokenOff()
+    } catch (error) {
+      call.signal?.throwIfAborted()
+      // What a peer that is killed in the middle of a line leaves behind.
+      throw codeOf(error) === 'ECONNRESET' ? brokenOff(error) : error
+    } finally {
+      response.destroy()
+    }
+  }
+
+  async *#bytes(operation: Operation, call: Call): AsyncGenerator<Uint8Array> {
+    const response = await this.#post(operation, call)
+    try {
+      yield* response
+    } catch (error) {
+      call.signal?.throwIfAborted()
+      throw brokenOff(error)
+    }
+    const trailer = response.trailers['x-potluck-error']
+    if (trailer) throw new RelayedError(JSON.parse(decodeURIComponent(trailer)) as ShownError)
+  }
+
+  async #post(operation: Operation, call: Call): Promise<IncomingMessage> {
+    // What comes as bytes leaves the query to the other arguments.
+    const set = call.body ? Object.entries(call.args ?? {}).filter(([, value]) => value !== undefined) : []
+    const query = new URLSearchParams(set.map(([name, value]) => [name, String(value)]))
+    const response = await this.#send('POST', `/api/v1/${operation.path}${set.length > 0 ? `?${query}` : ''}`, call)
+    if (response.statusCode === 200) return response
+    const { error } = (await json(response)) as { error: ShownError }
+    throw await this.#explain(operation, call, error)
+  }
+
+  async #explain(operation: Operation, call: Call, error: ShownError): Promise<Error> {
+    // If the diagnosis fails, the peer's own error is still the best answer.
+    return (await this.#outdatedError(operation, call, error).catch(() => undefined)) ?? new RelayedError(error)
+  }
+
+  /** PEER_OUTDATED if the peer rejected the request because it runs an older release. */
+  async #outdatedError(operation: Operation, call: Call, { code }: ShownError): Promise<NodeError | undefined> {
+    const isNewSetting = code === 'CONFIG_INVALID' && operation.path === 'config' && (await this.#lacksSetting(call))
+    if (code !== 'REQUEST_INVALID' && !isNewSetting) return undefined
+    const described = await this.description(call)
+    if (!isNewSetting && !needsNewerPeer(described, operation, call)) return undefined
+    return new NodeError(
+      'PEER_OUTDATED',
+      `the running peer (potluck ${described.info.version}, process ${this.#api.pid}) is older than this command (${version}) and does not support this request: restart the peer`,
+    )
+  }
+
+  async #lacksSetting({ args, signal }: Call): Promise<boolean> {
+    const key = args?.key
+    if (typeof key !== 'string' || !Object.hasOwn(configKeys, key)) return false
+    return !Object.hasOwn((await this.#one(operations.config, { args: {}, signal })) as object, key)
+  }
+
+  #send(method: string, path: string, call: Call): Promise<IncomingMessage> {
+    const headers = {
+      authorization: `Bearer ${this.#api.token}`,
+      te: 'trailers',
+      ...(method === 'POST' && { 'content-type': call.body ? 'application/octet-stream' : 'application/json' }),
+    }
+    return new Promise((resolve, reject) => {
+      const { signal } = call
+      const outgoing = request(
+        new URL(path, this.#api.address),
+        { method, headers, ...(signal && { signal }) },
+        resolve,
+      )
+      outgoing.on('error', (error) => {
+        if (signal?.aborted) reject(signal.reason)
+        else if (codeOf(error) === 'ECONNREFUSED') reject(new NodeError('NO_PEER', noPeer))
+        else reject(brokenOff(error))
+      })
+      if (call.body) {
+        const body = Readable.from(call.body)
+        // What could not be read here says why, and not that the peer heard no more.
+        body.on('error', (error) => {
+          reject(error)
+          outgoing.destroy()
+        })
+        body.pipe(outgoing)
+      } else outgoing.end(call.args ? JSON.stringify(call.args) : undefined)
+    })
+  }
+}
+
+function isAlive(pid: number): boolean {
+  try {
+    return process.kill(pid, 0)
+  } catch {
+    return false
+  }
+}
+
+export const noPeer = "no peer is running: start one with 'potluck start'"
+
+function brokenOff(cause?: unknown): BaseError {
+  const why = 'the running peer broke off its answer; it may have stopped'
+  return new BaseError('TRUNCATED', why, { retryable: true, cause })
+}

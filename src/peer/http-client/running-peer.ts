@@ -1,0 +1,23 @@
+// Finds the peer that another process runs on a home, and gives a client of its HTTP API. It creates nothing and takes no lock.
+import { existsSync } from 'node:fs'
+import type { Abortable } from '../../base/abort.ts'
+import { sleep, systemClock } from '../../base/clock.ts'
+import { times } from '../../core/times.ts'
+import type { Home } from '../home/home.ts'
+import { isTaken } from '../home/lock.ts'
+import { type RemotePeer, remotePeer } from './remote-peer.ts'
+
+const startingPollMs = 100
+
+/** One that is starting is waited for. */
+export async function runningPeerOf(home: Home, { signal }: Abortable): Promise<RemotePeer | undefined> {
+  const untilMs = systemClock.monotonicMs() + times.apiAnswerMs
+  for (;;) {
+    // Without a home there is nothing to ask, and asking must not make one.
+    const api = existsSync(home.path) ? await home.readApi() : undefined
+    const peer = api && remotePeer(api)
+    if (await peer?.answers({ signal })) return peer
+    if (systemClock.monotonicMs() >= untilMs || !(await isTaken(home))) return undefined
+    await sleep(systemClock, startingPollMs, signal)
+  }
+}

@@ -1,0 +1,155 @@
+// Recovery kits as commands and programs use them. Making, confirming and revoking one is a statement in the ledger, followed by
+// the keys that it calls for. The secret of a kit is returned once and stored nowhere.
+import type { KitCreated, KitInfo } from '../../api/kits.ts'
+import type { Peer } from '../../api/operations.ts'
+import { type Abortable, withDeadline } from '../../base/abort.ts'
+import { CoreError } from '../../core/block.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { timeOf } from '../../core/units.ts'
+import { formatKitKey } from '../../folders/private/kit-key.ts'
+import { lettersOf, secretBytes, seedOf } from '../../folders/private/recovery-key.ts'
+import { NodeError } from '../home/errors.ts'
+import { packAddress } from '../../network/p2p/packed-address.ts'
+import { catchUp } from '../node/catch-up.ts'
+import { awaited, awaitedHere, isUnconfirmed } from '../node/kits.ts'
+import type { Online } from '../node/online.ts'
+import { getsKeys, kitIdOf } from '../../network/rights/kits.ts'
+import { ledgerTimes } from '../../network/rights/limits.ts'
+import { type Kit, levelIn } from '../../network/rights/state.ts'
+import type { AccessDeps } from '../operations/folders/access.ts'
+import { chooseAddresses, worksFromAfar } from './addresses.ts'
+import { addressesOf, noteKit } from './papers.ts'
+import { checkKit, type KitsDeps, restoreKit } from './restore.ts'
+
+/** Each valid kit adds an envelope to every new key. */
+const kitsMax = 32
+
+export function peerKits(deps: KitsDeps): Peer['kits'] {
+  const { operations } = deps
+  return {
+    create: (options = {}) => operations.run(options, (signal) => create(deps, signal)),
+    list: (options = {}) =>
+      operations.stream(options, async function* (signal) {
+        const online = await upToDate(deps, signal)
+        for (const statement of online.components.ledger.state.kits.keys())
+          yield await infoOf(online, statement, signal)
+      }),
+    confirm: (id, options = {}) => operations.run(options, (signal) => change(deps, id, 'confirm', signal)),
+    revoke: (id, options = {}) => operations.run(options, (signal) => change(deps, id, 'revoke', signal)),
+    check: (key, options = {}) => operations.run(options, (signal) => checkKit(deps, key, { ...options, signal })),
+    restore: (key, path, options = {}) =>
+      operations.run(options, (signal) => restoreKit(deps, key, path, { ...options, signal })),
+  }
+}
+
+/** A kit may have been made, or its maker forgotten, a moment ago. */
+async function upToDate({ needOnline, needFolders, clock }: AccessDeps, signal: AbortSignal): Promise<Online> {
+  const folders = needFolders()
+  await catchUp(needOnline(), clock, signal)
+  await folders.private.step()
+  return needOnline()
+}
+
+async function create(deps: AccessDeps, signal: AbortSignal): Promise<KitCreated> {
+  const online = await upToDate(deps, signal)
+  const { ledger } = online.components
+  await requireUpgraded(online, { signal })
+  if ([...ledger.state.kits.values()].filter(({ isRevoked }) => !isRevoked).length >= kitsMax)
+    throw new NodeError('REQUEST_INVALID', `a cluster has at most ${kitsMax} kits; 'potluck kit revoke' ends one`)
+  const secret = deps.random.bytes(secretBytes)
+  const { identity } = deps.environment.visitor(deps, seedOf({ secret }))
+  const statement = (await ledger.record(() => ({ kind: 'kit', key: identity }), { isPushed: false }))!
+  const unreached = await spread(deps, signal)
+  const holders = holdersOf(online)
+  const addresses = holders.map(({ address }) => packAddress(address))
+  const key = formatKitKey({ secret, id: kitIdOf(statement.id), addresses })
+  await noteKit(online, kitIdOf(statement.id), holders)
+  const isFar = holders.some(({ peerId, address }) => peerId !== statement.author && worksFromAfar(address))
+  return { ...(await infoOf(online, statement.id, signal)), key, holders, unreached, localOnly: !isFar }
+}
+
+/** An earlier release would drop the statement, and with it all later ones. Only the vault knows the storage machines. */
+async function requireUpgraded({ components }: Online, options: Abortable): Promise<void> {
+  const { ledger, pins, openVault } = components
+  const hasStorage = ledger.admitted().some((peer) => ledger.roleOf(peer) === 'storage')
+  for (const { pool } of hasStorage ? [pins, (await openVault()).pins] : [pins])
+    await pool.upgrades.requireForm3('a recovery kit', options)
+}
+
+function holdersOf(online: Online): KitCreated['holders'] {
+  const { members, ledger } = online.components
+  const candidates = members
+    .members()
+    .filter(({ state }) => state === 'joined')
+    .map((one) => ({
+      ...one,
+      addresses: addressesOf(online, one.peer),
+      isStorage: ledger.roleOf(one.peer) === 'storage',
+    }))
+  return chooseAddresses(candidates, members.member(members.self)!)
+}
+
+async function change(
+  deps: AccessDeps,
+  typed: string,
+  kind: 'confirm' | 'revoke',
+  signal: AbortSignal,
+): Promise<KitInfo & { changed: boolean; unreached: PeerId[] }> {
+  const online = await upToDate(deps, signal)
+  const { ledger } = online.components
+  const id = lettersOf(String(typed).trim().toLowerCase())
+  const [statement, kit] = ledger.state.kits.entries().find(([statement]) => kitIdOf(statement) === id) ?? []
+  // What was typed is not repeated: it may be the key.
+  if (!statement || !kit) throw new NodeError('KIT_UNKNOWN', "there is no kit with this ID; 'potluck kit ls' shows all")
+  const changed = kind === 'revoke' ? !kit.isRevoked : needsConfirming(online, kit)
+  if (changed) await ledger.record(() => ({ kind, kit: statement }), { isPushed: false })
+  const unreached = await spread(deps, signal)
+  return { ...(await infoOf(online, statement, signal)), changed, unreached }
+}
+
+/** Throws ROLE_REFUSED for a revoked kit, and on a machine that reads none of the folders for which it waits. */
+function needsConfirming({ components }: Online, kit: Kit): boolean {
+  if (kit.isRevoked) throw new CoreError('ROLE_REFUSED', "this kit was revoked; 'potluck kit create' makes a new one")
+  if (!isUnconfirmed(components, kit)) return false
+  if (awaitedHere(components, kit).length > 0 || awaited(components, kit).length === 0) return true
+  throw new CoreError(
+    'ROLE_REFUSED',
+    'this machine reads none of the folders for which the kit needs keys; confirm it on one of their readers',
+  )
+}
+
+/** Hands out the keys that are due, and returns the members that do not have the ledger afterwards. */
+async function spread({ needOnline, clock }: AccessDeps, signal: AbortSignal): Promise<PeerId[]> {
+  const { ledger, keys, members } = needOnline().components
+  for (const folder of ledger.state.folders.keys())
+    if (levelIn(ledger.state, folder, members.self) !== 'none') await keys.handOut(folder)
+  const others = members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')
+  const tell = (peer: PeerId): Promise<PeerId[]> =>
+    withDeadline(clock, ledgerTimes.pushMs, 'sending a kit', (signal) => ledger.syncWith(peer, { signal }), {
+      signal,
+    }).then(
+      () => [],
+      () => [peer],
+    )
+  return (await Promise.all(others.map(({ peer, liveness }) => (liveness === 'dead' ? [peer] : tell(peer))))).flat()
+}
+
+async function infoOf(online: Online, statement: string, signal: AbortSignal): Promise<KitInfo> {
+  const { components, machines, folders } = online
+  const { state } = components.ledger
+  const kit = state.kits.get(statement)!
+  const [maker, ...confirmedBy] = kit.sponsors as [PeerId, ...PeerId[]]
+  const names: string[] = []
+  for (const { id, name, access, records } of (await folders?.private.current()) ?? []) {
+    if (access === 'none' || !getsKeys(state, kit, id)) continue
+    const found = await records.find(name, { signal }).catch(() => 'unreached' as const)
+    if (found === 'unreached' || found?.isEnded === false) names.push(name)
+  }
+  const machine = machines.names.get(maker)
+  return {
+    id: kitIdOf(statement),
+    state: kit.isRevoked ? 'revoked' : isUnconfirmed(components, kit) ? 'unconfirmed' : 'active',
+    ...{ maker, ...(machine !== undefined && { machine }), created: timeOf(kit.atMs), confirmedBy },
+    folders: names.sort(),
+  }
+}

@@ -1,0 +1,124 @@
+// What people have on paper, as far as the cluster can know: whether a recovery key was ever shown, and the addresses in a kit. Both
+// are records without any secret. Release 0.3.0 wrote none, so its keys and kits count as they did.
+import type { KitCreated } from '../../api/kits.ts'
+import type { RiskFinding } from '../../api/risk.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { withoutPeerId } from '../../core/address.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { flag, list, type Message, message, peerId, row, text } from '../../core/shapes.ts'
+import { decoded } from '../../folders/registry/definitions.ts'
+import { NodeError } from '../home/errors.ts'
+import type { Online } from '../node/online.ts'
+import { prefixOfSet } from '../../content/pins/group-keys.ts'
+import { isWanted, pinOf } from '../../content/pins/pin.ts'
+import { kitsOpening } from '../../network/rights/kits.ts'
+import { levelIn } from '../../network/rights/state.ts'
+import type { Finding } from '../health/findings/causes.ts'
+import { lostWithThis } from './drill.ts'
+
+type Peer = Pick<Online, 'components' | 'host'>
+
+const bounds = {
+  bytesMax: limits.recordValueBytesMax,
+  refuse: (what: string) => new NodeError('REQUEST_INVALID', what),
+}
+const shownFlags = message(flag, bounds)
+const addressLists = message(
+  list('holders', row('holder', { peerId, address: text('address', limits.recordValueBytesMax) }), 64),
+  bounds,
+)
+const shownKey = (folder: string, peer: PeerId): string => `key-shown/${folder}/${peer}`
+const addressesKey = (kit: string): string => `kit-addresses/${kit}`
+
+/** A key that cannot be recorded must still be shown, so this never throws. */
+export async function noteKey({ components }: Peer, folder: string, isShown: boolean): Promise<void> {
+  await components.records.put(shownKey(folder, components.members.self), shownFlags.encode(isShown)).catch(() => {})
+}
+
+export async function noteKit({ components }: Peer, kit: string, holders: KitCreated['holders']): Promise<void> {
+  await components.records.put(addressesKey(kit), addressLists.encode(holders)).catch(() => {})
+}
+
+/** The addresses at which a member is known to listen now, without its ID. */
+export function addressesOf({ components: { members }, host: { network } }: Peer, peer: PeerId): string[] {
+  const known =
+    peer === members.self ? network.addresses() : network.connected().find((one) => one.peer === peer)?.addresses
+  return [...(members.member(peer)?.addresses ?? []), ...(known ?? [])].map(withoutPeerId)
+}
+
+/** Whether a person could open a private folder after the loss of all its readers, which are among `targets`. */
+export async function wayBack(
+  online: Peer,
+  folder: string,
+  { targets, signal }: Abortable & { targets: ReadonlySet<PeerId> },
+): Promise<Pick<RiskFinding, 'severity' | 'kits' | 'paper'>> {
+  const { ledger, members, records } = online.components
+  let isUnread = false
+  const read = async <T>(key: string, format: Message<T>): Promise<T[]> => {
+    // A storage machine has no such records.
+    if (ledger.roleOf(members.self) === 'storage') return []
+    const found = await records.get(key, { signal }).catch(() => signal?.throwIfAborted())
+    isUnread ||= !found
+    return found?.siblings.flatMap(({ value }) => (value ? decoded(format, value) : [])) ?? []
+  }
+  const owners = [...new Set(ledger.state.folders.get(folder)?.recovery.values())]
+  const readers = owners.filter((peer) => levelIn(ledger.state, folder, peer) !== 'none')
+  const keys = await Promise.all(readers.map((peer) => read(shownKey(folder, peer), shownFlags)))
+  const connected = new Set([members.self, ...online.host.network.connected().map(({ peer }) => peer)])
+  // Where a machine that is away listens now cannot be known.
+  const leadsToSurvivor = ({ peerId: peer, address }: KitCreated['holders'][number]): boolean =>
+    !targets.has(peer) &&
+    (members.member(peer)?.state ?? 'left') !== 'left' &&
+    (!connected.has(peer) || addressesOf(online, peer).includes(address))
+  const all = await Promise.all(
+    kitsOpening(ledger.state, folder).map(async (id) => ({ id, lists: await read(addressesKey(id), addressLists) })),
+  )
+  const reaching = all.filter(({ lists }) => lists.flat().some(leadsToSurvivor))
+  const kits = [...reaching, ...all.filter(({ lists }) => lists.length === 0)].map(({ id }) => id)
+  const usable = { severity: 'access', ...(kits.length > 0 && { kits }) } as const
+  if (reaching.length > 0 || keys.flat().includes(true)) return usable
+  if (isUnread) return { severity: 'unknown' }
+  if (kits.length > 0 || keys.some(({ length }) => length === 0)) return { ...usable, paper: 'unrecorded' }
+  return { severity: 'loss', paper: all.length > 0 ? 'outdated' : 'unprinted' }
+}
+
+/** The private folders that nobody could open after the loss of their only reader, or of this house. */
+export async function paperFindings(
+  online: Peer & Pick<Online, 'folders' | 'machines'>,
+  { signal }: Abortable,
+): Promise<Finding[]> {
+  const { ledger, members } = online.components
+  const present = members.members().flatMap(({ peer, state }) => (state === 'left' ? [] : peer))
+  const house = lostWithThis(online)
+  const findings: Finding<'kitOutdated' | 'keyUnprinted'>[] = []
+  let doubts: Finding[] = []
+  for (const id of ledger.state.folders.keys()) {
+    const readers = present.filter((peer) => levelIn(ledger.state, id, peer) !== 'none')
+    const lost = readers.every((peer) => house.includes(peer)) ? house : readers.slice(0, 1)
+    // Without a survivor the lack of copies comes first.
+    if (readers.length === 0 || lost.length >= present.length || !ledger.soleReaderOf(...lost).includes(id)) continue
+    const { paper, severity } = await wayBack(online, id, { targets: new Set(lost), signal })
+    if (severity === 'unknown') doubts = [{ cause: 'doubt', doubt: 'records', unreached: [] }]
+    const peer = readers.includes(members.self) ? undefined : readers[0]
+    // A reader may know other addresses of a holder than this machine does.
+    if (severity !== 'loss' || (paper === 'outdated' && peer)) continue
+    const open = online.folders?.all().find(({ options }) => options.id === id)?.options.name
+    const folder = peer ? undefined : (open ?? online.components.keys.nameOf(id))
+    if (open === undefined && !(await isKept(online, id, { signal }))) continue
+    const reader = peer && { peer, name: online.machines.names.get(peer) ?? peer }
+    const [cause, { length }] =
+      paper === 'outdated' ? (['kitOutdated', lost] as const) : (['keyUnprinted', readers] as const)
+    findings.push({ cause, folder, reader, loss: length > 1 ? 'zone' : 'machine' })
+  }
+  return [...findings.sort((a, b) => Number(a.loss === 'zone') - Number(b.loss === 'zone')), ...doubts]
+}
+
+/** The ledger also lists folders that were removed. */
+async function isKept({ components }: Peer, id: string, { signal }: Abortable): Promise<boolean> {
+  const groups = await components
+    .vault()
+    ?.records.list(prefixOfSet(id), { signal })
+    .catch(() => signal?.throwIfAborted())
+  return groups?.entries.flatMap((record) => pinOf(record) ?? []).some(isWanted) === true
+}

@@ -1,0 +1,208 @@
+// Using a kit: the drill, which only asks the holders, and the restore, which recovers each folder as a recovery key does.
+
+import { join } from 'node:path'
+import type { FindingInfo } from '../../api/findings.ts'
+import type { KitChecked, KitRestored } from '../../api/kits.ts'
+import type { LongOptions } from '../../api/operation.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { CodedError, sentenceOf } from '../../base/errors.ts'
+import { isRendezvous, underSetting } from '../../core/rendezvous.ts'
+import { FoldersError } from '../../folders/errors.ts'
+import { type KitKey, parseKitKey } from '../../folders/private/kit-key.ts'
+import { recoveredAt, recoverFolder, type Source } from '../../folders/private/recovery.ts'
+import { seedOf } from '../../folders/private/recovery-key.ts'
+import { type Config, readSettings } from '../home/config.ts'
+import { NodeError } from '../home/errors.ts'
+import { unpackAddress } from '../../network/p2p/packed-address.ts'
+import { typedAddress } from '../../network/p2p/typed-address.ts'
+import type { OnlineDeps } from '../node/online.ts'
+import { foldersAwaiting, isOrphaned } from '../../network/rights/kits.ts'
+import { isPrivateId } from '../../network/rights/statement.ts'
+import { type BarrierDeps, passOn } from '../operations/barrier.ts'
+import { type AccessDeps, ownRecoveryKey } from '../operations/folders/access.ts'
+import { requireFlag, requireTime } from '../operations/folders/arguments.ts'
+import { outdatedReasons, writtenOut } from '../operations/folders/recovered.ts'
+import { leftOutTexts, lossReasons, recoveredText, trashText } from '../operations/folders/recovered-text.ts'
+import { type Contents, contentsOf, type KitFolder } from './contents.ts'
+import { lostInDrill, problemsWithout, publishedHere } from './drill.ts'
+import { silentAddresses } from './silent.ts'
+import { ask, type Survey, surveyHolders, surveyOf, type Visiting } from './survey.ts'
+
+export interface KitsDeps extends AccessDeps, BarrierDeps, Pick<OnlineDeps, 'home' | 'flags'> {
+  config: () => Config
+  findings: (options: Abortable) => Promise<FindingInfo[]>
+}
+
+type Options = Pick<Source, 'atMs'> & LongOptions & { from?: string | undefined; trash?: boolean | undefined }
+
+/** More than `kit create` writes. */
+const addressesMax = 64
+
+async function visit(
+  deps: KitsDeps,
+  typed: string,
+  { atMs, from, isDrill, signal, onProgress }: Options & Pick<Visiting, 'isDrill'>,
+): Promise<{ key: KitKey; visiting: Visiting; survey: Survey; contents: Contents }> {
+  const { environment, needOnline, clock } = deps
+  const key = parseKitKey(String(typed))
+  const given = from === undefined ? [] : [typedAddress(String(from))]
+  const all = [...given, ...key.addresses.flatMap((bytes) => unpackAddress(bytes) ?? [])]
+  const addresses = [...new Set(underSetting(all, await chosenRendezvous(deps)))]
+  const visiting = {
+    kit: key.id,
+    isLockedOnly: atMs !== undefined,
+    isDrill,
+    visitor: environment.visitor(deps, seedOf(key)),
+    signer: needOnline().host.signer,
+    clock,
+    signal,
+  }
+  onProgress?.({ phase: 'dialing', done: 0, unit: 'peers', note: 'asking the holders' })
+  const survey = await surveyHolders(visiting, key, addresses.slice(0, addressesMax)).catch((error: unknown) => {
+    if (error instanceof CodedError && all.some(isRendezvous) && !addresses.some(isRendezvous))
+      error.message +=
+        ". The kit also has addresses at the rendezvous, which is off here: see 'potluck config rendezvous'"
+    throw error
+  })
+  return { key, visiting, survey, contents: contentsOf(survey, clock.nowMs(), visiting) }
+}
+
+/** Undefined unless the user has set it. */
+async function chosenRendezvous({ config, flags, home }: KitsDeps): Promise<string | undefined> {
+  const { rendezvous } = config()
+  return rendezvous !== 'off' || flags?.rendezvous !== undefined ? rendezvous : (await readSettings(home)).rendezvous
+}
+
+/** Throws RECOVERY_INCOMPLETE unless a restore from the holders that answer, and would survive, would be complete. */
+export async function checkKit(
+  deps: KitsDeps,
+  typed: string,
+  options: Options & { signal: AbortSignal },
+): Promise<KitChecked> {
+  // A mistyped key costs no scan.
+  parseKitKey(String(typed))
+  const omitted = await passOn(deps, deps.needOnline().folders, { ...options, isPrivateOnly: true })
+  const published = publishedHere(deps.needOnline())
+  const { key, visiting, survey, contents } = await visit(deps, typed, { ...options, isDrill: true })
+  const [{ id }, { folders, others }] = [key, contents]
+  const without = lostInDrill(deps.needOnline(), survey.answers)
+  const answers = survey.answers.filter(({ peer }) => !without.includes(peer))
+  const left = answers.length > 0 ? { ...survey, ...surveyOf(visiting, key, answers) } : undefined
+  const problems = problemsWithout(contents, left && contentsOf(left, deps.clock.nowMs(), visiting), [
+    published,
+    publishedHere(deps.needOnline()),
+  ])
+  const findings = without.length > 0 ? await deps.findings(options) : []
+  // The second house is gone, and the machines that are left would burn together.
+  for (const { cause, message, mend } of findings) if (cause === 'offSiteEnded') problems.push(`${message}; ${mend}`)
+  const isWaiting = isOrphaned(survey.state, survey.kit) || foldersAwaiting(survey, survey.kit).length > 0
+  const advice = `it gets no new keys until a remaining reader runs 'potluck kit confirm ${id}'`
+  if (problems.length > 0)
+    throw new FoldersError(
+      'RECOVERY_INCOMPLETE',
+      `the kit would not restore everything: ${[...problems, ...silenceIn(survey), ...(isWaiting ? [advice] : [])].join('; ')}`,
+    )
+  const shown = folders.map(({ name, holders }) => ({ name, holders }))
+  const uncovered = await uncoveredBy(deps, contents, options)
+  const state = isWaiting ? 'unconfirmed' : 'active'
+  // The barrier names the files, and the status has the advice.
+  const byCause = Map.groupBy(
+    [...findings, ...(without.length > 0 ? omitted : [])],
+    ({ cause, folder }) => `${cause} ${folder}`,
+  )
+  const unshared = Array.from(byCause.values(), (same) => ({ ...same[0]!, message: same.at(-1)!.message })).filter(
+    ({ subject, folder }) => subject === 'changes' && folders.some(({ name }) => name === folder),
+  )
+  const rest = {
+    holders: survey.holders,
+    without,
+    ...(unshared.length > 0 && { unshared }),
+    ...trashIn(contents.trash),
+  }
+  return { id, state, folders: shown, uncovered, others, ...rest }
+}
+
+function trashIn(trash: readonly KitFolder[]): Pick<KitRestored, 'trash'> {
+  return trash.length > 0 ? { trash: trash.map(({ name }) => name) } : {}
+}
+
+function silenceIn({ holders }: Survey): string[] {
+  const silent = silentAddresses(holders)
+  return silent.length > 0 ? [`no answer at ${silent.join(', ')}, where the rest may be`] : []
+}
+
+/** The folders that this machine knows, and that the kit does not bring back. */
+async function uncoveredBy(
+  { needFolders }: KitsDeps,
+  { folders }: Contents,
+  options: Options,
+): Promise<KitChecked['uncovered']> {
+  const known = await Array.fromAsync(needFolders().known(options))
+  return known
+    .filter(({ ids }) => !folders.some(({ id }) => ids.includes(id)))
+    .map(({ name, ids }) => ({ name, private: ids.some(isPrivateId) }))
+}
+
+/** Restores as much as it can. Then throws RECOVERY_INCOMPLETE if anything is missing. */
+export async function restoreKit(deps: KitsDeps, typed: string, path: string, options: Options): Promise<KitRestored> {
+  const { needOnline, placeOf, clock } = deps
+  if (typeof path !== 'string' || path === '') throw new NodeError('REQUEST_INVALID', 'say into which directory')
+  if (options.atMs !== undefined) requireTime('atMs', options.atMs)
+  requireFlag('trash', options.trash)
+  const parent = await placeOf(path)
+  await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', options)
+  const { key, visiting, survey, contents } = await visit(deps, typed, options)
+  const restored: KitRestored['folders'] = []
+  const problems = [...contents.problems]
+  let [earlierBytes, doneBytes] = [0, 0]
+  const onProgress: LongOptions['onProgress'] = (progress) => {
+    doneBytes = earlierBytes + progress.done
+    options.onProgress?.({ ...progress, done: doneBytes })
+  }
+  for (const folder of [...contents.folders, ...(options.trash ? contents.trash : [])]) {
+    earlierBytes = doneBytes
+    const holders = folder.answers.map(
+      ({ address }): Source['holders'][number] =>
+        (receive) =>
+          ask(visiting, { address, folder: folder.id }, receive),
+    )
+    try {
+      const source = { ...folder, ring: survey.ring, holders, atMs: options.atMs, signal: options.signal, onProgress }
+      const recovered = await recoverFolder(deps.needFolders(), source, await placeFor(deps, folder, parent, options))
+      await ownRecoveryKey(needOnline(), recovered.folder.options.id, { isShown: false })
+      const got = await writtenOut(recovered, { ...options, clock })
+      restored.push(got)
+      problems.push(...[...outdatedReasons(recovered), ...lossReasons(got)].map((why) => `${folder.name}: ${why}`))
+    } catch (error) {
+      options.signal?.throwIfAborted()
+      problems.push(`${folder.name}: ${sentenceOf(error)}`)
+    }
+  }
+  const left = trashIn(options.trash ? [] : contents.trash)
+  if (problems.length === 0)
+    return { id: key.id, folders: restored, others: contents.others, holders: survey.holders, ...left }
+  const came =
+    restored.length > 0 ? restored.flatMap((one) => [recoveredText(one), ...leftOutTexts(one)]).join('; ') : 'nothing'
+  throw new FoldersError(
+    'RECOVERY_INCOMPLETE',
+    `the restore is incomplete: ${[...problems, ...silenceIn(survey)].join('; ')}. Restored: ${came}. Run it again once that is fixed, or with another holder in --from; it adds what is missing${left.trash ? `. ${trashText(left.trash)}` : ''}`,
+  )
+}
+
+/** The folder keeps its name unless this machine knows another of that name. */
+async function placeFor(
+  { needFolders, placeOf, environment }: KitsDeps,
+  folder: KitFolder,
+  parent: string,
+  options: Options,
+): Promise<{ name: string; path: string }> {
+  const [folders, path] = [needFolders(), await placeOf(join(parent, folder.directory))]
+  // Failing here costs no download, and leaves no folder that takes the name.
+  await environment.makeDirectory(path)
+  const earlier = recoveredAt(folders, folder.id, path)
+  if (earlier) return { name: earlier.name, path }
+  const taken = new Set(await Array.fromAsync(folders.known(options), ({ name }) => name))
+  let { name } = folder
+  for (let number = 2; taken.has(name); number++) name = `${folder.name}-${number}`
+  return { name, path }
+}

@@ -1,0 +1,180 @@
+// Asks the holders of a kit what they have. Each sends its ledger, which is checked here like any other, and for every folder its
+// heads and groups. Nothing is stored, so a drill and a restore begin alike.
+import type { KitHolder } from '../../api/kits.ts'
+import type { Abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { varintBytes } from '../../base/frames.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Channel, Signer } from '../../core/ports.ts'
+import { FoldersError, invalid } from '../../folders/errors.ts'
+import type { KitKey } from '../../folders/private/kit-key.ts'
+import { rescueText } from '../../folders/private/recovery.ts'
+import {
+  framesOf,
+  kitRequests,
+  kitService,
+  type NextFrame,
+  type RecoveryFrame,
+} from '../../folders/private/recovery-stream.ts'
+import { NodeError } from '../home/errors.ts'
+import { NetError } from '../../network/p2p/errors.ts'
+import type { Visitor } from '../node/recovery.ts'
+import { KeyRing } from '../../network/rights/keys.ts'
+import { kitIdOf } from '../../network/rights/kits.ts'
+import { ledgerLimits } from '../../network/rights/limits.ts'
+import { Graph } from '../../network/rights/resolve.ts'
+import type { Kit, State } from '../../network/rights/state.ts'
+import { decodeStatement, isSigned, type Statement } from '../../network/rights/statement.ts'
+
+export interface Visiting extends Abortable {
+  /** The ID. */
+  kit: string
+  visitor: Visitor
+  signer: Pick<Signer, 'verify'>
+  clock: Clock
+  /** It asks for locked states, which a holder may give to a revoked kit. */
+  isLockedOnly?: boolean
+  /** The holders are to look for the blocks on their disks. */
+  isDrill?: boolean | undefined
+}
+
+/** What one holder says about one folder. `frames`: its records and heads. */
+export type Holding = Extract<RecoveryFrame, { kind: 'holding' }> & { frames: RecoveryFrame[] }
+
+export interface Answer {
+  address: string
+  peer: PeerId
+  statements: Statement[]
+  folders: Map<string, Holding>
+}
+
+export interface Survey {
+  kit: Kit
+  /** Of all answers together. */
+  state: State
+  statements: Statement[]
+  ring: KeyRing
+  answers: Answer[]
+  holders: KitHolder[]
+}
+
+/** Far more than the ledger and heads of any household, and little enough to keep in memory. */
+const surveyBytesMax = 256 * 1024 * 1024
+
+/** Without `folder` it asks for the survey. Throws what `knock` and `read` throw. */
+export async function ask<T>(
+  { kit, visitor, isDrill, clock, signal }: Visiting,
+  { address, folder }: { address: string; folder?: string },
+  read: (next: NextFrame, channel: Channel) => Promise<T>,
+): Promise<T> {
+  const channel = await visitor.knock(address, kitService, { signal })
+  try {
+    const request = kitRequests.encode({ kit, folder, isDrill })
+    await channel.write([varintBytes(request.byteLength), request], { signal })
+    const bytesMax = folder === undefined ? surveyBytesMax : undefined
+    return await read(framesOf(channel, { clock, signal, bytesMax }), channel)
+  } finally {
+    channel.abort(new Error('the visit has ended'))
+  }
+}
+
+/** Throws RECOVERY_REFUSED for a revoked or foreign kit, and DIAL_FAILED if no holder answers. */
+export async function surveyHolders(visiting: Visiting, key: KitKey, addresses: readonly string[]): Promise<Survey> {
+  if (addresses.length === 0)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      'this key has no address that can be used; give its lines after the dot too, or name a holder with --from HOST',
+    )
+  const asked = new Map<PeerId, Promise<Answer>>()
+  const outcomes = await Promise.allSettled(
+    // A holder may have several addresses.
+    addresses.map((address) =>
+      ask(visiting, { address }, (next, { peer }) => {
+        if (!asked.has(peer)) asked.set(peer, readAnswer(next, { address, peer }, visiting, key))
+        return asked.get(peer)!
+      }),
+    ),
+  )
+  visiting.signal?.throwIfAborted()
+  const answers = [...new Set(outcomes.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : [])))]
+  const failures = outcomes.flatMap((one) => (one.status === 'rejected' ? [one.reason as unknown] : []))
+  const holders = outcomes.map((one, at): KitHolder => {
+    const address = addresses[at]!
+    return one.status === 'fulfilled' ? { address, peerId: one.value.peer } : { address, why: whyOf(one.reason) }
+  })
+  // Whoever still serves it has not heard of that.
+  const revoked = failures.find((error) => error instanceof RevokedError)
+  if (revoked && (!visiting.isLockedOnly || answers.length === 0)) throw revoked
+  if (answers.length === 0) throw unanswered(failures, holders)
+  return { ...surveyOf(visiting, key, answers), holders }
+}
+
+/** What these answers show by themselves. Throws RECOVERY_REFUSED for a revoked kit. */
+export function surveyOf(visiting: Visiting, key: KitKey, answers: Answer[]): Omit<Survey, 'holders'> {
+  const graph = new Graph()
+  for (const { statements } of answers) for (const statement of statements) graph.add(statement)
+  const [kit, statements] = [kitIn(graph.state, key), graph.statements()]
+  if (!kit || (kit.isRevoked && !visiting.isLockedOnly)) throw new RevokedError()
+  const ring = new KeyRing(visiting.visitor.identity, visiting.visitor.envelopes)
+  ring.read(statements)
+  return { kit, state: graph.state, statements, ring, answers }
+}
+
+class RevokedError extends FoldersError {
+  constructor() {
+    super('RECOVERY_REFUSED', `this kit was revoked; use a newer kit, or the recovery key of a folder. ${rescueText}`)
+  }
+}
+
+const foreignText = 'it does not know this kit'
+
+function kitIn({ kits }: State, { id }: KitKey): Kit | undefined {
+  return kits.entries().find(([statement]) => kitIdOf(statement) === id)?.[1]
+}
+
+async function readAnswer(
+  next: NextFrame,
+  holder: Pick<Answer, 'address' | 'peer'>,
+  { signer }: Visiting,
+  key: KitKey,
+): Promise<Answer> {
+  const [graph, folders] = [new Graph(), new Map<string, Holding>()]
+  let frames: RecoveryFrame[] = []
+  // A holder sends its ledger first, and ends the visit if it cannot read the records that list the folders.
+  const explained = (error: unknown): never => {
+    if (codeOf(error) === 'TIMED_OUT' || !kitIn(graph.state, key)) throw error
+    const why = `it knows this kit, but did not list its folders (${sentenceOf(error)}); a machine that gives no space cannot`
+    throw new NetError('DIAL_FAILED', why, { retryable: true })
+  }
+  for (let frame = await next(); frame.kind !== 'end'; frame = await next().catch(explained)) {
+    if (frame.kind === 'refused')
+      throw frame.isRevoked ? new RevokedError() : new FoldersError('RECOVERY_REFUSED', foreignText)
+    if (graph.size > ledgerLimits.statementsMax || frames.length > limits.membersMax * limits.recordSiblingsHeldMax)
+      throw invalid('too long a list')
+    if (frame.kind === 'statement') {
+      const statement = decodeStatement(frame.statement)
+      if (isSigned(signer, statement)) graph.add(statement)
+    } else if (frame.kind === 'holding') {
+      folders.set(frame.folder, { ...frame, frames })
+      frames = []
+    } else frames.push(frame)
+  }
+  if (!kitIn(graph.state, key)) throw new FoldersError('RECOVERY_REFUSED', foreignText)
+  return { ...holder, statements: graph.statements(), folders }
+}
+
+function whyOf(error: unknown): string {
+  return codeOf(error) === 'PROTOCOL_UNSUPPORTED' ? foreignText : sentenceOf(error)
+}
+
+function unanswered(failures: readonly unknown[], holders: readonly KitHolder[]): Error {
+  const list = holders.map(({ address, why = '' }) => (why.includes(address) ? why : `${address}: ${why}`)).join('; ')
+  return failures.some((error) => whyOf(error) === foreignText)
+    ? new FoldersError(
+        'RECOVERY_REFUSED',
+        `no machine that answered knows this kit: it belongs to another cluster, they have been off since it was made, or that is not the port on which a peer listens, which is 4101 by default (${list}). Name another holder with --from`,
+      )
+    : new NetError('DIAL_FAILED', `no holder could be asked (${list}). Name one with --from HOST`, { retryable: true })
+}

@@ -1,0 +1,50 @@
+// Fetching from the origins of a pin request. A private cluster does that through a separate, outbound-only host, whose Bitswap
+// answers from an empty store.
+import type { CID } from 'multiformats/cid'
+import { Scope } from '../../base/scope.ts'
+import type { PeerId, PeerInfo } from '../../core/peer.ts'
+import type { Lease } from '../../core/ports.ts'
+import { Bitswap } from '../../network/exchange/bitswap.ts'
+import { Exchange } from '../../network/exchange/exchange.ts'
+import { newHeld } from '../../network/exchange/memory-budgets.ts'
+import { Pacing } from '../../network/exchange/pacing.ts'
+import { Throttle } from '../../network/exchange/throttle.ts'
+import { throttledNetwork } from '../../network/exchange/throttled-network.ts'
+import { bareAddress, isAddress, parseAddress, peerOfAddress } from '../../network/p2p/addresses.ts'
+import { openOutboundHost } from '../../network/p2p/outbound.ts'
+import { openMemoryStore } from '../../content/store/memory.ts'
+import { MemoryDisk } from '../../content/store/memory-disk.ts'
+import type { RpcDeps } from './deps.ts'
+
+const tcpOrigin = /^\/(ip4|ip6|dns|dns4|dns6)\/[^/]+\/tcp\/\d+\/(p2p|ipfs)\/[^/]+$/
+
+/** The origins that can be dialed: TCP addresses with a peer ID. Clients also list other transports. */
+export function peersAt(origins: readonly string[]): PeerInfo[] {
+  const peers = new Map<PeerId, string[]>()
+  for (const origin of origins.filter((text) => tcpOrigin.test(text) && isAddress(text))) {
+    const address = parseAddress(origin)
+    const peer = peerOfAddress(address)
+    if (peer) peers.set(peer, [...(peers.get(peer) ?? []), bareAddress(address)])
+  }
+  return Array.from(peers, ([peer, addresses]) => ({ peer, addresses }))
+}
+
+/** Brings a DAG into the store from peers outside the cluster. */
+export async function fetchFromOutside(
+  { store, linksOf, clock, random, log, peer }: RpcDeps,
+  { root, lease, origins, signal }: { root: CID; lease: Lease; origins: PeerInfo[]; signal: AbortSignal },
+): Promise<void> {
+  await using host = await openOutboundHost({ clock, random, log })
+  const throttles = { upload: new Throttle({ clock }), download: new Throttle({ clock }) }
+  throttles.download.limit(peer.settings['limit.download'])
+  const common = { ...throttles, network: throttledNetwork(host.network, throttles), clock, log }
+  await using nothing = await openMemoryStore({ disk: new MemoryDisk(), linksOf, clock })
+  await using bitswap = await Bitswap.open({ ...common, store: nothing, held: newHeld(), onSent: () => {} })
+  const findProviders = async function* () {
+    for (const origin of origins) yield { ...origin, via: 'peers' as const }
+  }
+  const parts = { ...common, store, linksOf, findProviders, pacing: new Pacing(common, { bytesPerSecond: undefined }) }
+  const exchange = new Exchange(parts, bitswap, { bytesSent: 0, bytesReceived: 0, heldBytes: 0 }, new Scope())
+  await using session = exchange.session(root, lease, { hints: origins, signal })
+  await session.fetchDag(root, { signal })
+}

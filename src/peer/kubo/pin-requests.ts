@@ -1,0 +1,230 @@
+// The requests of the Pinning Service API on this machine. Each is stored before it is acknowledged; a few at a time are fetched
+// and pinned in the background, with retries. A key sees its own requests, and the API's token sees all.
+import { backOffMs } from '../../base/backoff.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { eachOf } from '../../base/parallel.ts'
+import { Turns } from '../../base/turns.ts'
+import { requireKnownHash } from '../../core/block.ts'
+import type { Table } from '../../core/ports.ts'
+import { describeError, NodeError } from '../home/errors.ts'
+import { refuseOnStorage } from '../operations/role-guard.ts'
+import { type Caller, type RpcDeps, requestsTable } from './deps.ts'
+import { requestLimits, rpcLimits } from './limits.ts'
+import { type RpcContext, resolveIpfsPath } from './paths.ts'
+import { contentKey, type PinRequest, type RequestedPin, type Verdict } from './request-record.ts'
+import { keepRequested, releaseRequested, verdictOfKept } from './request-pinning.ts'
+
+export type RequestStatus = Verdict & { request: PinRequest }
+
+interface Entry {
+  request: PinRequest
+  readonly content: string
+  /** Monotonic times: of the next attempt, and until which a listing may reuse `pinned`. */
+  dueMs: number
+  pinned?: { verdict: Verdict; untilMs: number } | undefined
+}
+
+/** The HTTP status of errors that say that the content itself cannot be pinned. */
+const unprocessable = 422
+
+export class PinRequests {
+  readonly #deps: RpcDeps
+  readonly #table: Table
+  readonly #entries = new Map<string, Entry>()
+  readonly #running = new Map<string, { stop: AbortController; done: Promise<void>; isFetch: boolean }>()
+  readonly #changes = new Turns()
+  #lastCreatedMs = 0
+  #cancelTimer = (): void => {}
+  #isStopped = false
+
+  constructor(deps: RpcDeps) {
+    this.#deps = deps
+    this.#table = deps.store.table(requestsTable)
+    const stored = Array.from(this.#table.range({}), ([, row]) => JSON.parse(Buffer.from(row).toString()) as PinRequest)
+    for (const request of stored.sort((a, b) => a.createdMs - b.createdMs)) this.#remember(request)
+    this.#schedule()
+  }
+
+  /** Throws REQUEST_INVALID for content that cannot be pinned, REF_NOT_FOUND, and REQUESTS_FULL if there are too many requests. */
+  async add(context: RpcContext, pin: RequestedPin, replaced?: string): Promise<RequestStatus> {
+    requireKnownHash((await resolveIpfsPath(context, pin.cid)).root)
+    const { clock, random } = this.#deps
+    return await this.#changes.run(async () => {
+      const old = replaced === undefined ? undefined : this.#visible(context.caller, replaced).request
+      this.#requireRoom(pin, old)
+      const request: PinRequest = {
+        id: Buffer.from(random.bytes(8)).toString('hex'),
+        keyId: old ? old.keyId : context.caller.keyId,
+        createdMs: Math.max(Math.round(clock.nowMs()), this.#lastCreatedMs + 1),
+        pin,
+        stage: 'queued',
+        failures: 0,
+      }
+      await this.#write(old ? [request, { ...old, stage: 'removed', failures: 0, successor: request.id }] : [request])
+      return { request, status: 'queued' }
+    })
+  }
+
+  /** Throws REF_NOT_FOUND. */
+  remove({ caller }: RpcContext, id: string): Promise<void> {
+    return this.#changes.run(() =>
+      this.#write([{ ...this.#visible(caller, id).request, stage: 'removed', failures: 0 }]),
+    )
+  }
+
+  /** Throws REF_NOT_FOUND. */
+  async get({ caller, signal }: RpcContext, id: string): Promise<RequestStatus> {
+    return await this.#statusOf(this.#visible(caller, id), signal)
+  }
+
+  /** The requests that match, newest first. */
+  async list(
+    { caller, signal }: RpcContext,
+    matches: (request: PinRequest, content: string) => boolean,
+  ): Promise<RequestStatus[]> {
+    refuseOnStorage(this.#deps.needOnline())
+    const found: RequestStatus[] = []
+    const entries = [...this.#entries.values()].filter(
+      ({ request, content }) => isVisible(request, caller) && matches(request, content),
+    )
+    await eachOf(entries, rpcLimits.atOnce, async (entry) => {
+      const { request, pinned } = entry
+      const isFresh = pinned !== undefined && this.#deps.clock.monotonicMs() < pinned.untilMs
+      found.push(isFresh ? { ...pinned.verdict, request } : await this.#statusOf(entry, signal))
+    })
+    return found.sort((a, b) => b.request.createdMs - a.request.createdMs)
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    this.#cancelTimer()
+    for (const { stop } of this.#running.values()) stop.abort(new NodeError('STOPPING', 'the peer is stopping'))
+    await Promise.all(Array.from(this.#running.values(), ({ done }) => done))
+  }
+
+  #visible(caller: Caller, id: string): Entry {
+    const entry = this.#entries.get(id)
+    if (entry && isVisible(entry.request, caller)) return entry
+    throw new NodeError('REF_NOT_FOUND', 'there is no pin request with this ID')
+  }
+
+  #requireRoom({ cid }: RequestedPin, old: PinRequest | undefined): void {
+    const { requestsMax, perCidMax } = requestLimits
+    const content = contentKey(cid)
+    const same = [...this.#entries.values()].filter((entry) => entry.content === content)
+    // A replaced request stays for a while, and must not keep its successor out.
+    const slack = old ? 1 : 0
+    if (this.#entries.size >= requestsMax + slack)
+      throw new NodeError('REQUESTS_FULL', `this machine keeps at most ${requestsMax} pin requests`)
+    if (same.length >= perCidMax + slack)
+      throw new NodeError('REQUESTS_FULL', `one CID can have at most ${perCidMax} pin requests`)
+  }
+
+  async #statusOf(entry: Entry, signal: AbortSignal): Promise<RequestStatus> {
+    const { request } = entry
+    if (request.stage === 'failed') return { request, status: 'failed', details: request.why }
+    if (request.stage !== 'kept')
+      return { request, status: this.#running.has(request.id) ? 'pinning' : 'queued', details: request.why }
+    const verdict = await this.#deps.operations.run({ signal }, (signal) =>
+      verdictOfKept(this.#deps, request, signal).catch((error: unknown): Verdict => {
+        signal.throwIfAborted()
+        return { status: 'pinning', details: sentenceOf(error) }
+      }),
+    )
+    const untilMs = this.#deps.clock.monotonicMs() + requestLimits.verdictMs
+    entry.pinned = verdict.status === 'pinned' ? { verdict, untilMs } : undefined
+    return { ...verdict, request }
+  }
+
+  #remember(request: PinRequest): void {
+    this.#entries.set(request.id, { request, content: contentKey(request.pin.cid), dueMs: 0 })
+    this.#lastCreatedMs = Math.max(this.#lastCreatedMs, request.createdMs)
+  }
+
+  async #write(requests: PinRequest[]): Promise<void> {
+    await this.#table.write(
+      requests.map((request) => ({ put: request.id, value: Buffer.from(JSON.stringify(request)) })),
+    )
+    for (const request of requests) {
+      this.#remember(request)
+      if (request.stage === 'removed') this.#running.get(request.id)?.stop.abort(new Error('the request was removed'))
+    }
+    this.#schedule()
+  }
+
+  /** Starts what is due, oldest first. Removals do not wait behind fetches. */
+  #schedule(): void {
+    this.#cancelTimer()
+    if (this.#isStopped) return
+    const { clock } = this.#deps
+    const nowMs = clock.monotonicMs()
+    let nextMs = Number.POSITIVE_INFINITY
+    const busy = { queued: 0, removed: 0 }
+    for (const { isFetch } of this.#running.values()) busy[isFetch ? 'queued' : 'removed']++
+    for (const { request, dueMs } of this.#entries.values()) {
+      const { id, stage } = request
+      if (stage === 'kept' || stage === 'failed' || this.#running.has(id) || this.#awaitsSuccessor(request)) continue
+      if (dueMs > nowMs) nextMs = Math.min(nextMs, dueMs)
+      else if (busy[stage]++ < requestLimits.fetchesAtOnce) this.#start(request)
+    }
+    if (Number.isFinite(nextMs)) this.#cancelTimer = clock.timer(nextMs - nowMs, () => this.#schedule())
+  }
+
+  #awaitsSuccessor({ successor }: PinRequest): boolean {
+    const next = successor === undefined ? undefined : this.#entries.get(successor)?.request
+    return next !== undefined && (next.stage === 'queued' || this.#awaitsSuccessor(next))
+  }
+
+  #start(request: PinRequest): void {
+    const stop = new AbortController()
+    const done = this.#attempt(request, stop.signal)
+      .catch((error: unknown) => {
+        this.#deps.log.warn(`cannot store the state of pin request ${request.id}: ${sentenceOf(error)}`)
+        this.#postpone(request.id, requestLimits.attemptsMax)
+      })
+      .finally(() => {
+        this.#running.delete(request.id)
+        this.#schedule()
+      })
+    this.#running.set(request.id, { stop, done, isFetch: request.stage === 'queued' })
+  }
+
+  async #attempt(request: PinRequest, signal: AbortSignal): Promise<void> {
+    const { id, stage } = request
+    const work = stage === 'queued' ? keepRequested : releaseRequested
+    const failure = await this.#deps.operations
+      .run({ signal }, (signal) => work(this.#deps, request, signal))
+      .then(() => undefined, describeError)
+    await this.#changes.run(async () => {
+      if (this.#entries.get(id)?.request !== request || (failure && signal.aborted)) return
+      if (failure) {
+        const failures = request.failures + 1
+        const isFinal = stage === 'queued' && (failures >= requestLimits.attemptsMax || failure.http === unprocessable)
+        await this.#write([
+          { ...request, stage: isFinal ? 'failed' : stage, failures, why: this.#explain(request, failure) },
+        ])
+        this.#postpone(id, failures)
+      } else if (stage === 'queued') await this.#write([{ ...request, stage: 'kept', why: undefined }])
+      else {
+        await this.#table.write([{ delete: id }])
+        this.#entries.delete(id)
+      }
+    })
+  }
+
+  #explain({ pin }: PinRequest, { message }: { message: string }): string {
+    const { settings } = this.#deps.peer
+    const isIgnored = settings.network === 'private' && !settings['pins.origins'] && pin.origins?.length
+    const hint = isIgnored ? "; its origins are used only after 'potluck config pins.origins true'" : ''
+    return message.slice(0, requestLimits.whyCharactersMax) + hint
+  }
+
+  #postpone(id: string, failures: number): void {
+    const entry = this.#entries.get(id)
+    if (entry) entry.dueMs = this.#deps.clock.monotonicMs() + backOffMs(failures, requestLimits.retry)
+  }
+}
+
+function isVisible({ stage, keyId }: PinRequest, caller: Caller): boolean {
+  return stage !== 'removed' && (caller.keyId === undefined || caller.keyId === keyId)
+}

@@ -1,0 +1,83 @@
+// What a pin request does to the pins: it adds one wish with its own tag, and ends only that. A peer outside a cluster has no
+// wishes, and keeps the content under a named root instead.
+import { CID } from 'multiformats/cid'
+import type { Lease } from '../../core/ports.ts'
+import { clusterPins, holdersPossible, pinContent } from '../operations/pins.ts'
+import { refuseOnStorage } from '../operations/role-guard.ts'
+import type { RpcDeps } from './deps.ts'
+import { fetchFromOutside, peersAt } from './origins.ts'
+import type { PinRequest, Verdict } from './request-record.ts'
+
+const rootPrefix = 'request/'
+
+/** Fetches the content and writes the wish. Repeating it is harmless. */
+export async function keepRequested(deps: RpcDeps, request: PinRequest, signal: AbortSignal): Promise<void> {
+  const online = deps.needOnline()
+  refuseOnStorage(online)
+  const root = CID.parse(request.pin.cid)
+  using lease = deps.store.lease(`pin request ${request.id}`)
+  await fetchRequested(deps, request, lease, signal)
+  const pinning = deps.pinning()
+  const pins = clusterPins(pinning)
+  if (!pins) {
+    await deps.store.pins.keep(rootPrefix + request.id, root)
+    return await online.components.announcer.announce(root)
+  }
+  const isPinned = (await pins.status(root, { signal })) !== undefined
+  // What the user pinned while no peer ran has no wish yet, and would be taken for this request's.
+  const isUnregistered = !isPinned && online.components.roots.has(root) && !(await pins.isRemoved(root, { signal }))
+  if (isUnregistered) await pinContent(pinning, root, {}, { signal })
+  await pinContent(pinning, root, { label: isPinned ? undefined : request.pin.name }, { tag: request.id, signal })
+}
+
+async function fetchRequested(deps: RpcDeps, { pin }: PinRequest, lease: Lease, signal: AbortSignal): Promise<void> {
+  const [root, origins, { settings }] = [CID.parse(pin.cid), peersAt(pin.origins ?? []), deps.peer]
+  const isOpen = settings.network === 'open'
+  const fetchInside = async (): Promise<void> => {
+    const { exchange } = deps.needOnline().components
+    await using session = exchange.session(root, lease, { signal, hints: isOpen ? origins : [] })
+    await session.fetchDag(root, { signal })
+  }
+  if (isOpen || !settings['pins.origins'] || origins.length === 0 || (await isComplete(deps, root, signal)))
+    return await fetchInside()
+  await fetchFromOutside(deps, { root, lease, origins, signal }).catch((error: unknown) => {
+    signal.throwIfAborted()
+    return fetchInside().catch(() => Promise.reject(error))
+  })
+}
+
+/** Whether the cluster has the content already, so that nobody outside need be asked. */
+async function isComplete(deps: RpcDeps, root: CID, signal: AbortSignal): Promise<boolean> {
+  return ((await clusterPins(deps.pinning())?.status(root, { signal }))?.held ?? 0) > 0
+}
+
+/** Ends the request's wish, if it has one. */
+export async function releaseRequested(deps: RpcDeps, { id, pin }: PinRequest, signal: AbortSignal): Promise<void> {
+  const [root, { pins: roots }] = [CID.parse(pin.cid), deps.store]
+  await clusterPins(deps.pinning())?.unpin(root, { tag: id, isAutomatic: true, signal })
+  if (!roots.kept(rootPrefix + id)) return
+  await roots.release([rootPrefix + id], { kind: 'withdrawn' })
+  const isNeeded =
+    roots.get(root) || roots.names(rootPrefix).some((name) => roots.kept(name)?.toV1().equals(root.toV1()))
+  if (!isNeeded) await deps.needOnline().components.announcer.withdraw(root)
+}
+
+/** The state of a request whose wish was written: pinned while all the copies that the cluster can make are proven. */
+export async function verdictOfKept(deps: RpcDeps, { id, pin }: PinRequest, signal: AbortSignal): Promise<Verdict> {
+  const [root, pinning] = [CID.parse(pin.cid), deps.pinning()]
+  if (deps.store.pins.kept(rootPrefix + id))
+    return deps.store.has(root)
+      ? { status: 'pinned', details: 'one copy, on this machine' }
+      : { status: 'failed', details: 'the copy on this machine is damaged' }
+  const pins = clusterPins(pinning)
+  const info = await pins?.status(root, { signal })
+  if (info) {
+    const wanted = Math.max(1, Math.min(info.copies, holdersPossible(pinning, undefined)))
+    const details = `${info.held} of ${wanted} copies are proven`
+    if (info.held >= wanted) return { status: 'pinned', details }
+    return { status: 'pinning', details: info.why ? `${details}; ${info.why}` : details }
+  }
+  return !pins || !deps.store.pins.get(root) || (await pins.isRemoved(root, { signal }))
+    ? { status: 'failed', details: 'the cluster no longer has this pin' }
+    : { status: 'pinning', details: 'the members that track this pin do not answer' }
+}

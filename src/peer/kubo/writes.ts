@@ -1,0 +1,173 @@
+// The writes of Kubo's RPC. Nothing is pinned before the whole request has arrived and its blocks are durable.
+import type { CID } from 'multiformats/cid'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { eachOf } from '../../base/parallel.ts'
+import { Block, digestOf, inlineBytes, sha256Code } from '../../core/block.ts'
+import type { BlockWriter, Lease } from '../../core/ports.ts'
+import { discardingWriter } from '../../content/files/add/add.ts'
+import { addUpload, type UploadEntry, type UploadOptions } from '../../content/files/add/upload.ts'
+import { importCar } from '../../content/files/read/car.ts'
+import { unixfsV0 } from '../../content/files/unixfs/profiles.ts'
+import { hashedBlock } from '../../content/files/unixfs/unixfs.ts'
+import { NodeError } from '../home/errors.ts'
+import { contentOf, rootOf } from '../operations/content.ts'
+import { requireUnnamed } from '../operations/names.ts'
+import { pinContent, pinStatus, unpinContent } from '../operations/pins.ts'
+import { refuseOnStorage } from '../operations/role-guard.ts'
+import { rpcLimits } from './limits.ts'
+import { cidAt, type RpcContext, resolveIpfsPath } from './paths.ts'
+
+export type Uploaded = UploadEntry
+export type Added = Parameters<UploadOptions['onAdded']>[0]
+
+export interface AddSettings extends Omit<UploadOptions, 'profile' | 'entriesMax' | 'signal'> {
+  /** How the DAG differs from Kubo's default. */
+  shape: Partial<UploadOptions['profile']>
+  onlyHash: boolean
+  pin: boolean
+  label: string | undefined
+}
+
+export function isKnownHash(code: number): boolean {
+  return digestOf(code, new Uint8Array(0)) !== undefined
+}
+
+function writing<T>(
+  { deps, signal }: RpcContext,
+  work: (writer: BlockWriter, lease: Lease, signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  return deps.operations.run({ signal }, async (signal) => {
+    refuseOnStorage(deps.needOnline())
+    using lease = deps.store.lease('add')
+    await using writer = deps.store.writer(lease)
+    return await work(writer, lease, signal)
+  })
+}
+
+export function addEntries(
+  context: RpcContext,
+  entries: AsyncIterable<UploadEntry>,
+  { shape, onlyHash, pin, label, ...settings }: AddSettings,
+): Promise<void> {
+  return writing(context, async (writer, _lease, signal) => {
+    const options = { ...settings, profile: { ...unixfsV0, ...shape }, entriesMax: rpcLimits.entriesMax, signal }
+    const roots = await addUpload(onlyHash ? discardingWriter : writer, entries, options)
+    await writer.flush({ signal })
+    if (!pin || onlyHash) return
+    const distinct = new Map(roots.map((root) => [root.cid.toString(), root]))
+    await eachOf(distinct.values(), rpcLimits.atOnce, ({ cid, name, dagBytes, blocks }) =>
+      pinContent(context.deps.pinning(), cid, { label: label ?? name }, { dagBytes, blocks, signal }),
+    )
+  })
+}
+
+export function putBlocks(
+  context: RpcContext,
+  contents: AsyncIterable<Uint8Array>,
+  { codec, hashCode, version, pin }: { codec: number; hashCode: number; version: 0 | 1; pin: boolean },
+): Promise<{ cid: CID; sizeBytes: number }[]> {
+  return writing(context, async (writer, lease, signal) => {
+    const stored: { cid: CID; sizeBytes: number }[] = []
+    for await (const bytes of contents) {
+      const block = hashCode === sha256Code ? Block.of(codec, bytes, version) : hashedBlock(codec, hashCode, bytes)
+      if (!inlineBytes(block.cid)) await writer.put(block, { signal })
+      requireFew(stored.push({ cid: block.cid, sizeBytes: bytes.byteLength }), 'blocks')
+    }
+    await writer.flush({ signal })
+    for (const { cid } of pin ? stored : []) await completeAndPin({ ...context, signal }, cid, lease)
+    return stored
+  })
+}
+
+export interface ImportedCars {
+  /** The roots that were to be pinned, with the reason if one was not. */
+  roots: { cid: CID; error: string }[]
+  blocks: number
+  sizeBytes: number
+}
+
+export function importCars(
+  context: RpcContext,
+  cars: AsyncIterable<AsyncIterable<Uint8Array>>,
+  pin: boolean,
+): Promise<ImportedCars> {
+  return writing(context, async (writer, lease, signal) => {
+    const result: ImportedCars = { roots: [], blocks: 0, sizeBytes: 0 }
+    const named = new Map<string, CID>()
+    for await (const car of cars) {
+      const { roots, blocks, sizeBytes } = await importCar({ writer }, car, { signal })
+      for (const root of roots) requireFew(named.set(root.toString(), root).size, 'roots')
+      result.blocks += blocks
+      result.sizeBytes += sizeBytes
+    }
+    await writer.flush({ signal })
+    for (const cid of pin ? named.values() : []) {
+      const error = await completeAndPin({ ...context, signal }, cid, lease).then(() => '', sentenceOf)
+      signal.throwIfAborted()
+      result.roots.push({ cid, error })
+    }
+    return result
+  })
+}
+
+function requireFew(count: number, what: string): void {
+  if (count > rpcLimits.argumentsMax)
+    throw new NodeError('REQUEST_INVALID', `one request can have at most ${rpcLimits.argumentsMax} ${what}`)
+}
+
+async function completeAndPin(context: RpcContext, root: CID, lease: Lease): Promise<void> {
+  const { deps, signal } = context
+  await resolveIpfsPath(context, root.toString())
+  await using content = contentOf({ store: deps.store, online: deps.needOnline() }, { root, lease, signal })
+  await content.bring(root, { signal })
+  await pinContent(deps.pinning(), root, {}, { signal })
+}
+
+export async function pinPath(context: RpcContext, path: string, label: string | undefined): Promise<CID> {
+  const { deps, signal } = context
+  const resolved = await resolveIpfsPath(context, path)
+  return await deps.peer.reading.run(path, 'pin add', { signal, resolved }, async (content, ref, signal) => {
+    const cid = await rootOf(content, ref, signal)
+    await content.bring(cid, { signal })
+    await pinContent(deps.pinning(), cid, { label }, { signal })
+    return cid
+  })
+}
+
+/** The pin at a path; undefined if there is none. */
+export async function pinAt(context: RpcContext, path: string): Promise<{ cid: CID; label: string } | undefined> {
+  const cid = await cidAt(asAnonymous(context), path)
+  try {
+    const { label = '' } = await pinStatus(context.deps.pinning(), cid, context)
+    return { cid, label }
+  } catch (error) {
+    if (codeOf(error) !== 'NOT_PINNED') throw error
+    return undefined
+  }
+}
+
+/** Moves a pin to the trash. A key never ends the holders' custody, even on an admin's machine. Throws STILL_NAMED. */
+export function unpin({ deps, caller, signal }: RpcContext, cid: CID): Promise<unknown> {
+  return deps.operations.run({ signal }, async (signal) => {
+    await requireUnnamed(deps.needOnline().components, cid, { signal })
+    return await unpinContent(deps.pinning(), cid, { isAutomatic: caller.keyId !== undefined, signal })
+  })
+}
+
+/** The CID of an existing pin means that pin, even if a private folder has the same file. */
+function asAnonymous(context: RpcContext): RpcContext {
+  return { ...context, caller: { ...context.caller, keyId: '' } }
+}
+
+/** Tells the DHT once that this peer has a block. Pinned roots are announced regularly without this. */
+export async function provide(context: RpcContext, path: string): Promise<void> {
+  const { deps, signal } = context
+  const { root } = await resolveIpfsPath(context, path)
+  if (!deps.store.has(root)) throw new NodeError('NOT_PROVIDED', `block ${root} not found locally, cannot provide`)
+  const { dht } = deps.needOnline().host
+  const key = root.multihash.bytes
+  const servers = await dht.closest(key, { signal })
+  const results = await Promise.allSettled(servers.map((server) => dht.addProviders(server, [key], { signal })))
+  if (!results.some(({ status }) => status === 'fulfilled'))
+    throw new NodeError('NOT_PROVIDED', 'cannot provide, no server of the DHT answered')
+}

@@ -1,0 +1,59 @@
+// Keeps the listener that serves links to the home network in line with the setting `links.home`. It admits only private
+// addresses, because the machine may have a public one too.
+import { isLocalIp } from '../../network/p2p/ip.ts'
+
+export interface Listening extends AsyncDisposable {
+  /** `http://0.0.0.0:8103` */
+  readonly address: string
+}
+
+/** Throws API_FAILED. */
+export type Listen = (hostPort: string, admits: (ip: string) => boolean) => Promise<Listening>
+
+export class HomeListener implements AsyncDisposable {
+  #listen: Listen | undefined
+  #current: { setting: string; listening: Listening } | undefined
+
+  /** Undefined while it is off. */
+  get address(): string | undefined {
+    return this.#current?.listening.address
+  }
+
+  /** Until this is called, as in a peer without servers, the setting has no effect. Throws API_FAILED. */
+  async start(listen: Listen, setting: string): Promise<void> {
+    this.#listen = listen
+    await this.apply(setting)
+  }
+
+  /** One call at a time. Throws API_FAILED, and then listens where it did before. */
+  async apply(setting: string): Promise<void> {
+    const before = this.#current?.setting ?? ''
+    if (setting === before) return
+    // The new address may have the same port.
+    await this.#close()
+    try {
+      await this.#open(setting)
+    } catch (error) {
+      await this.#open(before)
+      throw error
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#listen = undefined
+    await this.#close()
+  }
+
+  async #open(setting: string): Promise<void> {
+    if (setting === '' || !this.#listen) return
+    this.#current = { setting, listening: await this.#listen(setting, isLocalIp) }
+    // The peer may have stopped meanwhile.
+    if (!this.#listen) await this.#close()
+  }
+
+  async #close(): Promise<void> {
+    const listening = this.#current?.listening
+    this.#current = undefined
+    await listening?.[Symbol.asyncDispose]()
+  }
+}

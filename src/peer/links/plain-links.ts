@@ -1,0 +1,18 @@
+// The links of this machine that show plain content or receive it, without their secrets.
+// An admin reads them before it makes a folder private.
+import type { Clock } from '../../base/clock.ts'
+import type { PlainLink } from '../node/link-lists.ts'
+import { isPrivateId } from '../../network/rights/statement.ts'
+import type { Store } from '../../content/store/open.ts'
+import { KeptLinks } from './link-table.ts'
+
+export function plainLinks({ store, clock }: { store: Store; clock: Clock }): PlainLink[] {
+  return new KeptLinks(store.table('links'))
+    .all()
+    .filter(({ expiresMs = Number.POSITIVE_INFINITY }) => expiresMs > clock.nowMs())
+    .flatMap(({ ref, shown, inbox }): PlainLink[] => {
+      if (inbox)
+        return isPrivateId(inbox.folderId) ? [] : [{ ref: `${inbox.folder}/${inbox.directory}`, shown: undefined }]
+      return shown && store.readable.has(shown) ? [{ ref, shown }] : []
+    })
+}

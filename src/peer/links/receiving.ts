@@ -1,0 +1,212 @@
+// Files that strangers send to an upload link: the limits, and their way into the folder. Nothing is replaced, and no result
+// depends on what the directory holds, so a sender learns nothing about it.
+import type { Clock } from '../../base/clock.ts'
+import { codeOf } from '../../base/errors.ts'
+import { Turns } from '../../base/turns.ts'
+import { limits } from '../../core/limits.ts'
+import { givenSize } from '../../core/units.ts'
+import { addStream } from '../../content/files/add/add.ts'
+import { FilesError } from '../../content/files/errors.ts'
+import { defaultProfile } from '../../content/files/unixfs/profiles.ts'
+import { foldedName } from '../../content/files/write/names.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import { databaseOf } from '../../folders/disk/sqlite/journals.ts'
+import { requireOutsideRules } from '../../folders/ignore/protection.ts'
+import { modeAfter } from '../../folders/map/attributes.ts'
+import { originalOf } from '../../folders/map/conflict-names.ts'
+import { fileTimeOf } from '../../folders/map/dates.ts'
+import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import { NodeError } from '../home/errors.ts'
+import { isName } from '../../content/records/names.ts'
+import { newPath, pathOf, writable } from '../operations/folders/files.ts'
+import { Listings } from '../operations/folders/listings.ts'
+import { placeArrival } from '../operations/folders/naming.ts'
+import { Targets } from '../operations/folders/targets.ts'
+import type { Inbox, Link } from './link-table.ts'
+
+export const inboxLimits = {
+  /** Unless the user says otherwise: the photos of a party, for as long as people take to send them. */
+  defaultBytes: 1e9,
+  defaultMs: 7 * 86_400_000,
+  /** Empty files cost no bytes, but each is an entry on every machine. */
+  filesMax: 10_000,
+  /** Uploads to one link at a time; a browser sends one. */
+  atATimeMax: 8,
+  /** The disk's free space is checked again after so many bytes. */
+  checkedBytes: 4 * 1024 * 1024,
+} as const
+
+export interface ReceivingDeps {
+  needFolders: () => AllFolders
+  /** Throws UPLOADS_FULL. */
+  requireRoom: (sizeBytes: number) => Promise<void>
+  collectSoon: () => void
+  clock: Clock
+}
+
+interface LinkRows {
+  /** Undefined once the link has ended. */
+  find(secret: string): Link | undefined
+  put(link: Link): Promise<void>
+}
+
+export interface SentFile {
+  name: string
+  content: AsyncIterable<Uint8Array>
+  /** As the sender has announced it. */
+  sizeBytes?: number | undefined
+}
+
+export class Receiving {
+  readonly #deps: ReceivingDeps
+  readonly #links: LinkRows
+  readonly #listings = new Listings()
+  readonly #counting = new Turns()
+  /** By the link's secret: what is being sent, and is not in its count yet. */
+  readonly #underWay = new Map<string, Set<{ bytes: number }>>()
+
+  constructor(deps: ReceivingDeps, links: LinkRows) {
+    this.#deps = deps
+    this.#links = links
+  }
+
+  /** `ref` is a folder with a path in it, which need not exist yet. Throws REF_NOT_FOUND, TARGET_EXISTS and REQUEST_INVALID. */
+  async inboxAt(ref: string, maxBytes: number, signal: AbortSignal): Promise<Inbox> {
+    if (!Number.isSafeInteger(maxBytes) || maxBytes < 1)
+      throw new NodeError('REQUEST_INVALID', 'the size limit of an upload link must be at least one byte')
+    const parts = pathOf(ref)
+    // The names of folders may have slashes, and the longest counts.
+    for (let length = parts.length; length > 0; length--) {
+      const [name, path] = [parts.slice(0, length).join('/'), parts.slice(length)]
+      const folder = isName(name) ? await this.#folderNamed(name, signal) : undefined
+      if (!folder) continue
+      requireOutsideRules(path)
+      if (path.length > 0) newPath(path.join('/'), limits.pathDepthMax - 1)
+      const { above } = await new Targets(writable(folder), this.#listings).directory(path)
+      return { folder: name, folderId: folder.options.id, directory: above.join('/'), maxBytes, bytes: 0, files: 0 }
+    }
+    throw new NodeError('REF_NOT_FOUND', `'${ref}' is not in a shared folder; 'potluck folder ls' shows them`)
+  }
+
+  /** Of all folders that could take files. Undefined if the members cannot be asked. */
+  async folderIds(signal: AbortSignal): Promise<Set<string> | undefined> {
+    try {
+      const folders = this.#deps.needFolders()
+      const known = await Array.fromAsync(folders.known({ signal }))
+      return new Set([...folders.all(), ...known].flatMap(({ ids }) => ids))
+    } catch {
+      signal.throwIfAborted()
+      return undefined
+    }
+  }
+
+  /** Resolves with its size once the file is durable in the folder. Throws LINK_FULL, LINK_ENDED, NAME_INVALID and UPLOADS_FULL. */
+  async receive(secret: string, file: SentFile, signal: AbortSignal): Promise<number> {
+    requireHarmless(file.name)
+    const all = this.#underWay.get(secret) ?? new Set()
+    if (all.size >= inboxLimits.atATimeMax)
+      throw new NodeError('UPLOADS_FULL', 'too many files are being sent to this link; try again later')
+    const own = { bytes: file.sizeBytes ?? 0 }
+    this.#underWay.set(secret, all.add(own))
+    try {
+      return await this.#receive(secret, file, own, signal)
+    } catch (error) {
+      if (own.bytes > 0) this.#deps.collectSoon()
+      throw error
+    } finally {
+      all.delete(own)
+      if (all.size === 0) this.#underWay.delete(secret)
+    }
+  }
+
+  async #receive(secret: string, file: SentFile, own: { bytes: number }, signal: AbortSignal): Promise<number> {
+    const { needFolders, clock, requireRoom } = this.#deps
+    const inbox = this.#requireWithinLimits(secret)
+    const { store } = servedBy(inbox, await this.#folderNamed(inbox.folder, signal))
+    await requireRoom(own.bytes)
+    using lease = store.lease('upload to a link')
+    await using writer = store.writer(lease)
+    const content = this.#counted(secret, file.content, own)
+    const { cid, dagBytes, sizeBytes } = await addStream({ writer }, content, { profile: defaultProfile, signal })
+    await writer.flush({ signal })
+    // Counted first, so that a crash never lets more in.
+    await this.#counting.run(async () => {
+      const { bytes, files } = this.#requireWithinLimits(secret)
+      const link = this.#links.find(secret)!
+      await this.#links.put({ ...link, inbox: { ...inbox, bytes: bytes + sizeBytes, files: files + 1 } })
+      this.#underWay.get(secret)!.delete(own)
+    })
+    await needFolders().write(inbox.folder, signal, async (folder) => {
+      const targets = new Targets(servedBy(inbox, folder), this.#listings)
+      const { above, contents } = await targets.directory(pathOf(inbox.directory))
+      const { name, outcome } = placeArrival(contents, { name: file.name, cid: cid.toString() })
+      if (outcome === 'skipped') return await folder.state.keepContent([cid], { signal })
+      const attributes = { mode: modeAfter(undefined), mtimeMs: fileTimeOf(clock.nowMs()) }
+      const item = { type: 'file', cid, sizeBytes, dagBytes, ...attributes } as const
+      await folder.state.put([{ names: [...above, name], before: null, item }], { signal, protectsRules: true })
+    })
+    return sizeBytes
+  }
+
+  async *#counted(secret: string, content: SentFile['content'], own: { bytes: number }): AsyncGenerator<Uint8Array> {
+    let [bytes, checkedBytes] = [0, 0]
+    for await (const piece of content) {
+      bytes += piece.byteLength
+      if (bytes > own.bytes) {
+        own.bytes = bytes
+        this.#requireWithinLimits(secret)
+      }
+      if (bytes - checkedBytes >= inboxLimits.checkedBytes) {
+        checkedBytes = bytes
+        await this.#deps.requireRoom(inboxLimits.checkedBytes)
+      }
+      yield piece
+    }
+  }
+
+  /** With everything that is under way. */
+  #requireWithinLimits(secret: string): Inbox {
+    const inbox = this.#links.find(secret)?.inbox
+    if (!inbox) throw ended()
+    const sending = [...(this.#underWay.get(secret) ?? [])]
+    if (inbox.files + sending.length > inboxLimits.filesMax)
+      throw new NodeError('LINK_FULL', `this link takes at most ${inboxLimits.filesMax} files`)
+    if (sending.reduce((sum, { bytes }) => sum + bytes, inbox.bytes) > inbox.maxBytes)
+      throw new NodeError('LINK_FULL', `this link takes ${givenSize(inbox.maxBytes)} in all, and the file does not fit`)
+    return inbox
+  }
+
+  async #folderNamed(name: string, signal: AbortSignal): Promise<OpenFolder | undefined> {
+    try {
+      return await this.#deps.needFolders().attach(name, signal)
+    } catch (error) {
+      if (codeOf(error) !== 'FOLDER_UNKNOWN') throw error
+      return undefined
+    }
+  }
+}
+
+const ended = (): NodeError => new NodeError('LINK_ENDED', 'this link has ended')
+
+function servedBy({ folderId }: Inbox, folder: OpenFolder | undefined): OpenFolder {
+  if (!folder?.ids.includes(folderId)) throw ended()
+  if (folder.options.mode !== 'both') throw new NodeError('UPLOADS_FULL', 'this link takes no files now')
+  folder.requireRunning()
+  return folder
+}
+
+/** Refuses names that hide a file, disguise it, or give it a meaning for the files beside it. Pure. Throws NAME_INVALID. */
+export function requireHarmless(name: string): void {
+  const folded = foldedName(name)
+  const problems: [boolean, string][] = [
+    [name === '', 'be empty'],
+    [/[/\\]/.test(name), 'contain a slash'],
+    [/[\p{Cc}\p{Bidi_Control}]/u.test(name), 'contain control characters'],
+    [folded.startsWith('.'), 'start with a dot'],
+    [databaseOf(folded) !== undefined, 'be that of a database journal'],
+    [originalOf(name) !== undefined, 'be that of a conflict copy'],
+  ]
+  const [, problem] = problems.find(([applies]) => applies) ?? []
+  if (problem) throw new FilesError('NAME_INVALID', `the name of a file must not ${problem}`)
+  newPath(name)
+}

@@ -1,0 +1,64 @@
+// One process of a mount, as its peer sees it: it is answered from the folder, and ends when its socket closes.
+import { sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import { Channel } from '../../interfaces/mount/channel.ts'
+import type { MountCalls } from '../../interfaces/mount/protocol.ts'
+import { MountedFolder, type MountedFolderDeps, type MountedFolderOptions } from './mounted-folder.ts'
+import { spawnMountProcess } from './spawn.ts'
+import { mountTimes } from './limits.ts'
+
+type Duplex = ConstructorParameters<typeof Channel>[0]
+
+export class MountChild {
+  readonly calls: MountCalls
+  readonly pid: number | undefined
+  /** Resolves once the process can no longer write to the staging directory. */
+  readonly ended: Promise<void>
+  hasEnded = false
+  /** What it has last written to its standard error, where libfuse gives its reasons. */
+  said = ''
+  readonly #socket: Duplex
+  #untold = 0
+
+  constructor(deps: MountedFolderDeps & { log: Log }, options: MountedFolderOptions) {
+    const warn = (line: string): void => deps.log.warn(`the mount at ${options.path}: ${line}`)
+    const child = spawnMountProcess()
+    const exited = Promise.withResolvers<unknown>()
+    child.on('exit', exited.resolve).on('error', (error) => {
+      warn(sentenceOf(error))
+      if (child.pid === undefined) exited.resolve(this.#socket?.destroy())
+    })
+    this.pid = child.pid
+    this.#socket = child.stdio[3] as Duplex
+    child.stderr!.setEncoding('utf8').on('data', (text: string) => {
+      this.said = text.trim().split('\n').at(-1)!
+      warn(text.trimEnd())
+    })
+    const folder = new MountedFolder(deps, options)
+    const channel = new Channel<MountCalls>(this.#socket, folder)
+    this.calls = channel.remote
+    this.ended = Promise.race([channel.closed, exited.promise]).then(async () => {
+      this.hasEnded = true
+      this.#socket.destroy()
+      const cancel = deps.clock.timer(mountTimes.exitMs, () => child.kill('SIGKILL'))
+      await folder[Symbol.asyncDispose]().catch((error: unknown) => warn(sentenceOf(error)))
+      await exited.promise
+      cancel()
+    })
+  }
+
+  /** Changes that come while one is being told are told as one. */
+  async changed(): Promise<void> {
+    if (this.#untold++ > 0) return
+    while (this.#untold > 0) {
+      const told = this.#untold
+      await this.calls.changed().catch(() => {})
+      this.#untold -= told
+    }
+  }
+
+  close(): Promise<void> {
+    this.#socket.destroy()
+    return this.ended
+  }
+}

@@ -1,0 +1,47 @@
+// Applies the changes of a mount to a folder. Each replaces only the version that the mount has seen, so that any other becomes a conflict.
+import { CID } from 'multiformats/cid'
+import { conflictName } from '../../folders/map/conflict-names.ts'
+import { fileTimeOf } from '../../folders/map/dates.ts'
+import { isSameContent, machineOf } from '../../folders/map/entries.ts'
+import type { Put } from '../../folders/map/put.ts'
+import { markerName } from '../../folders/objects/keys.ts'
+import { isMarker } from '../../folders/objects/markers.ts'
+import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import type { Item } from '../../folders/types.ts'
+import type { Change } from '../../interfaces/mount/protocol.ts'
+
+/** Returns the tags of what is at the paths now. */
+export async function commitChanges(
+  { state, options }: OpenFolder,
+  changes: readonly Change[],
+  signal: AbortSignal,
+  nowMs = 0,
+): Promise<(string | null)[]> {
+  const unseen = changes.flatMap(({ path, isBeside }) => (isBeside ? path : []))
+  const taken = await state.nodes.shownAtAll(state.state.top, unseen)
+  const puts = changes.map(({ path, before, now, from, isBeside }): Put => {
+    const [names, item, other] = [path.split('/'), now && itemOf(now), taken.get(path)?.item]
+    if (!item || !other || isSameContent(other, item))
+      return { names, item, copyOfMs: now?.copyOfMs, before: isBeside ? null : before, from }
+    const copyOfMs = Math.round(nowMs)
+    return {
+      names: names.with(-1, conflictName(names.at(-1)!, machineOf(options), copyOfMs)),
+      item,
+      copyOfMs,
+      before: null,
+    }
+  })
+  // A mount does not show the S3 marker of a directory, which would bring that back.
+  const ended = changes.filter(({ before, now }) => before !== null && now?.type !== 'folder')
+  const markers = ended.map(({ path }) => `${path}/${markerName}`)
+  for (const [path, { item }] of await state.nodes.shownAtAll(state.state.top, markers))
+    if (isMarker(path, item)) puts.push({ names: path.split('/'), item: undefined })
+  const tags = await state.put(puts, { signal, isExact: true })
+  return changes.map(({ path }, at) => (puts[at]!.names.join('/') === path && tags[at]) || null)
+}
+
+function itemOf({ type, mode, mtimeMs, stored }: NonNullable<Change['now']>): Item {
+  if (type === 'folder') return { type, mode: mode & 0o777 }
+  const content = { ...stored!, cid: CID.parse(stored!.cid) }
+  return type === 'link' ? { type, ...content } : { type, ...content, mode: mode & 0o777, mtimeMs: fileTimeOf(mtimeMs) }
+}

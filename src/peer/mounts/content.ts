@@ -1,0 +1,155 @@
+// Reads the content of a mounted folder. A read that takes long gets interim answers and continues meanwhile, by which the mount
+// tells a slow link from silent holders and from a hung peer.
+import { CID } from 'multiformats/cid'
+import { abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { BlockReader } from '../../core/ports.ts'
+import { unixfsOf } from '../../content/files/unixfs/unixfs.ts'
+import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import { errno } from '../../interfaces/mount/errno.ts'
+import type { PeerCalls } from '../../interfaces/mount/protocol.ts'
+import { interim, readLimits } from '../../interfaces/mount/read-limits.ts'
+import type { Store } from '../../content/store/open.ts'
+import { BlockSource, type Patience, type Request } from './block-source.ts'
+import { FileRanges } from './file-ranges.ts'
+
+export interface MountContentDeps {
+  clock: Clock
+  store: Pick<Store, 'cache' | 'gc' | 'garbage'>
+  /** Without it no read waits for a holder that pauses. */
+  patienceFor?: ((folder: () => OpenFolder) => Patience) | undefined
+}
+
+interface Opened {
+  folder: OpenFolder
+  source: BlockSource
+  ranges: FileRanges
+}
+
+interface Read {
+  request: Request
+  result: Promise<Uint8Array>
+  controller: AbortController
+  cancelExpiry?: () => void
+}
+
+export class MountContent implements AsyncDisposable {
+  readonly #deps: MountContentDeps
+  /** By store, which stays the same when a folder is opened with other options. */
+  readonly #opened = new Map<OpenFolder['store'], Opened>()
+  readonly #reads = new Map<string, Read>()
+  #makingRoom: Promise<void> | undefined
+  #collectedAt: number | undefined
+
+  constructor(deps: MountContentDeps) {
+    this.#deps = deps
+  }
+
+  /** A block that no reachable machine has fails within seconds. */
+  reader(folder: OpenFolder, signal: AbortSignal): BlockReader {
+    return { get: (cid) => this.#open(folder).source.get(cid, { signal, waits: new Set() }) }
+  }
+
+  /** Throws the codes of `interim` while it continues. */
+  read(folder: OpenFolder, range: Parameters<PeerCalls['read']>[0], signal: AbortSignal): Promise<Uint8Array> {
+    const [{ cid, offset, length }, { source, ranges }] = [range, this.#open(folder)]
+    return this.#answer(source, `${cid}/${offset}/${length}`, signal, (request) =>
+      ranges.read(CID.parse(cid), offset, offset + length, request),
+    )
+  }
+
+  /** Throws as `read` does. */
+  async readLink(folder: OpenFolder, cid: string, signal: AbortSignal): Promise<string> {
+    const { source } = this.#open(folder)
+    const target = await this.#answer(source, cid, signal, async (request) => {
+      const node = unixfsOf(await source.get(CID.parse(cid), request))
+      if (node.type !== 'symlink') throw new Error(`${cid} is not a symbolic link`)
+      return node.target
+    })
+    return Buffer.from(target).toString()
+  }
+
+  /** Collects own writes that others have proven, and gives up part of the cache if that frees nothing. */
+  makeRoom(signal: AbortSignal): Promise<void> {
+    this.#makingRoom ??= this.#collect(signal).finally(() => {
+      this.#makingRoom = undefined
+    })
+    return this.#makingRoom
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const results = Array.from(this.#reads.values(), ({ result }) => result)
+    for (const [key, read] of this.#reads) this.#abandon(key, read)
+    await Promise.allSettled(results)
+    for (const { source } of this.#opened.values()) await source[Symbol.asyncDispose]()
+    this.#opened.clear()
+  }
+
+  async #collect(signal: AbortSignal): Promise<void> {
+    const { store } = this.#deps
+    const [{ recent }, { rootsReplaced, pinsRemoved, bytes }] = [store.cache, store.garbage()]
+    const mayHaveGarbage = bytes > 0 || this.#collectedAt !== rootsReplaced + pinsRemoved
+    const freedBytes = mayHaveGarbage ? (await store.gc({ signal })).bytes : 0
+    this.#collectedAt = rootsReplaced + pinsRemoved
+    if (freedBytes >= readLimits.chunkBytes || recent.bytes === 0) return
+    recent.shrinkTo(recent.bytes - readLimits.roomBytes)
+    await store.gc({ signal })
+  }
+
+  #open(folder: OpenFolder): Opened {
+    const { store } = folder
+    const known = this.#opened.get(store)
+    if (known) return Object.assign(known, { folder })
+    const source = new BlockSource(
+      { store, session: (...all) => opened.folder.session(...all) },
+      this.#deps.clock,
+      this.#deps.patienceFor?.(() => opened.folder),
+    )
+    const opened: Opened = { folder, source, ranges: new FileRanges(source) }
+    this.#opened.set(store, opened)
+    return opened
+  }
+
+  async #answer(
+    source: BlockSource,
+    key: string,
+    signal: AbortSignal,
+    work: (request: Request) => Promise<Uint8Array>,
+  ): Promise<Uint8Array> {
+    signal.throwIfAborted()
+    const [{ clock }, known] = [this.#deps, this.#reads.get(key)]
+    const read = known ?? begin(work)
+    this.#reads.set(key, read)
+    read.cancelExpiry?.()
+    const late = Promise.withResolvers<undefined>()
+    const waitMs = !known && source.isStalled() ? readLimits.stalledInterimMs : readLimits.interimMs
+    const cancel = clock.timer(waitMs, () => late.resolve(undefined))
+    const bytes = await abortable(Promise.race([read.result, late.promise]), signal)
+      .finally(cancel)
+      .catch((error: unknown) => {
+        this.#abandon(key, read)
+        throw error
+      })
+    // Only one caller may own the bytes.
+    if (this.#reads.get(key) !== read) throw errno(interim.moving)
+    if (bytes) {
+      this.#reads.delete(key)
+      return bytes
+    }
+    read.cancelExpiry?.()
+    read.cancelExpiry = clock.timer(readLimits.idleMs, () => this.#abandon(key, read))
+    throw errno(source.isStalled(read.request) ? interim.stalled : interim.moving)
+  }
+
+  #abandon(key: string, read: Read): void {
+    read.cancelExpiry?.()
+    read.controller.abort()
+    if (this.#reads.get(key) === read) this.#reads.delete(key)
+  }
+}
+
+function begin(work: (request: Request) => Promise<Uint8Array>): Read {
+  const controller = new AbortController()
+  const request: Request = { signal: controller.signal, waits: new Set() }
+  return { controller, request, result: work(request) }
+}

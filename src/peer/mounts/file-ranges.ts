@@ -1,0 +1,69 @@
+// Reads ranges of files, and keeps their inner nodes decoded: decoding one costs more than fetching a leaf.
+import type { CID } from 'multiformats/cid'
+import { Lru } from '../../base/lru.ts'
+import { codecs, keyOfBlock } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import { FilesError } from '../../content/files/errors.ts'
+import { fileOf } from '../../content/files/read/read.ts'
+import { readLimits } from '../../interfaces/mount/read-limits.ts'
+import type { BlockSource, Request } from './block-source.ts'
+
+type FileNode = ReturnType<typeof fileOf>
+
+interface Piece {
+  cid: CID
+  offset: number
+  /** What its parent claims. */
+  sizeBytes?: number
+  depth: number
+}
+
+export class FileRanges {
+  readonly #source: BlockSource
+  readonly #nodes = new Lru<string, FileNode>(readLimits.linksCached, ({ links }) => links.length)
+
+  constructor(source: BlockSource) {
+    this.#source = source
+  }
+
+  /** The caller owns the result. Throws DAG_INVALID, also if the file ends before `to`. */
+  async read(root: CID, from: number, to: number, request: Request): Promise<Uint8Array> {
+    let bytes: Uint8Array | undefined
+    let filled = 0
+    const waiting: Piece[] = [{ cid: root, offset: 0, depth: 0 }]
+    const expand = (piece: Piece, { data, links, linkSizes, sizeBytes }: FileNode): void => {
+      if ((piece.sizeBytes ?? sizeBytes) !== sizeBytes || piece.depth > limits.fileDepthMax)
+        throw new FilesError('DAG_INVALID', `block ${piece.cid} does not fit its place in the file`)
+      const own = data.subarray(Math.max(0, from - piece.offset), to - piece.offset)
+      if (own.byteLength > 0) {
+        bytes ??= Buffer.allocUnsafeSlow(to - from)
+        bytes.set(own, Math.max(0, piece.offset - from))
+        filled += own.byteLength
+      }
+      let offset = piece.offset + data.byteLength
+      for (let at = 0; at < links.length && offset < to; at++) {
+        const sizeBytes = linkSizes[at]!
+        if (sizeBytes > 0 && offset + sizeBytes > from)
+          waiting.push({ cid: links[at]!.cid, offset, sizeBytes, depth: piece.depth + 1 })
+        offset += sizeBytes
+      }
+    }
+    const visit = (piece: Piece): Promise<void> => this.#use(piece.cid, request, (node) => expand(piece, node))
+    while (waiting.length > 0) await Promise.all(waiting.splice(-limits.readAheadBlocks).map(visit))
+    if (filled !== to - from) throw new FilesError('DAG_INVALID', `${root} is shorter than recorded`)
+    return bytes ?? new Uint8Array()
+  }
+
+  async #use(cid: CID, request: Request, work: (node: FileNode) => void): Promise<void> {
+    const known = cid.code === codecs.raw ? undefined : this.#nodes.get(keyOfBlock(cid))
+    if (known) {
+      this.#source.touch(cid)
+      return work(known)
+    }
+    await this.#source.use(cid, request, (block) => {
+      const node = fileOf(block)
+      if (node.links.length > 0 && node.data.byteLength === 0) this.#nodes.set(keyOfBlock(cid), node)
+      work(node)
+    })
+  }
+}

@@ -1,0 +1,52 @@
+// What the system has mounted at a path, and how a mount is removed. The table is read without touching any mount.
+import { execFile } from 'node:child_process'
+import { readFile, statfs } from 'node:fs/promises'
+import { codeOf } from '../../base/errors.ts'
+import { platform } from '../../base/platform.ts'
+import { parseMounts } from '../../content/files/system/mounts.ts'
+import { NodeError } from '../home/errors.ts'
+import { programOutput } from '../../content/store/program-output.ts'
+import { mountTimes } from './limits.ts'
+
+/** In the order of mounting. `isPotluck`: of this peer or another. Throws if the table cannot be read. */
+export async function systemMounts(): Promise<{ path: string; isPotluck: boolean }[]> {
+  if (platform.name === 'darwin') {
+    const table = await programOutput('/sbin/mount', [])
+    if (table === undefined) throw new NodeError('MOUNT_FAILED', 'the system does not list its mounts')
+    const lines = table.matchAll(/^(.+?) on (\/.*) \(.*\)$/gm)
+    return Array.from(lines, ([, source, path]) => ({ path: path!, isPotluck: source === 'potluck' }))
+  }
+  const lines = platform.hasLinuxCalls ? (await readFile('/proc/self/mountinfo', 'utf8')).split('\n') : []
+  return lines.flatMap((line) =>
+    Array.from(parseMounts(line).keys(), (path) => ({ path, isPotluck: line.includes(' - fuse.potluck ') })),
+  )
+}
+
+export async function isPotluckMount(path: string): Promise<boolean> {
+  return (await systemMounts()).findLast((one) => one.path === path)?.isPotluck === true
+}
+
+/** Leaves the mounts of other programs alone. Throws MOUNT_BUSY and MOUNT_FAILED. */
+export async function unmount(path: string, { force }: { force: boolean }): Promise<void> {
+  if (!(await isPotluckMount(path))) return
+  const [program, ...flags] =
+    platform.name === 'darwin' ? ['/sbin/umount', ...(force ? ['-f'] : [])] : ['fusermount3', force ? '-uz' : '-u']
+  const options = { env: { ...process.env, LC_ALL: 'C' }, timeout: mountTimes.flushMs }
+  const failure = await new Promise<string | null>((resolve) => {
+    execFile(program!, [...flags, path], options, (error, _, said) => resolve(error && (said.trim() || error.message)))
+  })
+  if (failure === null || !(await isPotluckMount(path))) return
+  // Both programs exit with 1 for every failure.
+  if (!/resource busy/i.test(failure)) throw new NodeError('MOUNT_FAILED', `cannot unmount ${path}: ${failure}`)
+  throw new NodeError(
+    'MOUNT_BUSY',
+    `${path} is in use: close the files and leave the directories in it, or unmount it with --force`,
+  )
+}
+
+/** Removes a mount whose process has ended. The kernel caches `stat`, but not `statfs`. */
+export async function clearDeadMount(path: string): Promise<void> {
+  if (!(await isPotluckMount(path))) return
+  const code = await statfs(path).then(() => undefined, codeOf)
+  if (code === 'ENOTCONN' || code === 'ECONNABORTED' || code === 'ENXIO') await unmount(path, { force: true })
+}

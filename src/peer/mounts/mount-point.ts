@@ -1,0 +1,104 @@
+// The directory under a mount, which programs see while the mount is away. It refuses writes where the system allows that, and what
+// arrives there all the same is moved among the mount's local files. Nothing of it is deleted or replaced.
+import { constants } from 'node:fs'
+import * as fs from 'node:fs/promises'
+import { dirname, join, relative } from 'node:path'
+import { codeOf } from '../../base/errors.ts'
+import { describe, syncPath } from '../../content/files/system/disk.ts'
+import { filesInUse } from '../../content/files/system/many-files.ts'
+import { conflictName } from '../../folders/map/conflict-names.ts'
+import { refused } from './places.ts'
+
+/**
+ * `fusermount3` needs to write to the directory, so it is sealed afterwards, through a descriptor that the mount does not cover.
+ * `remember` gets its mode before that is changed for good; `mode` is one that was remembered.
+ */
+export async function whileUnsealed(
+  { path, mode }: { path: string; mode?: number | undefined },
+  { mount, remember }: { mount(): Promise<void>; remember(mode: number): Promise<void> },
+): Promise<void> {
+  await using directory = await fs.open(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW)
+  const own = mode ?? (await directory.stat()).mode & 0o7777
+  const setMode = (to: number): Promise<void> => directory.chmod(to).catch(() => {})
+  if (mode !== undefined) await setMode(own)
+  try {
+    await mount()
+    if (mode === undefined) await remember(own)
+    mode = own
+  } finally {
+    if (mode !== undefined) await setMode(own & ~0o222)
+  }
+}
+
+export async function hasEntries(path: string): Promise<boolean> {
+  await using directory = await fs.opendir(path).catch(() => undefined)
+  return Boolean(await directory?.read())
+}
+
+/** The files and links below a directory, relative to it. */
+export async function* filesBelow(directory: string, above = ''): AsyncGenerator<string> {
+  for (const entry of await fs.readdir(directory, { withFileTypes: true }).catch(() => []))
+    if (entry.isDirectory()) yield* filesBelow(join(directory, entry.name), `${above}${entry.name}/`)
+    else yield above + entry.name
+}
+
+interface Arrival {
+  machine: string
+  atMs: number
+  /** True if the folder has a file or link at this path. A directory would take its name. */
+  hasFile(path: string): Promise<boolean>
+}
+
+/** Empties `from`. Throws MOUNT_REFUSED while a program is writing there, and what the disks throw. */
+export async function takeIn(from: string, to: string, copy: Arrival): Promise<void> {
+  const [device, paths] = [(await fs.lstat(from)).dev, await Array.fromAsync(filesBelow(from))]
+  const [open] = await filesInUse(paths.map((path) => join(from, path)))
+  if (open) throw refused(`a program is writing '${open}', which was saved while the mount was away`)
+  const move = async (source: string, target: string): Promise<void> => {
+    if (!(await describe(target))) await fs.mkdir(target, { mode: source === from ? 0o700 : 0o755 })
+    await syncPath(dirname(target))
+    for (const bytes of await fs.readdir(source, 'buffer')) {
+      const name = bytes.equals(Buffer.from(`${bytes}`)) ? `${bytes}` : await renameToUtf8(source, bytes)
+      const [one, stats] = [join(source, name), await fs.lstat(join(source, name))]
+      if (stats.isDirectory() && stats.dev !== device) throw refused(`another disk is mounted at '${one}'`)
+      let place = join(target, name)
+      const fits = async (): Promise<boolean> =>
+        !(stats.isDirectory() && (await copy.hasFile(relative(to, place)))) &&
+        (await describe(place).then((other) => !other || (other.isDirectory() && stats.isDirectory())))
+      for (let count = 0; !(await fits()); count++)
+        place = join(target, conflictName(name, copy.machine, copy.atMs, count > 0 ? `${count}` : undefined))
+      if (stats.isDirectory()) await move(one, place).then(() => fs.rmdir(one))
+      else
+        await fs
+          .rename(one, place)
+          .catch((error: unknown) =>
+            codeOf(error) === 'EXDEV' ? moveAcross(one, place, `${to}.new`) : Promise.reject(error),
+          )
+    }
+    await syncPath(target)
+  }
+  await move(from, to)
+}
+
+/** A folder's names are UTF-8. Others are most often Latin-1. */
+async function renameToUtf8(directory: string, bytes: Buffer): Promise<string> {
+  let name = bytes.toString('latin1')
+  while (await describe(join(directory, name))) name = `_${name}`
+  await fs.rename(Buffer.concat([Buffer.from(`${directory}/`), bytes]), join(directory, name))
+  return name
+}
+
+async function moveAcross(from: string, to: string, draft: string): Promise<void> {
+  const before = await fs.lstat(from)
+  try {
+    await fs.rm(draft, { force: true })
+    await fs.cp(from, draft, { preserveTimestamps: true, verbatimSymlinks: true })
+    if (before.isFile()) await syncPath(draft)
+    if ((await fs.lstat(from)).ctimeMs !== before.ctimeMs) throw refused(`'${from}' is still being written`)
+    await fs.rename(draft, to)
+  } finally {
+    await fs.rm(draft, { force: true })
+  }
+  await syncPath(dirname(to))
+  await fs.rm(from)
+}

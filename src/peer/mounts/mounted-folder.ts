@@ -1,0 +1,188 @@
+// Answers the process of one mount from a folder. The folder is found by name for each call, since a change of its options or a
+// conversion replaces it.
+import { rename } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { CID } from 'multiformats/cid'
+import { withDeadline } from '../../base/abort.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import { Lru } from '../../base/lru.ts'
+import { eachOf } from '../../base/parallel.ts'
+import { WorkerLoop } from '../../base/worker.ts'
+import type { Lease } from '../../core/ports.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import { FoldersError } from '../../folders/errors.ts'
+import { GitRepairer } from '../../folders/git/repairer.ts'
+import { rulesInForce } from '../../folders/ignore/in-force.ts'
+import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import { StateLookup } from '../../folders/state/lookup.ts'
+import type { SharedRuleFile } from '../../folders/types.ts'
+import { mountLimits } from '../../interfaces/mount/limits.ts'
+import type { NamedEntry, PeerCalls, Pending } from '../../interfaces/mount/protocol.ts'
+import { writable } from '../operations/folders/files.ts'
+import type { Operations } from '../operations/in-flight.ts'
+import { commitChanges } from './commit.ts'
+import { MountContent } from './content.ts'
+import { storeStaged } from './store-staged.ts'
+import { patienceFor, roomOf, type SurroundingsDeps } from './surroundings.ts'
+import { lookUp, pagesOf, type Tree } from './tree.ts'
+
+export type MountedFolderDeps = SurroundingsDeps & {
+  clock: Clock
+  log: Log
+  operations: Pick<Operations, 'run'>
+  needFolders: () => AllFolders
+}
+
+export interface MountedFolderOptions {
+  /** Of a folder that is open on this machine. */
+  name: string
+  path: string
+  stagingDirectory: string
+  isReadOnly: boolean
+  /** Must be passed on to the process as `changed`. */
+  onChange(): void
+  onPending(pending: Pending): void
+}
+
+export class MountedFolder implements PeerCalls, AsyncDisposable {
+  readonly #deps: MountedFolderDeps
+  readonly #options: MountedFolderOptions
+  readonly #content: MountContent
+  readonly #ended = new AbortController()
+  readonly #listings = new Lru<number, AsyncGenerator<NamedEntry[]>>(mountLimits.workers)
+  #lastCursor = 0
+  #watched: { folder: OpenFolder; lookup: StateLookup; stop: () => void } | undefined
+  /** As last read, so that they need not be fetched again while the holders are away. */
+  #ruleFiles: { cid: CID; content: Uint8Array }[] = []
+  #stored: { folder: OpenFolder; lease: Lease } | undefined
+
+  constructor(deps: MountedFolderDeps, options: MountedFolderOptions) {
+    this.#deps = deps
+    this.#options = options
+    this.#content = new MountContent({ ...deps, patienceFor: (folder) => patienceFor(deps, folder) })
+  }
+
+  readonly lookup: PeerCalls['lookup'] = (path) => this.#run((folder) => lookUp(this.#treeOf(folder), path))
+
+  readonly list: PeerCalls['list'] = ({ path, cursor }) =>
+    this.#run(async (folder) => {
+      const pages = cursor === undefined ? pagesOf(this.#treeOf(folder), path) : this.#listings.get(cursor)!
+      if (cursor !== undefined) this.#listings.delete(cursor)
+      const entries: NamedEntry[] = []
+      while (entries.length < mountLimits.pageEntries) {
+        const { done, value } = await pages.next()
+        if (done) return { entries }
+        for (const entry of value) entries.push(entry)
+      }
+      this.#listings.set(++this.#lastCursor, pages)
+      return { entries, cursor: this.#lastCursor }
+    })
+
+  readonly read: PeerCalls['read'] = (range) => this.#run((folder, signal) => this.#content.read(folder, range, signal))
+  readonly readLink: PeerCalls['readLink'] = (cid) =>
+    this.#run((folder, signal) => this.#content.readLink(folder, cid, signal))
+  readonly makeRoom: PeerCalls['makeRoom'] = () => this.#run((_, signal) => this.#content.makeRoom(signal))
+
+  readonly room: PeerCalls['room'] = () => this.#run(async (folder) => roomOf(this.#deps, folder))
+
+  readonly rules: PeerCalls['rules'] = () =>
+    this.#run(async (_, signal) => {
+      const saved = (cid: CID): Uint8Array | undefined => this.#ruleFiles.find((file) => file.cid.equals(cid))?.content
+      const { lookup } = this.#watched!
+      const read = (signal: AbortSignal): Promise<SharedRuleFile[]> => lookup.ruleFiles({ signal, saved })
+      const files = await withDeadline(this.#deps.clock, mountLimits.rulesMs, 'fetching the ignore rules', read, {
+        signal,
+      })
+      this.#ruleFiles = files.flatMap(({ cid, content }) => (content instanceof Error ? [] : { cid, content }))
+      return files.flatMap((shared) => rulesInForce({ path: shared.name, local: undefined, synced: undefined, shared }))
+    })
+
+  readonly store: PeerCalls['store'] = (contents) =>
+    this.#run(async (folder, signal) => {
+      writable(folder).requireRunning()
+      this.#release()
+      using stack = new DisposableStack()
+      const lease = stack.use(folder.store.lease('changes of a mount'))
+      await using writer = folder.store.writer(lease)
+      const reader = this.#content.reader(folder, signal)
+      const deps = { writer, signal, reader, directory: this.#options.stagingDirectory }
+      const results: Awaited<ReturnType<PeerCalls['store']>> = []
+      await eachOf([...contents.keys()], 8, async (at) => {
+        results[at] = await storeStaged(deps, contents[at]!).catch((error: unknown) => ({ why: sentenceOf(error) }))
+      })
+      await writer.flush({ signal })
+      signal.throwIfAborted()
+      if (results.some((result) => 'cid' in result) && stack.move()) this.#stored = { folder, lease }
+      return results
+    })
+
+  readonly commit: PeerCalls['commit'] = (changes) =>
+    this.#run(({ options: { id } }, signal) =>
+      this.#deps.needFolders().write(this.#options.name, signal, (folder) => {
+        // A folder that became private meanwhile has another store.
+        if (folder.options.id !== id || (this.#stored && this.#stored.folder.store !== folder.store))
+          throw new FoldersError('FOLDER_PAUSED', 'the folder was replaced meanwhile', { retryable: true })
+        return commitChanges(writable(folder), changes, signal, this.#deps.clock.nowMs())
+      }),
+    ).finally(() => this.#release())
+
+  readonly rename: PeerCalls['rename'] = ({ from, to }) =>
+    rename(join(this.#options.path, from), join(this.#options.path, to))
+  readonly report: PeerCalls['report'] = async (pending) => this.#options.onPending(pending)
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#ended.abort()
+    this.#watched?.stop()
+    this.#release()
+    await this.#content[Symbol.asyncDispose]()
+  }
+
+  #release(): void {
+    this.#stored?.lease[Symbol.dispose]()
+    this.#stored = undefined
+  }
+
+  #treeOf({ state: { nodes, state }, access, options }: OpenFolder): Tree {
+    return { nodes, state, isFrozen: this.#options.isReadOnly || access !== 'write' || options.mode !== 'both' }
+  }
+
+  #run<T>(work: (folder: OpenFolder, signal: AbortSignal) => Promise<T>): Promise<T> {
+    return this.#deps.operations.run({ signal: this.#ended.signal }, async (signal) =>
+      work(await this.#folder(signal), signal),
+    )
+  }
+
+  async #folder(signal: AbortSignal): Promise<OpenFolder> {
+    const [{ needFolders, clock }, { name, onChange }] = [this.#deps, this.#options]
+    const isOpen = (): boolean => needFolders().get(name)?.isClosed === false
+    for (let ms = 0; !isOpen() && ms < mountLimits.delayMaxMs; ms += reopenPollMs)
+      await sleep(clock, reopenPollMs, signal)
+    const folder = needFolders().need(name)
+    if (!isOpen()) throw new FoldersError('FOLDER_PAUSED', `the folder '${name}' is being opened again`)
+    if (folder.access === 'none') folder.requireRunning()
+    if (this.#watched?.folder !== folder) {
+      this.#watched?.stop()
+      const stops = [folder.state.onChange(onChange), folder.onClose(onChange)]
+      const lookup = new StateLookup(folder.state, folder.options.id, { isComplete: true })
+      this.#watched = { folder, lookup, stop: () => void stops.map((stop) => stop()) }
+      // A folder with a directory does this itself.
+      if (folder.options.path === undefined && !this.#treeOf(folder).isFrozen) {
+        const repairs = new WorkerLoop({
+          ...this.#deps,
+          activity: folder.activity,
+          worker: new GitRepairer(folder, name),
+        })
+        repairs.start()
+        stops.push(
+          () => void repairs.stop(),
+          folder.onClose(() => void repairs.stop()),
+        )
+      }
+    }
+    return folder
+  }
+}
+
+const reopenPollMs = 20

@@ -1,0 +1,138 @@
+// The mounts of this machine: their operations, and what other operations must know about them.
+import { readlink } from 'node:fs/promises'
+import { dirname, resolve } from 'node:path'
+import type { MountInfo } from '../../api/mounts.ts'
+import type { Peer } from '../../api/operations.ts'
+import { abortable, withDeadline } from '../../base/abort.ts'
+import { platform } from '../../base/platform.ts'
+import { shellWord } from '../../base/shell-word.ts'
+import { Turns } from '../../base/turns.ts'
+import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import { NodeError } from '../home/errors.ts'
+import type { OnlineDeps } from '../node/online.ts'
+import { requireFlag, typedFolderName } from '../operations/folders/arguments.ts'
+import type { Operations } from '../operations/in-flight.ts'
+import { Mount, type MountDeps } from './mount.ts'
+import { refused, requireNoMount } from './places.ts'
+import { mountRows } from './rows.ts'
+import { missingFuseText, stagedText } from './text.ts'
+
+type MountsDeps = MountDeps & Pick<OnlineDeps, 'random'> & { operations: Operations }
+
+export class Mounts implements AsyncDisposable {
+  readonly #deps: MountsDeps
+  /** Two mounts must not take one directory at the same moment. */
+  readonly #adding = new Turns()
+  #mounts: Mount[]
+  #isStopping = false
+
+  constructor(deps: MountsDeps) {
+    this.#deps = deps
+    this.#mounts = mountRows(deps.store).map((row) => new Mount(deps, row))
+  }
+
+  readonly add: Peer['mounts']['add'] = (name, path, { readOnly = false, ...options } = {}) =>
+    this.#deps.operations.run(options, (signal) => {
+      requireFlag('readOnly', readOnly)
+      if (typeof name !== 'string') throw new NodeError('REQUEST_INVALID', 'name must be text')
+      const missing = missingFuseText(platform.name)
+      if (missing) throw new NodeError('MOUNT_UNSUPPORTED', missing)
+      return this.#adding.run(() => this.#add(name, path, readOnly, signal)).finally(this.#deps.onNews)
+    })
+
+  readonly remove: Peer['mounts']['remove'] = (given, { force = false, ...options } = {}) =>
+    this.#deps.operations.run(options, async () => {
+      requireFlag('force', force)
+      const path = await this.#placeOf(given)
+      const here = this.all().filter(({ row }) => row.path === path)
+      const mount = here.find(({ row }) => row.isWanted) ?? here[0]
+      if (!mount)
+        throw new NodeError('MOUNT_UNKNOWN', `no folder is mounted at ${path}; 'potluck mount' lists the mounts`)
+      return await mount.unmount({ force }).finally(this.#deps.onNews)
+    })
+
+  readonly list: Peer['mounts']['list'] = (options = {}) => this.#deps.operations.stream(options, () => this.#list())
+
+  /** Only a peer that goes online calls this. */
+  resume(): void {
+    for (const mount of this.all()) mount.resume()
+  }
+
+  /** Those of one folder, or of all. */
+  all(folder?: OpenFolder): Mount[] {
+    return this.#mounts.filter((one) => !one.isForgotten && (!folder || one.folder?.options.id === folder.options.id))
+  }
+
+  async infos(folder?: OpenFolder): Promise<MountInfo[]> {
+    for (const mount of this.all(folder)) await mount.refresh()
+    return this.all(folder).map(({ info }) => info)
+  }
+
+  /** Tries to share the changes of closed files, and returns what is left after that or after `limitMs`. */
+  async flush(signal: AbortSignal, folder: OpenFolder | undefined, limitMs: number): Promise<MountInfo[]> {
+    const all = this.all(folder)
+    if (all.length === 0) return []
+    const flush = (signal: AbortSignal): Promise<unknown> =>
+      abortable(Promise.all(all.map((one) => one.flush())), signal)
+    const isDone = await withDeadline(this.#deps.clock, limitMs, 'sharing', flush, { signal }).catch(() =>
+      signal.throwIfAborted(),
+    )
+    // A process that has not answered may have changes that it has not reported.
+    return all.map(({ info }) =>
+      isDone || info.state !== 'mounted' ? info : { ...info, staged: info.staged || null, open: 0 },
+    )
+  }
+
+  /** For operations after which staged changes could not be shared. Throws MOUNT_REFUSED. */
+  requireNone(folder?: OpenFolder): void {
+    const info = this.all(folder).find(({ row }) => row.isWanted || row.staged !== 0)?.info
+    if (!info) return
+    const { name, path, state } = info
+    throw refused(
+      state === 'unmounted'
+        ? `of the former mount of '${name}' at ${path}, ${stagedText(info)}; 'potluck wait' waits for that`
+        : `the folder '${name}' has a mount; run 'potluck unmount ${shellWord(path)}' first`,
+    )
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isStopping = true
+    await Promise.all(this.#mounts.map((mount) => mount.stop()))
+  }
+
+  async *#list(): AsyncGenerator<MountInfo> {
+    yield* await this.infos()
+  }
+
+  async #add(typed: string, given: string, isReadOnly: boolean, signal: AbortSignal): Promise<MountInfo> {
+    const { needFolders, random } = this.#deps
+    const path = await this.#placeOf(given)
+    if (/\p{Cc}/u.test(path)) throw refused('the path of a mount cannot contain line breaks or control characters')
+    const folder = await needFolders().attach(typedFolderName(typed, needFolders), signal)
+    if (folder.access === 'none') folder.requireRunning()
+    const same = this.all(folder).find(({ row }) => row.isWanted && row.path === path)
+    if (!same) await requireNoMount(this.#deps, path)
+    if (this.#isStopping) throw new NodeError('STOPPING', 'the peer is stopping', { retryable: true })
+    const { id: folderId, name } = folder.options
+    const id = Buffer.from(random.bytes(8)).toString('hex')
+    // The changes and local files that an earlier mount has left are shown again.
+    const mount =
+      same ??
+      this.all(folder).find(({ row }) => !row.isWanted && (!isReadOnly || row.staged === 0)) ??
+      new Mount(this.#deps, { id, folderId, name, path, isReadOnly, isWanted: false, staged: 0 })
+    this.#mounts = [...new Set([...this.all(), mount])]
+    await mount.mount({ path, isReadOnly }, signal)
+    return mount.info
+  }
+
+  async #placeOf(given: unknown): Promise<string> {
+    if (typeof given !== 'string' || given === '' || given.includes('\0'))
+      throw new NodeError('REQUEST_INVALID', 'a mount is named by the path of a directory')
+    if (this.all().some(({ row }) => row.path === resolve(given))) return resolve(given)
+    const { environment } = this.#deps
+    const path = await environment.futurePath(given)
+    // A link to a dead mount, or to a missing directory, is not resolved yet.
+    const target = await readlink(path).catch(() => undefined)
+    return target === undefined ? path : await environment.futurePath(resolve(dirname(path), target))
+  }
+}

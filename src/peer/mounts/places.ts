@@ -1,0 +1,71 @@
+// Where a folder may be mounted. The peer must never work on files in its own mounts: its threads would wait for answers that need them.
+import { mkdir, opendir } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { openRows } from '../../folders/registry/open-rows.ts'
+import { privateTables } from '../../folders/private/tables.ts'
+import { NodeError } from '../home/errors.ts'
+import type { OnlineDeps } from '../node/online.ts'
+import { isInside } from '../../content/store/disks/adding.ts'
+import { systemMounts } from './kernel.ts'
+import { type MountRow, mountRows } from './rows.ts'
+
+type Deps = Pick<OnlineDeps, 'store' | 'environment'>
+
+export const refused = (why: string): NodeError => new NodeError('MOUNT_REFUSED', why)
+
+function requireApart(path: string, other: string, what: string, advice = 'use another directory'): void {
+  const relation = path === other ? 'is' : isInside(path, other) ? 'is inside' : isInside(other, path) && 'contains'
+  if (relation) throw refused(`'${path}' ${relation} ${what}; ${advice}`)
+}
+
+/** Throws MOUNT_REFUSED for a path in or above a mount of this peer. */
+export async function requireNoMount({ store, environment }: Deps, path: string, advice?: string): Promise<void> {
+  const rows = mountRows(store).filter(({ isWanted }) => isWanted)
+  if (rows.length === 0) return
+  const check = (full: string): void => {
+    for (const row of rows) requireApart(full, row.path, `the mount of '${row.name}' at ${row.path}`, advice)
+  }
+  // First without asking the mount.
+  check(resolve(path))
+  check(await environment.futurePath(path))
+}
+
+/** The mount point of the file system that has the parent of a path. */
+export async function volumeOf(path: string): Promise<string | undefined> {
+  const above = (await systemMounts()).map((one) => one.path).filter((one) => one !== path && isInside(path, one))
+  return above.sort((a, b) => b.length - a.length)[0]
+}
+
+/** Creates the directory if it is missing. Returns whether it is empty. Throws MOUNT_REFUSED. */
+export async function prepareDirectory(
+  { store, environment, home }: Deps & Pick<OnlineDeps, 'home'>,
+  { path, volume }: MountRow,
+  { withParents }: { withParents: boolean },
+): Promise<boolean> {
+  requireApart(path, await environment.realPath(home.path), 'the home of this peer')
+  for (const { directory } of store.disks.places()) requireApart(path, directory, 'a disk of this peer')
+  const table = store.table('folders')
+  for (const folder of [table, ...privateTables(table)].flatMap(openRows))
+    if (folder.path !== undefined) requireApart(path, folder.path, `the directory of the folder '${folder.name}'`)
+  for (const other of await systemMounts())
+    if (other.isPotluck || other.path === path) requireApart(path, other.path, 'another mount')
+  if ((await environment.futurePath(path)) !== path) throw refused(`'${path}' leads through a symbolic link now`)
+  if (!withParents && volume !== undefined && ((await volumeOf(path)) ?? volume).length < volume.length)
+    throw refused(`the disk at '${volume}' is not mounted`)
+  const isEmpty = async (): Promise<boolean> => {
+    await mkdir(path, { recursive: withParents }).catch((error: unknown) => {
+      if (codeOf(error) !== 'EEXIST') throw error
+    })
+    await using directory = await opendir(path)
+    return (await directory.read()) === null
+  }
+  const fail = (error: unknown): never => {
+    throw refused(
+      `'${path}' ${codeOf(error) === 'ENOTDIR' ? 'is not a directory' : `cannot be used: ${sentenceOf(error)}`}`,
+    )
+  }
+  return await isEmpty().catch(fail)
+}
+
+export const notEmpty = (path: string): NodeError => refused(`'${path}' is not empty, and a mount would hide its files`)

@@ -1,0 +1,94 @@
+// Stores what a mount has staged, with the CID that a shared directory would give it. Chunks that were not written keep their blocks
+// and are not fetched, so a small edit of a large file costs little.
+import { open } from 'node:fs/promises'
+import { join } from 'node:path'
+import { CID } from 'multiformats/cid'
+import { codecs } from '../../core/block.ts'
+import type { BlockReader, BlockWriter } from '../../core/ports.ts'
+import { leavesOf, readFile } from '../../content/files/read/read.ts'
+import { FileLayout } from '../../content/files/unixfs/layout.ts'
+import { defaultProfile } from '../../content/files/unixfs/profiles.ts'
+import { leafBlock, type Part, partOf, symlinkBlock } from '../../content/files/unixfs/unixfs.ts'
+import { type Extent, isStaged, within } from '../../interfaces/mount/extents.ts'
+import type { Stored, Unstored } from '../../interfaces/mount/protocol.ts'
+
+export interface StoreStagedDeps {
+  writer: BlockWriter
+  directory: string
+  reader: BlockReader
+  signal: AbortSignal
+}
+
+const { chunkBytes } = defaultProfile
+
+/** The caller flushes the writer. */
+export async function storeStaged(deps: StoreStagedDeps, content: Unstored): Promise<Stored> {
+  const { writer, signal } = deps
+  if ('target' in content) {
+    const target = Buffer.from(content.target)
+    const block = symlinkBlock(defaultProfile, target)
+    await writer.put(block, { signal })
+    return { cid: `${block.cid}`, sizeBytes: target.byteLength, dagBytes: block.bytes.byteLength }
+  }
+  const [{ extents, sizeBytes }, layout] = [content, new FileLayout(defaultProfile)]
+  const unchanged = await unchangedLeaves(deps, extents)
+  let zeros: Part | undefined
+  for (let start = 0; start === 0 || start < sizeBytes; start += chunkBytes) {
+    signal.throwIfAborted()
+    const length = Math.min(chunkBytes, sizeBytes - start)
+    const parts = within(extents, start, start + length)
+    const known = parts.length === 0 ? zeros : unchanged.get(start)
+    const leaf = known?.sizeBytes === length ? known : await storeChunk(deps, parts, { start, length })
+    if (parts.length === 0) zeros = leaf
+    for (const node of layout.add(leaf)) await writer.put(node, { signal })
+  }
+  const { root, done } = layout.finish()
+  for (const node of done) await writer.put(node, { signal })
+  return { cid: `${root.cid}`, sizeBytes, dagBytes: root.tsize }
+}
+
+/** By offset, the leaves of earlier content that lie wholly inside an extent. */
+async function unchangedLeaves(deps: StoreStagedDeps, extents: readonly Extent[]): Promise<Map<number, Part>> {
+  const found = new Map<number, Part>()
+  for (const [start, end, source] of extents) {
+    if (isStaged(source) || end - start < chunkBytes) continue
+    const [root, range] = [CID.parse(source), { offset: start, length: end - start, signal: deps.signal }]
+    // A leaf that comes with bytes may be only part of its block.
+    for await (const { cid, offset, length, bytes } of leavesOf(deps.reader, root, { ...range, skipRaw: true }))
+      if (!bytes && cid.code === codecs.raw && offset >= start && offset + length <= end)
+        found.set(offset, { cid, sizeBytes: length, tsize: length })
+  }
+  return found
+}
+
+async function storeChunk(
+  deps: StoreStagedDeps,
+  parts: readonly Extent[],
+  { start, length }: { start: number; length: number },
+): Promise<Part> {
+  const chunk = Buffer.alloc(length)
+  for (const [source, some] of Map.groupBy(parts, ([, , source]) => source)) {
+    const [from, to] = [some[0]![0], some.at(-1)![1]]
+    const bytes = some.length === 1 ? chunk.subarray(from - start, to - start) : Buffer.alloc(to - from)
+    if ((await readSource(deps, source, bytes, from)) < bytes.length)
+      throw new Error(`${source} is shorter than recorded`)
+    if (some.length > 1) for (const [a, b] of some) bytes.copy(chunk, a - start, a - from, b - from)
+  }
+  const block = leafBlock(defaultProfile, chunk)
+  await deps.writer.put(block, { signal: deps.signal })
+  return partOf(block, length)
+}
+
+async function readSource(deps: StoreStagedDeps, source: string, into: Buffer, offset: number): Promise<number> {
+  if (isStaged(source)) {
+    await using file = await open(join(deps.directory, source))
+    return (await file.read(into, 0, into.length, offset)).bytesRead
+  }
+  const root = CID.parse(source)
+  let filled = 0
+  for await (const bytes of readFile(deps.reader, root, { offset, length: into.length, signal: deps.signal })) {
+    into.set(bytes, filled)
+    filled += bytes.byteLength
+  }
+  return filled
+}

@@ -1,0 +1,151 @@
+// The directories that a mount shows, read from the folder's map: its present files, its snapshots, and the versions of each path.
+import { extname } from 'node:path'
+import { timeInName } from '../../folders/map/conflict-names.ts'
+import { compareTexts, keyOfDot, machineOf } from '../../folders/map/entries.ts'
+import type { Nodes } from '../../folders/map/nodes.ts'
+import { rowsAt } from '../../folders/map/paths.ts'
+import { isEntangled } from '../../folders/map/related.ts'
+import { type Shown, shownIn } from '../../folders/map/shown.ts'
+import { tagOf } from '../../folders/map/tags.ts'
+import type { Directory, NamedRow, Row, Snapshot, State } from '../../folders/map/types.ts'
+import { isMarkerIn } from '../../folders/objects/markers.ts'
+import { mayBeUnlisted } from '../../interfaces/mount/entry-cache.ts'
+import { mountLimits } from '../../interfaces/mount/limits.ts'
+import { nameOf, parentOf } from '../../interfaces/mount/paths.ts'
+import type { Entry, NamedEntry, PeerCalls } from '../../interfaces/mount/protocol.ts'
+
+export interface Tree {
+  nodes: Nodes
+  state: State
+  isFrozen: boolean
+}
+
+interface View {
+  pages(): AsyncIterable<NamedEntry[]> | Iterable<NamedEntry[]>
+  /** Only if listing all would cost too much. */
+  find?: ((name: string) => Promise<NamedEntry[]>) | undefined
+}
+
+export async function lookUp(tree: Tree, path: string): ReturnType<PeerCalls['lookup']> {
+  const { nodes, state, isFrozen } = tree
+  if (mayBeUnlisted(path) && !(await nodes.shownAt(state.top, [path])))
+    return { entries: [[path, directoryEntry(state.top?.latestMs, isFrozen || path !== '')]], isAll: false }
+  const view = await viewOf(tree, parentOf(path))
+  if (view.find) return { entries: await view.find(nameOf(path)), isAll: false }
+  return { entries: (await Array.fromAsync(view.pages())).flat(), isAll: true }
+}
+
+/** Nothing if the path is not a directory. */
+export async function* pagesOf(tree: Tree, path: string): AsyncGenerator<NamedEntry[]> {
+  yield* (await viewOf(tree, path)).pages()
+}
+
+async function viewOf(tree: Tree, path: string): Promise<View> {
+  const { nodes, state } = tree
+  const names = path === '' ? [] : path.split('/')
+  const [first, kind, ...rest] = names
+  if (!first || !mayBeUnlisted(first) || (await nodes.shownAt(state.top, [first])))
+    return await filesView(tree, state.top, names)
+  const fixed = (entries: NamedEntry[]): View => ({ pages: () => [entries] })
+  if (!kind) return fixed(['files', 'snapshots'].map((name) => [name, directoryEntry(state.top?.latestMs)]))
+  if (kind === 'files') return await versionsView(tree, rest.join('/'))
+  const all = (state.snapshots ?? []).filter((one): one is Snapshot => one.kind !== 'schedule' && kind === 'snapshots')
+  const snapshots = named(all, ({ label }, suffix) => usableName(label) + suffix)
+  if (rest.length === 0) return fixed(Array.from(snapshots, ([name, { atMs }]) => [name, directoryEntry(atMs)]))
+  return await filesView({ ...tree, isFrozen: true }, snapshots.get(rest[0]!)?.top, rest.slice(1))
+}
+
+async function filesView({ nodes, isFrozen }: Tree, top: Directory | undefined, names: string[]): Promise<View> {
+  const directory = names.length === 0 ? top : (await nodes.shownAt(top, names))?.below
+  const entriesOf = (all: Shown[]): NamedEntry[] =>
+    all.filter((shown) => !isMarkerIn(names, shown)).map((shown) => [shown.name, entryOf(shown, isFrozen)])
+  const find: View['find'] = async (name) => entriesOf([...(await nodes.shownAtAll(directory, [name])).values()])
+  async function* pages(): AsyncGenerator<NamedEntry[]> {
+    // The names of conflict copies depend on each other.
+    const entangled: NamedRow[] = []
+    for await (const rows of nodes.groups(directory?.names)) {
+      entangled.push(...rows.filter((row) => isEntangled(...row)))
+      yield entriesOf(shownIn(rows.filter((row) => !isEntangled(...row))))
+    }
+    yield entriesOf(shownIn(entangled.sort(([a], [b]) => compareTexts(a, b))))
+  }
+  return { pages, find: (await isLarge(nodes, directory)) ? find : undefined }
+}
+
+/** Every path that has versions is a directory, which holds them and the paths that were ever below it. */
+async function versionsView({ nodes, state }: Tree, path: string): Promise<View> {
+  const row = path === '' ? undefined : (await rowsAt(nodes, state.top, [path])).get(path)
+  const directory = path === '' ? state.top : row?.below
+  const versions = row ? versionsOf(nameOf(path), row) : []
+  const entriesOf = (rows: Iterable<NamedRow>): NamedEntry[] =>
+    [...rows].flatMap(([name, { live, past, below }]): NamedEntry[] => {
+      const changedMs = below?.latestMs ?? live[0]?.atMs ?? past[0]?.untilMs
+      return changedMs === undefined ? [] : [[name, directoryEntry(changedMs)]]
+    })
+  const find: View['find'] = async (name) => [...versions, ...entriesOf(await nodes.rowsOf(directory?.names, [name]))]
+  async function* pages(): AsyncGenerator<NamedEntry[]> {
+    yield versions
+    for await (const rows of nodes.groups(directory?.names)) yield entriesOf(rows)
+  }
+  return { pages, find: (await isLarge(nodes, directory)) ? find : undefined }
+}
+
+/** `2026-12-24 18.05.11 laptop.jpg`, in UTC like the names of conflict copies. */
+function versionsOf(name: string, { live, past }: Row): NamedEntry[] {
+  const all = [...live, ...past].filter(({ item }) => item.type !== 'folder')
+  const versions = named(all, ({ atMs, dot }, suffix) => {
+    return (
+      usableName(`${timeInName(atMs)} ${machineOf(dot)}`) + suffix + (extname(name).length <= 12 ? extname(name) : '')
+    )
+  })
+  return Array.from(versions, ([as, one]) => [
+    as,
+    entryOf({ name, row: name, item: one.item, entries: [one], below: undefined, isCopy: false }, true),
+  ])
+}
+
+/** Numbers those that would have the name of an earlier one. */
+function named<T extends Pick<Snapshot, 'atMs' | 'dot'>>(
+  all: readonly T[],
+  nameWith: (one: T, suffix: string) => string,
+): Map<string, T> {
+  const found = new Map<string, T>()
+  for (const one of all.toSorted((a, b) => a.atMs - b.atMs || compareTexts(keyOfDot(a.dot), keyOfDot(b.dot)))) {
+    let name = nameWith(one, '')
+    for (let number = 2; found.has(name); number++) name = nameWith(one, `~${number}`)
+    found.set(name, one)
+  }
+  return found
+}
+
+/** Leaves room for a number and an extension. */
+function usableName(text: string): string {
+  const { read } = new TextEncoder().encodeInto(text, new Uint8Array(200))
+  return text.slice(0, read).replace(/[/\0]|^\.{0,2}$/g, '_')
+}
+
+async function isLarge(nodes: Nodes, directory: Directory | undefined): Promise<boolean> {
+  return directory !== undefined && (await nodes.count(directory.names)) > mountLimits.pageEntries
+}
+
+function directoryEntry(changedMs = 0, isFrozen = true): Entry {
+  return { type: 'folder', mode: 0o755, mtimeMs: changedMs, changedMs, tag: '', isFrozen: isFrozen || undefined }
+}
+
+function entryOf(shown: Shown, isFrozen: boolean): Entry {
+  const { item, entries, below, isCopy } = shown
+  const changedMs = Math.max(below?.latestMs ?? 0, ...entries.map(({ atMs }) => atMs))
+  return {
+    type: item.type,
+    mode: item.type === 'link' ? 0o777 : item.mode & 0o777,
+    mtimeMs: item.type === 'file' ? item.mtimeMs : changedMs,
+    changedMs,
+    tag: tagOf(shown),
+    writer: entries[0] && machineOf(entries[0].dot),
+    stored:
+      item.type === 'folder' ? undefined : { cid: `${item.cid}`, sizeBytes: item.sizeBytes, dagBytes: item.dagBytes },
+    isFrozen: isFrozen || undefined,
+    isImplied: entries.length === 0 || undefined,
+    copyOfMs: isCopy ? entries[0]?.atMs : undefined,
+  }
+}

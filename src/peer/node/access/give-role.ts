@@ -1,0 +1,43 @@
+// The operation behind `potluck role`: finds the machine, checks that nothing would be lost, and assigns the role.
+// Also what a machine reports when it has no role.
+import type { RoleChanged } from '../../../api/cluster.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import type { Trouble } from '../../../core/member.ts'
+import type { Role } from '../../../core/rights.ts'
+import { NodeError } from '../../home/errors.ts'
+import { parseRole } from '../../home/parse-role.ts'
+import type { Components } from '../assemble.ts'
+import { admittedNamed, requireMember } from '../membership.ts'
+import type { Online } from '../online.ts'
+import { requireMayBecome } from './role-checks.ts'
+
+/** Throws REF_NOT_FOUND, REQUEST_INVALID, ROLE_REFUSED, UPGRADE_NEEDED. */
+export async function giveRole(
+  { components, machines, access, folders }: Online,
+  asked: { machine: string; role: string; copies: number },
+  options: Abortable,
+): Promise<RoleChanged> {
+  const role = parseRole(asked.role)
+  const { members, ledger } = requireMember(components)
+  if (!access) throw new NodeError('CONFIG_INVALID', 'an open network has no roles')
+  const peer = admittedNamed(components, machines.names, asked.machine)
+  const requirePresent = (): Role => {
+    const present = members.member(peer)?.state === 'left' ? undefined : ledger.roleOf(peer)
+    if (present) return present
+    throw new NodeError('REQUEST_INVALID', `${peer} has left the cluster, and needs a new invite`)
+  }
+  const previous = requirePresent()
+  await requireMayBecome({ ...components, folders }, { peer, role, copies: asked.copies }, options)
+  const rotated = await access.roles.assign(peer, () => requirePresent() && role, options)
+  return { peerId: peer, role, previous, ...(rotated && { rotated }) }
+}
+
+/** Why the others do not count this machine as a member; undefined if they do. */
+export function missingAdmission({ members, ledger }: Components): Trouble | undefined {
+  if (members.standing !== 'member' || ledger.roleOf(members.self)) return undefined
+  const what =
+    ledger.standingOf(members.self) === 'left'
+      ? 'this machine has left its cluster, and is not admitted any more'
+      : 'this machine is not admitted to its cluster: no admin has signed its admission, or that was overruled'
+  return { what, mend: "ask an admin for a new invite, and run 'potluck join LINE'" }
+}

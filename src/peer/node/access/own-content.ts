@@ -1,0 +1,46 @@
+// What a home would lose by joining another cluster, or by joining as a storage machine. It reads the store directly, so that it
+// works without a running peer.
+
+import type { Abortable } from '../../../base/abort.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import { openRows } from '../../../folders/registry/open-rows.ts'
+import { NodeError } from '../../home/errors.ts'
+import { clusterTables } from '../../home/tables.ts'
+import { indexRow } from '../../../content/records/rows.ts'
+import type { Ledger } from '../../../network/rights/ledger.ts'
+import type { Store } from '../../../content/store/open.ts'
+import { countSoleReads } from './role-checks.ts'
+
+/** A storage machine can neither read nor replicate plain content. Throws IN_CLUSTER if this home has any. */
+export function requireNoReadableContent(store: Pick<Store, 'table' | 'pins'>): void {
+  const records = store.table(clusterTables.records)
+  const hasRecords = (kind: string): boolean =>
+    [...records.range({ from: indexRow(`${kind}/`), to: indexRow(`${kind}0`), limit: 1 })].length > 0
+  const found = Object.entries({
+    pins: store.pins.count > 0 || hasRecords('pin'),
+    folders: openRows(store.table('folders')).length > 0 || hasRecords('folder'),
+    names: hasRecords('name'),
+  }).flatMap(([what, isPresent]) => (isPresent ? [what] : []))
+  if (found.length === 0) return
+  throw new NodeError(
+    'IN_CLUSTER',
+    `this invite is for a storage machine, which could no longer read the ${found.join(' and ')} in this home; join with a new directory as --home`,
+  )
+}
+
+export interface OwnLedger {
+  ledger: Ledger
+  self: PeerId
+  /** Undefined without a running peer. */
+  folders: AllFolders | undefined
+}
+
+/** The keys of private folders are in the ledger, which stays with its cluster. Throws IN_CLUSTER. */
+export async function requireNoPrivateFolders(own: OwnLedger | undefined, options: Abortable): Promise<void> {
+  if (!own || (await countSoleReads(own, own.self, options)) === 0) return
+  throw new NodeError(
+    'IN_CLUSTER',
+    'this machine is the only reader of a private folder, which cannot move to another cluster; invite the other machine from here, or join with a new directory as --home',
+  )
+}

@@ -1,0 +1,144 @@
+// The joining machine's side of a ticket: reaches the issuer and gets the key for its role and the ledger. It changes nothing
+// in the home.
+import { type Abortable, linkedController, withDeadline } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { ByteReader, frameOf } from '../../../base/frames.ts'
+import { type Log, silentLog } from '../../../base/log.ts'
+import type { Random } from '../../../base/random.ts'
+import { Scope } from '../../../base/scope.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Channel, Signer, Table } from '../../../core/ports.ts'
+import { NodeError } from '../../home/errors.ts'
+import { parseAddress, peerOfAddress, relayOfAddress } from '../../../network/p2p/addresses.ts'
+import { knock, knockThrough } from '../../../network/p2p/door/knock.ts'
+import { NetError } from '../../../network/p2p/errors.ts'
+import { openHost } from '../../../network/p2p/host.ts'
+import { newIdentity } from '../../../network/p2p/identity.ts'
+import type { Ticket } from '../../../network/p2p/secrets/invite.ts'
+import { openRotation } from '../../../network/p2p/secrets/rotation-message.ts'
+import { keyOfRotation, type Secrets, secretsOf } from '../../../network/p2p/secrets/secrets.ts'
+import { Ed25519Signer } from '../../../network/p2p/signer.ts'
+import { ticketLimits } from './limits.ts'
+import { redeemAnswers, redeemRequests, redemptionBytes, ticketProtocol } from './ticket-messages.ts'
+import type { Refusal } from './ticket-rules.ts'
+
+export interface RedeemDeps {
+  clock: Clock
+  random: Random
+  log: Log
+}
+
+export interface Redeemed {
+  secrets: Secrets
+  statements: readonly Uint8Array[]
+}
+
+/** Throws INVITE_INVALID unless all addresses name one peer. */
+export function issuerOf({ addresses }: Ticket): PeerId {
+  const [issuer, ...others] = new Set(addresses.map((address) => peerOfAddress(parseAddress(address))))
+  if (issuer && others.length === 0) return issuer
+  throw new NetError('INVITE_INVALID', 'this invite has no address of the machine that issued it; ask for a new one')
+}
+
+/** Undefined if this identity was forgotten, which does not use up the ticket. Throws INVITE_REFUSED, JOIN_UNREACHED. */
+export async function redeem(
+  deps: RedeemDeps,
+  ticket: Ticket,
+  { identity, ...options }: Abortable & { identity: Uint8Array },
+): Promise<Redeemed | undefined> {
+  await using scope = new Scope()
+  const channel = await reachIssuer(deps, ticket, scope, options)
+  return await redeemOver(channel, ticket, { ...options, clock: deps.clock, signer: new Ed25519Signer(identity) })
+}
+
+/** The same, once the issuer is reached. */
+export async function redeemOver(
+  channel: Channel,
+  ticket: Ticket,
+  { clock, signer, ...options }: Abortable & { clock: Clock; signer: Signer },
+): Promise<Redeemed | undefined> {
+  const { token } = ticket
+  const signature = signer.sign(redemptionBytes(issuerOf(ticket), token))
+  const ask = async (signal: AbortSignal): Promise<Uint8Array | undefined> => {
+    await channel.write([frameOf([redeemRequests.encode({ token, peer: signer.self, signature })])], { signal })
+    return await new ByteReader((each) => channel.read(each)).frame(ticketLimits.answerBytesMax, { signal })
+  }
+  const bytes = await withDeadline(clock, ticketLimits.redeemMs, 'the answer', ask, options).catch((error) => {
+    options.signal?.throwIfAborted()
+    throw unreached([error])
+  })
+  const answer = redeemAnswers.decode(bytes ?? new Uint8Array(0))
+  if (answer.kind === 'refused') {
+    if (answer.refusal === 'forgotten') return undefined
+    throw refused(answer.refusal)
+  }
+  const rotation = openRotation(signer, answer.rotation)
+  const secrets = { ...secretsOf(keyOfRotation(rotation), rotation.generation), rotation: answer.rotation }
+  return { secrets, statements: answer.statements }
+}
+
+/** Tries all addresses at once. Direct ones need no key, so they work even if the secret has been replaced since. */
+async function reachIssuer(deps: RedeemDeps, ticket: Ticket, scope: Scope, options: Abortable): Promise<Channel> {
+  const { controller, detach } = linkedController(options.signal)
+  const { signal } = controller
+  const isRelayed = (address: string): boolean => relayOfAddress(parseAddress(address)) !== undefined
+  const peer = issuerOf(ticket)
+  const attempts = [...new Set([...(ticket.further ?? []), ...ticket.addresses])]
+    .filter((address) => !isRelayed(address))
+    .map((address) => {
+      const visit = { identity: newIdentity(), address, service: ticketProtocol, signal }
+      return peerOfAddress(parseAddress(address)) === peer ? knock(deps, visit) : knockThrough(deps, { ...visit, peer })
+    })
+  const relayed = ticket.addresses.filter(isRelayed)
+  const hosts = new Scope()
+  if (ticket.networkKey && relayed.length > 0)
+    attempts.push(openRelayed(deps, { ...ticket, addresses: relayed }, hosts, signal))
+  scope.defer(async () => {
+    controller.abort(new Error('the invite needs no further connection'))
+    detach()
+    for (const attempt of await Promise.allSettled(attempts))
+      if (attempt.status === 'fulfilled') attempt.value.abort(signal.reason)
+    await hosts.close()
+  })
+  return await Promise.any(attempts).catch(({ errors }: AggregateError) => {
+    options.signal?.throwIfAborted()
+    throw errors.some((error) => codeOf(error) === 'PROTOCOL_UNSUPPORTED') ? refused('unknown') : unreached(errors)
+  })
+}
+
+/** With a hub's rights and a temporary identity, so that a running peer of this home is not taken for a copy. */
+async function openRelayed(deps: RedeemDeps, ticket: Ticket, scope: Scope, signal: AbortSignal): Promise<Channel> {
+  const network = { kind: 'private', secrets: secretsOf({ kind: 'hub', bytes: ticket.networkKey! }) } as const
+  const options = { identity: newIdentity(), listen: [], bootstrap: [], network, mdns: false }
+  const host = scope.use(await openHost({ ...deps, log: silentLog, datastore: discardingTable }, options))
+  const issuer = { peer: issuerOf(ticket), addresses: [...ticket.addresses] }
+  return await host.network.open(issuer, [ticketProtocol], { signal })
+}
+
+/** The temporary host keeps what it needs in memory. */
+const discardingTable: Table = { get: () => undefined, range: () => [], write: async () => {} }
+
+function unreached(errors: unknown[]): NodeError {
+  const reasons = [...new Set(errors.map(sentenceOf))].slice(0, 3).join('; ')
+  return new NodeError(
+    'JOIN_UNREACHED',
+    `not joined: the machine that issued this invite must be running, and reachable directly or through another member; then try again (${reasons})`,
+    { retryable: true },
+  )
+}
+
+export function refused(refusal: Refusal): NodeError {
+  return new NodeError('INVITE_REFUSED', `${sentences[refusal]}; ask an admin for a new one`)
+}
+
+const sentences: Record<Refusal, string> = {
+  unknown: 'the machine at the address in this invite does not know it',
+  expired: 'this invite has expired',
+  used: 'this invite was for one use, and has been used',
+  rotated: 'this invite ended when the cluster secret was replaced',
+  'no admin': 'the machine that issued this invite is no longer an admin',
+  forgotten: 'this invite was used by a machine that has been forgotten since',
+  storage: 'this invite grants private folders, which a storage machine must not read',
+  full: 'this invite cannot be used, because the cluster has as many members as it can have',
+}

@@ -1,0 +1,117 @@
+// Changes of roles, with the rotations that they need: at the first use of roles, and whenever a machine becomes a storage
+// machine or stops being one. Each step is durable, and the worker finishes what a crash has interrupted.
+import type { Abortable } from '../../../base/abort.ts'
+import { Turns } from '../../../base/turns.ts'
+import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Table } from '../../../core/ports.ts'
+import { may, type Role, requireRight } from '../../../core/rights.ts'
+import { times } from '../../../core/times.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { Members } from '../../../network/members/members.ts'
+import type { Rotated, Rotations } from '../../../network/p2p/secrets/rotation.ts'
+import { rotationOf } from '../../../network/p2p/secrets/rotation-message.ts'
+import { needsReplacing } from '../../../network/p2p/secrets/rotation-rights.ts'
+import type { Secrets } from '../../../network/p2p/secrets/secrets.ts'
+import type { Ledger } from '../../../network/rights/ledger.ts'
+
+export interface RoleChangesDeps {
+  ledger: Ledger
+  members: Pick<Members, 'self' | 'formerPeers'>
+  rotations: Pick<Rotations, 'rotate'>
+  secrets: () => Secrets | undefined
+  /** Throws UPGRADE_NEEDED. */
+  requireUpgraded: (options: Abortable) => Promise<void>
+  /** The table of members. */
+  table: Table
+}
+
+/** Present from before a change that needs a rotation until that rotation is stored. */
+const dueRow = 'roles/rotation-due'
+
+export class RoleChanges extends WakeableWorker implements AsyncDisposable {
+  readonly name = 'changing roles'
+  readonly #deps: RoleChangesDeps
+  readonly #turns = new Turns()
+  readonly #stopListening: () => void
+  #isClosed = false
+
+  constructor(deps: RoleChangesDeps) {
+    super()
+    this.#deps = deps
+    this.#stopListening = deps.ledger.onChange(() => this.wake())
+  }
+
+  /** Starts to use roles, unless the cluster does. Returns the rotation, if one was needed. Throws ROLE_REFUSED, UPGRADE_NEEDED. */
+  enable(options: Abortable = {}): Promise<Rotated | undefined> {
+    return this.#inTurn(() => this.#enable(options))
+  }
+
+  /** The same, and then gives a machine a role. `decide` runs after all earlier changes, and can throw to refuse this one. */
+  assign(peer: PeerId, decide: () => Role, options: Abortable = {}): Promise<Rotated | undefined> {
+    const { ledger, table } = this.#deps
+    return this.#inTurn(async () => {
+      const first = await this.#enable(options)
+      const [before, role] = [ledger.roleOf(peer), decide()]
+      if (before !== undefined && (before === 'storage') !== (role === 'storage'))
+        await table.write([{ put: dueRow, value: Uint8Array.of(1) }])
+      await ledger.assign(peer, role)
+      return (await this.#rotateIfNeeded(options)) ?? first
+    })
+  }
+
+  status(): string {
+    return this.#deps.table.get(dueRow) ? 'has to replace the secret after a change of roles' : 'has nothing to finish'
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { ledger, members, table } = this.#deps
+    await this.#inTurn(async () => {
+      if (!ledger.hasRoles || !this.#isAdmin) return
+      // Another admin started to use roles before it had heard that these were forgotten.
+      for (const peer of members.formerPeers()) if (ledger.roleOf(peer)) await ledger.assign(peer, 'forgotten')
+      if (table.get(dueRow)) await this.#rotateIfNeeded({ signal })
+    })
+    return { next: 'later', delayMs: times.rotationOverlapMs }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#stopListening()
+    this.#isClosed = true
+    await this.#turns.run(async () => {})
+  }
+
+  get #isAdmin(): boolean {
+    return may(this.#deps.ledger, this.#deps.members.self, 'changeRoles')
+  }
+
+  async #enable(options: Abortable): Promise<Rotated | undefined> {
+    const { ledger, members, secrets, requireUpgraded } = this.#deps
+    requireRight(ledger, members.self, 'changeRoles')
+    if (!ledger.hasRoles) {
+      const held = secrets()
+      // As after the loss of its catalog. A second founding would claim that everybody is an admin.
+      if (held && rotationOf(held)?.roles)
+        throw new NodeError('NO_MEMBER', 'this machine does not know the roles yet; connect it to another member first')
+      await requireUpgraded(options)
+      await ledger.found()
+    }
+    return await this.#rotateIfNeeded(options)
+  }
+
+  async #rotateIfNeeded(options: Abortable): Promise<Rotated | undefined> {
+    const { ledger, rotations, secrets, table } = this.#deps
+    const [held, isDue] = [secrets(), table.get(dueRow) !== undefined]
+    if (!held || !this.#isAdmin || !(isDue || needsReplacing(ledger, rotationOf(held), false))) return undefined
+    const rotated = await rotations.rotate({ exclude: [], keepsTickets: true }, options)
+    if (isDue) await table.write([{ delete: dueRow }])
+    return rotated
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    return this.#turns.run(() => {
+      if (this.#isClosed) throw new NodeError('STOPPING', 'the peer is stopping', { retryable: true })
+      return work()
+    })
+  }
+}

@@ -1,0 +1,108 @@
+// Refuses a change of role, or leaving, that would leave the cluster without an admin or without its only copy of something.
+import type { Abortable } from '../../../base/abort.ts'
+import { CoreError } from '../../../core/block.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Role } from '../../../core/rights.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import { groupPrefix } from '../../../content/pins/group-keys.ts'
+import { type Pin, pinOf, pinPrefix } from '../../../content/pins/pin.ts'
+import type { Components } from '../assemble.ts'
+
+type Cluster = Pick<Components, 'members' | 'ledger' | 'records'> & { folders: AllFolders | undefined }
+
+const refused = (sentence: string): CoreError => new CoreError('ROLE_REFUSED', sentence)
+
+/** Throws ROLE_REFUSED. */
+export async function requireMayLeave(cluster: Cluster, options: Abortable): Promise<void> {
+  const { members, ledger } = cluster
+  const hasOthers = members.members().some(({ peer, state }) => peer !== members.self && state !== 'left')
+  if (ledger.hasRoles && hasOthers) requireOtherAdmin(cluster, members.self)
+  await requireOtherReaders(cluster, members.self, options)
+}
+
+/** A forgotten machine cannot come back with its keys. Throws ROLE_REFUSED. */
+export async function requireMayBeForgotten(cluster: Cluster, peer: PeerId, options: Abortable): Promise<void> {
+  if ((await countSoleReads(cluster, peer, options)) === 0) return
+  throw refused(
+    `${peer} is the only reader of a private folder, which would then open only with its recovery key; if that machine is lost for good, add --accept-loss`,
+  )
+}
+
+/** `copies`: how many members store each record. Throws ROLE_REFUSED. */
+export async function requireMayBecome(
+  cluster: Cluster,
+  { peer, role, copies }: { peer: PeerId; role: Role; copies: number },
+  options: Abortable,
+): Promise<void> {
+  const { members, ledger } = cluster
+  if (role !== 'admin') requireOtherAdmin(cluster, peer)
+  if (role !== 'storage' || ledger.roleOf(peer) === 'storage') return
+  if (peer === members.self)
+    throw refused(
+      'a machine cannot make itself a storage machine, since it would know the new secret; use another admin',
+    )
+  await requireOtherReaders(cluster, peer, options)
+  await requireOtherHolders(cluster, peer, copies, options)
+}
+
+/** An admin that has never connected, or is leaving, does not count. */
+function requireOtherAdmin({ members, ledger }: Cluster, peer: PeerId): void {
+  const admins = members.members().filter((one) => one.state === 'joined' && ledger.roleOf(one.peer) === 'admin')
+  if (ledger.roleOf(peer) !== 'admin' || admins.some((admin) => admin.peer !== peer)) return
+  throw refused(`${peer} is the last admin; make another machine an admin first with 'potluck role MACHINE admin'`)
+}
+
+/** How many private folders no other machine reads. Only a machine that has its keys can tell that a folder was removed. */
+export async function countSoleReads(
+  { ledger, folders }: Pick<Cluster, 'ledger' | 'folders'>,
+  peer: PeerId,
+  options: Abortable,
+): Promise<number> {
+  const ids = new Set(ledger.soleReaderOf(peer))
+  for (const folder of (await folders?.private.current()) ?? []) {
+    if (!ids.has(folder.id)) continue
+    const found = await folder.records.find(folder.name, options)
+    // An interrupted recovery leaves keys for a folder that never came to exist.
+    const isAbandoned = found === undefined && peer === folder.self && folder.folders.all().length === 0
+    if (isAbandoned || (found !== 'unreached' && found?.isEnded)) ids.delete(folder.id)
+  }
+  return ids.size
+}
+
+async function requireOtherReaders(cluster: Cluster, peer: PeerId, options: Abortable): Promise<void> {
+  const length = await countSoleReads(cluster, peer, options)
+  if (length === 0) return
+  const folders = length === 1 ? 'a private folder' : `${length} private folders`
+  throw refused(`${peer} is the only reader of ${folders}; run 'potluck folder grant NAME MACHINE' there first`)
+}
+
+async function requireOtherHolders(cluster: Cluster, peer: PeerId, copies: number, options: Abortable): Promise<void> {
+  const { members, ledger, records } = cluster
+  const others = members
+    .members()
+    .filter((one) => one.peer !== peer && one.state === 'joined' && ledger.roleOf(one.peer) !== 'storage')
+  const owners = Math.min(copies - 1, others.filter(({ capacity }) => capacity > 0).length)
+  const advice = "give another member room for a copy, or run 'potluck leave' there and invite it as a storage machine"
+  if (owners === 0 && (members.member(peer)?.capacity ?? 0) > 0)
+    throw refused(`${peer} is the only machine that stores some records of names, pins and folders; ${advice}`)
+  // A copy on an absent machine does not justify giving up this one.
+  const readers = new Set(others.flatMap((one) => (one.liveness === 'alive' ? [one.peer] : [])))
+  for (const prefix of [pinPrefix, groupPrefix])
+    for (let after: string | undefined = prefix; after !== undefined; ) {
+      const page: Awaited<ReturnType<Cluster['records']['list']>> = await records.list(prefix, { ...options, after })
+      if (page.unreached.length > owners)
+        throw refused(`cannot check what only ${peer} holds while ${page.unreached.join(', ')} do not answer`)
+      const pin = page.entries.map(pinOf).find((pin) => pin && isOnlyHolder(pin, peer, readers))
+      if (pin) throw refused(`${peer} is the only holder of ${describe(pin)} that is here; ${advice}`)
+      after = page.next
+    }
+}
+
+function isOnlyHolder({ set, wishes, holders, proven = [] }: Pin, peer: PeerId, others: ReadonlySet<PeerId>): boolean {
+  const mayHold = [...holders, ...proven, ...wishes.map(({ by }) => by)].includes(peer)
+  return !set && wishes.length > 0 && mayHold && !proven.some((holder) => others.has(holder))
+}
+
+function describe({ group, label, cid }: Pin): string {
+  return group ? 'a part of a folder or large pin' : (label?.name ?? cid)
+}

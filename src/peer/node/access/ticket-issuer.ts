@@ -1,0 +1,197 @@
+// Issues tickets and redeems them. A joining machine has no key yet, so it comes to the door, directly or forwarded by
+// a member, or through a relay with the network key from its ticket. No way is open while this machine has no ticket stored.
+
+import { type Abortable, withDeadline } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { ByteReader, frameOf } from '../../../base/frames.ts'
+import type { Log } from '../../../base/log.ts'
+import type { Random } from '../../../base/random.ts'
+import { Scope } from '../../../base/scope.ts'
+import { Turns } from '../../../base/turns.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Channel, Table } from '../../../core/ports.ts'
+import { may, type Role } from '../../../core/rights.ts'
+import { times } from '../../../core/times.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { Members } from '../../../network/members/members.ts'
+import { forwardedProtocol } from '../../../network/p2p/door/forward.ts'
+import { doorLimits } from '../../../network/p2p/door/limits.ts'
+import type { Host } from '../../../network/p2p/host.ts'
+import { clusterCharacters, encodeTicket, grantCharacters, type Ticket, tokenBytes } from '../../../network/p2p/secrets/invite.ts'
+import type { Rotated } from '../../../network/p2p/secrets/rotation.ts'
+import { rotationOf, storageFormOf } from '../../../network/p2p/secrets/rotation-message.ts'
+import { formFor } from '../../../network/p2p/secrets/rotation-rights.ts'
+import { keysOf, type Secrets } from '../../../network/p2p/secrets/secrets.ts'
+import type { FolderKeys } from '../../../network/rights/keys.ts'
+import type { Ledger } from '../../../network/rights/ledger.ts'
+import { levelIn } from '../../../network/rights/state.ts'
+import { ticketLimits } from './limits.ts'
+import type { RoleChanges } from './role-changes.ts'
+import { type RedeemAnswer, redeemAnswers, redeemRequests, redemptionBytes, ticketProtocol } from './ticket-messages.ts'
+import { decideRedemption, type IssuedTicket, type IssuerState, type Refusal } from './ticket-rules.ts'
+import { TicketStore } from './ticket-store.ts'
+
+export interface TicketIssuerDeps {
+  host: Pick<Host, 'door' | 'network' | 'signer' | 'secrets'>
+  ledger: Ledger
+  keys: Pick<FolderKeys, 'handOut'>
+  members: Pick<Members, 'self' | 'isForgotten'>
+  roles: Pick<RoleChanges, 'enable' | 'assign'>
+  /** The table of members. */
+  table: Table
+  clock: Clock
+  random: Random
+  log: Log
+}
+
+type TicketTerms = Pick<IssuedTicket, 'role' | 'namesRole' | 'expiresMs' | 'once' | 'folders'> &
+  Pick<Ticket, 'zone' | 'further'>
+
+export class TicketIssuer implements AsyncDisposable {
+  readonly #deps: TicketIssuerDeps
+  readonly #store: TicketStore
+  readonly #turns = new Turns()
+  readonly #serving = new Scope()
+  #isServing = false
+  #isClosed = false
+
+  private constructor(deps: TicketIssuerDeps) {
+    this.#deps = deps
+    this.#store = new TicketStore(deps.table)
+  }
+
+  static async open(deps: TicketIssuerDeps): Promise<TicketIssuer> {
+    const issuer = new TicketIssuer(deps)
+    // A full disk must not keep the peer from starting.
+    await issuer.#store.prune(issuer.#state).catch(() => {})
+    if (issuer.#store.count > 0) await issuer.#serve()
+    return issuer
+  }
+
+  /** Starts to use roles if need be. The ticket is durable when its line is returned. Throws ROLE_REFUSED, UPGRADE_NEEDED. */
+  async issue(
+    { zone, further, ...terms }: TicketTerms,
+    options: Abortable = {},
+  ): Promise<{ line: string; rotated: Rotated | undefined }> {
+    const { host, roles, random, ledger } = this.#deps
+    const rotated = await roles.enable(options)
+    return await this.#inTurn(async () => {
+      await this.#store.prune(this.#state)
+      if (this.#store.count >= ticketLimits.storedMax)
+        throw new NodeError('REQUEST_INVALID', "this machine has too many open invites; 'potluck rotate' ends them")
+      const [token, { generation, current }] = [random.bytes(tokenBytes), this.#secrets]
+      const unused = { usedBy: undefined, isAssigned: false }
+      await this.#store.put(token, { ...terms, ...unused, issuedMs: this.#state.nowMs, generation })
+      await this.#serve()
+      const { networkKey } = keysOf(current)
+      const cluster = terms.role === 'storage' ? ledger.all()[0]?.id.slice(0, clusterCharacters) : undefined
+      return {
+        line: encodeTicket({
+          token,
+          role: terms.role,
+          addresses: host.network.addresses(),
+          networkKey,
+          zone,
+          further,
+          cluster,
+          grants: terms.folders?.map((id) => id.slice(-grantCharacters)),
+        }),
+        rotated,
+      }
+    })
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isClosed = true
+    await this.#turns.run(() => this.#serving.close())
+  }
+
+  get #secrets(): Secrets {
+    return this.#deps.host.secrets()!
+  }
+
+  get #state(): IssuerState {
+    const ticketsSince = rotationOf(this.#secrets)?.roles?.ticketsSince ?? Number.POSITIVE_INFINITY
+    return { nowMs: Math.max(0, Math.round(this.#deps.clock.nowMs())), ticketsSince }
+  }
+
+  async #serve(): Promise<void> {
+    if (this.#isServing) return
+    const { door, network } = this.#deps.host
+    const { streamsMax } = ticketLimits
+    this.#serving.defer(await network.handle(ticketProtocol, { streamsMax }, (one) => this.#answer(one, () => {})))
+    this.#serving.defer(door.handle(ticketProtocol, (channel, accept) => this.#answer(channel, accept)))
+    const forwarded = { streamsMax: doorLimits.forwardedMax }
+    this.#serving.defer(await network.handle(forwardedProtocol, forwarded, (channel) => door.receive(channel)))
+    this.#isServing = true
+  }
+
+  async #answer(channel: Channel, accept: () => void): Promise<void> {
+    const { clock, host, members } = this.#deps
+    const reader = new ByteReader((options) => channel.read(options))
+    const read = (signal: AbortSignal) => reader.frame(ticketLimits.requestBytesMax, { signal })
+    const request = await withDeadline(clock, times.callMs, 'reading a ticket', read)
+    const { token, peer, signature } = redeemRequests.decode(request ?? new Uint8Array(0))
+    const isKnown = this.#store.get(token) && host.signer.verify(peer, redemptionBytes(members.self, token), signature)
+    const answer = isKnown ? await this.#inTurn(() => this.#redeem(token, peer, accept)) : refused('unknown')
+    await channel.write([frameOf([redeemAnswers.encode(answer)])])
+    await channel.close()
+  }
+
+  async #redeem(token: Uint8Array, peer: PeerId, accept: () => void): Promise<RedeemAnswer> {
+    const { ledger, members, roles, log } = this.#deps
+    const [ticket, state] = [this.#store.get(token), this.#state]
+    if (!ticket) return refused('unknown')
+    if (!may(ledger, members.self, 'invite')) return refused('no admin')
+    const decide = () =>
+      decideRedemption(
+        ticket,
+        { peer, standing: members.isForgotten(peer) ? 'forgotten' : ledger.standingOf(peer) },
+        state,
+      )
+    const decision = decide()
+    if ('refusal' in decision) return refused(decision.refusal)
+    if (!ledger.roleOf(peer) && ledger.admitted().length >= limits.membersMax) return refused('full')
+    accept()
+    // Marked first: after a crash the same machine can retry, and no other.
+    if (ticket.once) await this.#store.put(token, { ...ticket, usedBy: peer })
+    await roles.assign(peer, () => roleIn(decide()))
+    // A retry must not restore a grant that was revoked.
+    if (ticket.folders && !ticket.isAssigned) await this.#grant(ticket.folders, peer)
+    if (ticket.once) await this.#store.put(token, { ...ticket, usedBy: peer, isAssigned: true })
+    const form = formFor(ledger, rotationOf(this.#secrets)!, peer)
+    const signed = this.#secrets.rotation!
+    const rotation = form === 'storage' ? storageFormOf(signed) : form && signed
+    if (!rotation) return refused('no admin')
+    log.info(`${peer} has redeemed an invite, and has the role ${ledger.roleOf(peer)}`)
+    return { kind: 'admitted', rotation, statements: ledger.statements() }
+  }
+
+  /** The keys are sealed for that machine, and reach it with the ledger. */
+  async #grant(folders: readonly string[], peer: PeerId): Promise<void> {
+    const { ledger, keys, members, log } = this.#deps
+    for (const folder of folders) {
+      const writes = (machine: PeerId): boolean => levelIn(ledger.state, folder, machine) === 'write'
+      const grant = { kind: 'access', folder, peer, level: 'write' } as const
+      await ledger.record(() => (writes(members.self) && !writes(peer) ? grant : undefined), { isPushed: false })
+      if (writes(members.self)) await keys.handOut(folder)
+      else log.warn(`${folder} was not granted to ${peer}, because this machine no longer writes it`)
+    }
+    await ledger.links?.push()
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    return this.#turns.run(() => {
+      if (this.#isClosed) throw new NodeError('STOPPING', 'the peer is stopping', { retryable: true })
+      return work()
+    })
+  }
+}
+
+const refused = (refusal: Refusal): RedeemAnswer => ({ kind: 'refused', refusal })
+
+function roleIn(decision: ReturnType<typeof decideRedemption>): Role {
+  if ('role' in decision) return decision.role
+  throw new NodeError('REQUEST_INVALID', 'the machine was removed while it was joining')
+}

@@ -1,0 +1,34 @@
+// The request and the answer with which a ticket is redeemed, each one frame. The request is signed, because through a relay
+// it comes from a temporary identity.
+import type { PeerId } from '../../../core/peer.ts'
+import { bytes, exactBytes, list, map, maps, message, peerId, type TypeOf, word } from '../../../core/shapes.ts'
+import { NetError } from '../../../network/p2p/errors.ts'
+import { tokenBytes } from '../../../network/p2p/secrets/invite.ts'
+import { ledgerLimits } from '../../../network/rights/limits.ts'
+import { ticketLimits } from './limits.ts'
+import { refusals } from './ticket-rules.ts'
+
+export const ticketProtocol = '/potluck/ticket/1'
+
+const refuse = (what: string) => new NetError('INVITE_INVALID', `a message about an invite has ${what}`)
+
+export const redeemRequests = message(
+  map('form', { token: exactBytes('token', tokenBytes), peer: peerId, signature: exactBytes('signature', 64) }),
+  { refuse },
+)
+
+const answer = maps('answer', 'kind', {
+  admitted: {
+    /** The signed rotation that brought the current key, in the form for the machine's role. */
+    rotation: bytes('rotation', ticketLimits.answerBytesMax),
+    statements: list('ledger', bytes('statement', ledgerLimits.statementBytesMax), ledgerLimits.statementsMax),
+  },
+  refused: { refusal: word('reason', refusals) },
+})
+export type RedeemAnswer = TypeOf<typeof answer>
+export const redeemAnswers = message(answer, { refuse })
+
+/** What the joining machine signs. */
+export function redemptionBytes(issuer: PeerId, token: Uint8Array): Uint8Array {
+  return Buffer.concat([Buffer.from(`potluck redemption 1\n${issuer}\n`), token])
+}

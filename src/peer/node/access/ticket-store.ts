@@ -1,0 +1,62 @@
+// The tickets that this machine has issued, by the hash of their token. They are in the table of members, so they end when the
+// machine leaves its cluster.
+
+import { sha256 } from '../../../core/block.ts'
+import { limits } from '../../../core/limits.ts'
+import type { Table } from '../../../core/ports.ts'
+import { roles } from '../../../core/rights.ts'
+import { count, flag, list, map, maybe, message, peerId, text, word } from '../../../core/shapes.ts'
+import { NodeError } from '../../home/errors.ts'
+import { grantsMax } from '../../../network/p2p/secrets/invite.ts'
+import { ticketLimits } from './limits.ts'
+import { endOf, type IssuedTicket, type IssuerState } from './ticket-rules.ts'
+
+const rows = message(
+  map('ticket', {
+    role: word('role', roles),
+    issuedMs: count('time'),
+    expiresMs: maybe(count('time')),
+    once: flag,
+    generation: count('generation'),
+    usedBy: maybe(peerId),
+    isAssigned: flag,
+    namesRole: maybe(flag),
+    folders: maybe(list('list of folders', text('id', limits.folderWriterCharactersMax), grantsMax)),
+  }),
+  { refuse: (what) => new NodeError('HOME_INVALID', `a stored invite has ${what}`) },
+)
+const allRows = { from: 'ticket/', to: 'ticket0' }
+const rowOf = (token: Uint8Array): string => allRows.from + Buffer.from(sha256(token)).toString('hex')
+
+export class TicketStore {
+  readonly #table: Table
+
+  constructor(table: Table) {
+    this.#table = table
+  }
+
+  get count(): number {
+    return [...this.#table.range(allRows)].length
+  }
+
+  get(token: Uint8Array): IssuedTicket | undefined {
+    const bytes = this.#table.get(rowOf(token))
+    return bytes && rows.decode(bytes)
+  }
+
+  put(token: Uint8Array, ticket: IssuedTicket): Promise<void> {
+    return this.#table.write([
+      { put: rowOf(token), value: rows.encode({ namesRole: undefined, folders: undefined, ...ticket }) },
+    ])
+  }
+
+  /** Deletes old tickets that have ended, and recent ones too if there is no room. */
+  async prune(issuer: IssuerState): Promise<void> {
+    const all = [...this.#table.range(allRows)]
+    const keepMs = all.length < ticketLimits.storedMax ? ticketLimits.rememberMs : Number.NEGATIVE_INFINITY
+    const isOver = (ticket: IssuedTicket): boolean =>
+      endOf(ticket, issuer) !== undefined && issuer.nowMs - (ticket.expiresMs ?? ticket.issuedMs) > keepMs
+    const over = all.filter(([, bytes]) => isOver(rows.decode(bytes)))
+    if (over.length > 0) await this.#table.write(over.map(([row]) => ({ delete: row })))
+  }
+}

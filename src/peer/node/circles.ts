@@ -1,0 +1,131 @@
+// The two circles of a cluster. Admins and members keep the readable records and pins; everybody keeps the vault, which holds the
+// encrypted groups of private folders. Each circle sees only its own members, so no component has to know about roles to avoid
+// a storage machine.
+
+import { Listeners } from '../../base/listeners.ts'
+import type { Log } from '../../base/log.ts'
+import { type Member, type View, viewKey } from '../../core/member.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Membership } from '../../core/ports.ts'
+import type { Rights } from '../../core/rights.ts'
+import type { Members } from '../../network/members/members.ts'
+import { viewOf } from '../../content/placement/ring.ts'
+import type { Ledger } from '../../network/rights/ledger.ts'
+import { wasOnlyStorage } from '../../network/rights/state.ts'
+import type { LedgerSync } from '../../network/rights/sync.ts'
+
+interface CirclesDeps {
+  members: Membership & Pick<Members, 'noteUnanswered' | 'claims'>
+  ledger: Ledger
+  sync: Pick<LedgerSync, 'isOutdated'>
+  log: Log
+}
+
+export function openCircles(deps: CirclesDeps): Record<'readable' | 'vault', Circle> & Disposable {
+  const { members, ledger, sync } = deps
+  const isBlind = (peer: PeerId): boolean => ledger.roleOf(peer) === 'storage'
+  const isReadable = (peer: PeerId): boolean => !isBlind(peer) && !isBlind(members.self)
+  // A storage machine that was once a member may have voted or staged, and so counts like a forgotten one.
+  const isOutsider = (peer: PeerId): boolean => !isBlind(members.self) && wasOnlyStorage(ledger.state, peer)
+  const readable = new Circle(
+    deps,
+    isReadable,
+    (member) => (isBlind(member.peer) ? { ...member, capacity: 0 } : member),
+    isOutsider,
+  )
+  // A member of an earlier release would be chosen to drive groups, and never do it.
+  const vault = new Circle(
+    deps,
+    () => true,
+    (member) => (sync.isOutdated(member.peer) ? { ...member, liveness: 'dead' } : member),
+  )
+  const refresh = (): void => {
+    for (const circle of [readable, vault]) circle.refresh()
+  }
+  return { readable, vault, [Symbol.dispose]: members.onChange(refresh) }
+}
+
+export class Circle {
+  readonly membership: Membership
+  readonly rights: Rights
+  /** False for a peer with which this machine must not speak the circle's protocols. */
+  readonly includes: (peer: PeerId) => boolean
+  readonly noteUnanswered = (peer: PeerId): void => this.#deps.members.noteUnanswered(peer)
+  readonly #deps: CirclesDeps
+  readonly #adjust: (member: Member) => Member
+  readonly #listeners: Listeners<{ view: boolean }>
+  #view: { of: View; state: Ledger['state']; view: View } | undefined
+  #toldKey: string
+
+  /** `isOutsider`: it has never been in the circle. Its claim is hidden too, since a claim without a member means a lost one. */
+  constructor(
+    deps: CirclesDeps,
+    includes: (peer: PeerId) => boolean,
+    adjust: (member: Member) => Member,
+    isOutsider?: (peer: PeerId) => boolean,
+  ) {
+    const { members, ledger, log } = deps
+    this.#deps = deps
+    this.includes = includes
+    this.#adjust = adjust
+    this.#listeners = new Listeners(log, 'members')
+    const isListed = (peer: PeerId): boolean => peer === members.self || includes(peer)
+    const member = (peer: PeerId): Member | undefined => {
+      const found = isListed(peer) ? members.member(peer) : undefined
+      return found && adjust(found)
+    }
+    this.membership = {
+      self: members.self,
+      members: () =>
+        ledger.isEmpty
+          ? members.members()
+          : members.members().flatMap((one) => (isListed(one.peer) ? adjust(one) : [])),
+      member,
+      view: () => this.#currentView(),
+      proven: (peer) => members.proven(peer) && includes(peer),
+      claims: () => members.claims(ledger.hasRoles ? isOutsider : undefined),
+      learn: (claims) => members.learn(claims),
+      onChange: (listener) => this.#listeners.add(listener),
+    }
+    this.rights = {
+      get hasRoles() {
+        return ledger.hasRoles
+      },
+      get isRestricted() {
+        return ledger.admitted().some((peer) => isListed(peer) && ledger.roleOf(peer) !== 'admin')
+      },
+      roleOf: (peer) => ledger.roleOf(peer),
+      wasAdmin: (peer, atMs) => ledger.wasAdmin(peer, atMs),
+      onChange: (listener) => ledger.onChange(listener),
+    }
+    this.#toldKey = viewKey(this.#currentView())
+  }
+
+  /** Something that the circle depends on has changed. */
+  refresh(): void {
+    const key = viewKey(this.#currentView())
+    const view = key !== this.#toldKey
+    this.#toldKey = key
+    this.#listeners.tell({ view })
+  }
+
+  /** The same object until it changes. */
+  #currentView(): View {
+    const { members, ledger } = this.#deps
+    const [all, { state }] = [members.view(), ledger]
+    if (!ledger.hasRoles) return all
+    if (this.#view?.of !== all || this.#view.state !== state) {
+      const listed = all.members.filter(({ peer }) => peer === members.self || this.includes(peer))
+      const view = viewOf(
+        listed.map((one) => ({
+          ...one,
+          capacity: this.#adjust(members.member(one.peer)!).capacity,
+          ...(ledger.roleOf(one.peer) === 'storage' && { isStorage: true }),
+        })),
+      )
+      const before = this.#view?.view
+      this.#view = { of: all, state, view: before && viewKey(view) === viewKey(before) ? before : view }
+    }
+    return this.#view.view
+  }
+}

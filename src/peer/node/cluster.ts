@@ -1,0 +1,160 @@
+// Where the components of a cluster meet: members, and the records that they keep for each other. It takes ports and opens no file
+// and no socket, so that production and simulation are wired alike.
+
+import { codeOf } from '../../base/errors.ts'
+import { Scope } from '../../base/scope.ts'
+import { runWorkers, type WorkerLoop } from '../../base/worker.ts'
+import { CoreError } from '../../core/block.ts'
+import { openCalls } from '../../core/calls/calls.ts'
+import { membersOnly, restricted } from '../../core/members-only.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Admission, AnswerCall, Calls, Table } from '../../core/ports.ts'
+import { type Members, type MembersDeps, type MembersOptions, openMembers } from '../../network/members/members.ts'
+import { openRecords, type Records } from '../../content/records/records.ts'
+import { type Rules, realRules } from '../../content/records/rules.ts'
+import type { Permits } from '../../content/records/types.ts'
+import { Ledger, type LedgerLinks } from '../../network/rights/ledger.ts'
+import { permitsReadable } from '../../network/rights/permits.ts'
+import { LedgerSync, ledgerProtocol } from '../../network/rights/sync.ts'
+import { type Circle, openCircles } from './circles.ts'
+
+export interface ClusterPorts extends Omit<MembersDeps, 'table' | 'openCalls' | 'admissions'> {
+  tables: { members: Table; records: Table }
+  /** Replaces rules of the records; only a test of the tests does. */
+  rules?: (real: Rules) => Rules
+}
+
+export interface ClusterOptions extends MembersOptions {
+  /** Copies of each record. */
+  copies: number
+  /** True if this peer came into a cluster that was there. */
+  isInvited: boolean
+}
+
+export interface ClusterComponents extends AsyncDisposable {
+  /** Everybody, storage machines included. */
+  readonly members: Members
+  readonly ledger: Ledger
+  /** Those who take part in readable records and pins, and those who take part in encrypted ones. */
+  readonly circles: Record<'readable' | 'vault', Circle>
+  readonly records: Records
+  readonly loops: readonly WorkerLoop[]
+  /** Opens the requests of a protocol that answers members alone. */
+  readonly openCalls: ReturnType<typeof callsOf>
+}
+
+/** Opens both components and starts their background work. */
+export async function openCluster(ports: ClusterPorts, options: ClusterOptions): Promise<ClusterComponents> {
+  await using scope = new Scope()
+  const { copies, isInvited } = options
+  const opened = scope.use(await openMembership(ports, options))
+  const { members, ledger, circles } = opened
+  const rules = ports.rules?.(realRules) ?? realRules
+  const { membership } = circles.readable
+  const openCalls = callsAmong(ports, circles.readable)
+  const deps = {
+    ...ports,
+    rules,
+    membership,
+    permits: (write: Parameters<Permits>[0]) => permitsReadable(ledger, write),
+    table: ports.tables.records,
+    clusterTable: ports.tables.members,
+    openCalls,
+  }
+  const records = scope.use(await openRecords(deps, { copies, isInvited }))
+  const loops = [...opened.loops, ...runWorkers(scope, ports, records.workers)]
+  const closing = scope.move()
+  return { members, ledger, circles, records, loops, openCalls, [Symbol.asyncDispose]: () => closing.close() }
+}
+
+/** The members and their rights alone. */
+export async function openMembership(
+  ports: Omit<ClusterPorts, 'rules'>,
+  { zone, capacity, presence }: MembersOptions,
+): Promise<Pick<ClusterComponents, 'members' | 'ledger' | 'circles' | 'loops'> & AsyncDisposable> {
+  await using scope = new Scope()
+  const { network, tables } = ports
+  const ledger = new Ledger({ ...ports, table: tables.members })
+  const admission: Admission = {
+    proof: (to) => ports.admission.proof(to),
+    // Noise has proven the identity and the network key. The proof is checked first all the same, since the keyring notes it.
+    proves: (peer, proof) =>
+      (ports.admission.proves(peer, proof) || ledger.hasRoles) && ledger.roleOf(peer) !== undefined,
+  }
+  // A change of records is no reason to probe often: a request that fails starts a probe at once.
+  const activity = ports.activities?.members
+  const deps = { ...ports, activity, admission, admissions: ledger, table: tables.members, openCalls: callsOf(ports) }
+  let calls: Calls | undefined
+  let members: Members | undefined
+  const onOutdated = (): void => circles.vault.refresh()
+  const membership = {
+    proven: (peer: PeerId) => members?.proven(peer) === true,
+    member: (peer: PeerId) => members?.member(peer),
+  }
+  const sync = new LedgerSync({ ...ports, ledger, membership, calls: () => calls!, onOutdated })
+  // Before the members: a peer that is proven and does not speak it counts as outdated.
+  if (admission.proof())
+    calls = scope.use(
+      await deps.openCalls({ protocol: ledgerProtocol, answer: (bytes, from) => sync.answer(bytes, from) }),
+    )
+  members = scope.use(await openMembers(deps, { zone, capacity, presence }))
+  const circles = scope.use(openCircles({ members, ledger, sync, log: ports.log }))
+  ledger.links = linksOf(members, sync)
+  scope.defer(network.onPeer(({ peer }) => sync.reset(peer)))
+  scope.defer(ledger.onChange(() => sync.wake()))
+  scope.defer(members.onChange(() => ledger.isEmpty || sync.wake()))
+  const note = (): void => ports.activities?.members.note()
+  scope.defer(members.onChange(note))
+  scope.defer(ledger.onChange(note))
+  scope.defer(network.onPeer(({ peer }) => members.member(peer) && note()))
+  const loops = runWorkers(scope, deps, [...members.workers, ...(calls ? [sync] : [])])
+  const closing = scope.move()
+  return { members, ledger, circles, loops, [Symbol.asyncDispose]: () => closing.close() }
+}
+
+function linksOf(members: Members, sync: LedgerSync): LedgerLinks {
+  const peersIn = (hasLeft: boolean): PeerId[] =>
+    members.members().flatMap(({ peer, state }) => ((state === 'left') === hasLeft ? [peer] : []))
+  return {
+    roster: () => ({ present: peersIn(false), former: [...peersIn(true), ...members.formerPeers()] }),
+    syncWith: (peer, options) => sync.syncWith(peer, options),
+    push: () => sync.push(),
+  }
+}
+
+/** Opens the calls of a protocol that only the members of a circle speak. */
+export function callsAmong(
+  ports: Pick<ClusterPorts, 'network' | 'admission' | 'clock' | 'log'>,
+  { membership, includes, noteUnanswered }: Circle,
+): ReturnType<typeof callsOf> {
+  const network = membersOnly(restricted(ports.network, includes), { ...ports, membership })
+  const open = callsOf({ ...ports, network })
+  return async ({ protocol, answer }) => {
+    // A stream stays open across a change of roles.
+    const requireIncluded = (peer: PeerId): void => {
+      if (!includes(peer)) throw new CoreError('NOT_ADMITTED', `the role of ${peer} does not allow this protocol`)
+    }
+    const checked: AnswerCall = async (request, from, options) => {
+      requireIncluded(from)
+      return await answer(request, from, options)
+    }
+    const calls = await open({ protocol, answer: checked })
+    return {
+      call: async (peer, request, options) => {
+        requireIncluded(peer)
+        try {
+          return await calls.call(peer, request, options)
+        } catch (error) {
+          if (codeOf(error) !== 'CALL_REFUSED') noteUnanswered(peer)
+          throw error
+        }
+      },
+      [Symbol.asyncDispose]: () => calls[Symbol.asyncDispose](),
+    }
+  }
+}
+
+/** Opens the calls of a protocol over the network. */
+function callsOf({ network, clock, log }: Pick<ClusterPorts, 'network' | 'clock' | 'log'>) {
+  return (options: { protocol: string; answer: AnswerCall }) => openCalls({ network, clock, log }, options)
+}

@@ -1,0 +1,42 @@
+// Connects a peer that has just joined with any machine of its invite, and says why if none answers. A hole through two NATs
+// can take longer than one dial, so with a rendezvous it dials again while that may still succeed.
+import type { Abortable } from '../../base/abort.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { isRendezvous } from '../../core/rendezvous.ts'
+import { NodeError } from '../home/errors.ts'
+import type { Host } from '../../network/p2p/host.ts'
+import { rendezvousLimits } from '../../network/p2p/rendezvous/limits.ts'
+
+/** Throws JOIN_UNREACHED. */
+export async function connectToAny(
+  { host, clock }: { host: Pick<Host, 'network' | 'status'>; clock: Clock },
+  bootstrap: readonly string[],
+  { signal }: Abortable,
+): Promise<void> {
+  const untilMs = clock.monotonicMs() + rendezvousLimits.attemptMs
+  const punched = bootstrap.filter(isRendezvous)
+  for (let addresses = bootstrap; ; addresses = punched) {
+    const errors = await Promise.any(addresses.map((address) => host.network.connect(address, { signal }))).then(
+      () => undefined,
+      (error: AggregateError): unknown[] => error.errors,
+    )
+    if (!errors) return
+    if (errors.some((error) => ['HUNG_UP', 'OTHER_NETWORK'].includes(codeOf(error) ?? '')))
+      throw new NodeError('JOIN_UNREACHED', outdated, { retryable: false })
+    const status = host.status().rendezvous
+    const mayPass = status.state === 'starting' || (status.state === 'ready' && status.uncrossable.length === 0)
+    if (punched.length === 0 || !mayPass || clock.monotonicMs() >= untilMs) {
+      const cause = errors[addresses.findIndex(isRendezvous)]
+      const why = cause ? ` (${sentenceOf(cause)}); 'potluck doctor' says more` : ''
+      throw new NodeError('JOIN_UNREACHED', unreached + why, { retryable: true })
+    }
+    await sleep(clock, rendezvousLimits.visitRetryMs, signal)
+  }
+}
+
+const outdated =
+  "the machines in this line refuse it: the secret of their cluster was replaced since; ask for a new line of 'potluck invite'"
+
+const unreached =
+  'joined, but none of the addresses in the line answers now; is the other peer running, and can this machine reach it?'

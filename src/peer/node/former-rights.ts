@@ -1,0 +1,92 @@
+// Keeps locked private folders readable after this machine has changed its cluster or its identity. It stores the ledgers that
+// name those folders, for recovery keys and kits, and this machine's own folder keys. They give no rights in the present cluster.
+
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import type { Random } from '../../base/random.ts'
+import type { Table } from '../../core/ports.ts'
+import { prefixed } from '../../core/prefixed.ts'
+import type { NamedRoots } from '../../core/roots.ts'
+import type { Change } from '../home/change.ts'
+import { type Home, secretText } from '../home/home.ts'
+import { clusterTables, vaultPrefix } from '../home/tables.ts'
+import { envelopesOf } from '../../network/p2p/envelopes.ts'
+import { newIdentity, peerIdOf } from '../../network/p2p/identity.ts'
+import { Ed25519Signer } from '../../network/p2p/signer.ts'
+import { setOfKey } from '../../content/pins/group-keys.ts'
+import { lockRootPrefix } from '../../content/pins/locks/locks.ts'
+import { KeyRing } from '../../network/rights/keys.ts'
+import { Ledger, type LedgerDeps, ledgerRows } from '../../network/rights/ledger.ts'
+import { folderIdOf } from '../../network/rights/statement.ts'
+
+interface KeepingDeps {
+  home: Home
+  store: { table(name: string): Table; pins: Pick<NamedRoots, 'names'> }
+  clock: Clock
+  random: Random
+  log: Log
+}
+
+export const formerRightsTable = 'former-rights'
+const keysRow = (folder: string): string => `keys/${folder}`
+
+function lockedIn(roots: Pick<NamedRoots, 'names'>): Set<string> {
+  const prefix = vaultPrefix + lockRootPrefix
+  return new Set(roots.names(prefix).map((name) => setOfKey(name.slice(prefix.length))))
+}
+
+/** Returns the stored ledgers, the newest first, and gives `ring` the keys of the folders that are still locked. */
+export function openFormerRights(deps: LedgerDeps, roots: Pick<NamedRoots, 'names'>, ring: KeyRing): Ledger[] {
+  const [locked, ledgers] = [lockedIn(roots), [] as Ledger[]]
+  while (locked.size > 0) {
+    const ledger = new Ledger({ ...deps, table: prefixed(deps.table, `${ledgers.length}/`) })
+    if (ledger.isEmpty) break
+    ledgers.push(ledger)
+    ring.read(
+      ledger.all().filter((one) => locked.has(one.content.kind === 'keys' ? one.content.folder : folderIdOf(one))),
+    )
+  }
+  for (const folder of locked) {
+    const envelope = deps.table.get(keysRow(folder))
+    if (envelope) ring.take(folder, envelope)
+  }
+  return ledgers
+}
+
+/** Adds what locked folders need to a join or leave. `successor`: the identity that the change writes, if it writes one. */
+export async function keepingRights(deps: KeepingDeps, change: Change, successor?: Uint8Array): Promise<Change> {
+  const { home, store, random } = deps
+  const locked = lockedIn(store.pins)
+  const identity = locked.size > 0 && (await home.readSecret('identity.key'))
+  if (!identity) return locked.size > 0 ? change : { ...change, tables: { ...change.tables, [formerRightsTable]: [] } }
+  const [signer, envelopes] = [new Ed25519Signer(identity), envelopesOf(identity, random)]
+  const ring = new KeyRing(signer.self, envelopes)
+  const present = new Ledger({ ...deps, signer, table: store.table(clusterTables.members) })
+  ring.read(present.all())
+  const former = openFormerRights({ ...deps, signer, table: store.table(formerRightsTable) }, store.pins, ring)
+  const rows = neededOf([present, ...former], locked).flatMap((ledger, at) =>
+    ledgerRows(ledger.statements()).map(([row, bytes]): [string, Uint8Array] => [`${at}/${row}`, bytes]),
+  )
+  // The keys are encrypted for the next identity, so making it cannot wait for the next start.
+  const made = change.files['identity.key'] === null ? newIdentity() : undefined
+  for (const folder of locked) {
+    const envelope = ring.envelopeFor(peerIdOf(made ?? successor ?? identity), folder, envelopes)
+    if (envelope) rows.push([keysRow(folder), envelope])
+  }
+  return {
+    files: { ...change.files, ...(made && { 'identity.key': secretText(made) }) },
+    tables: {
+      ...change.tables,
+      [formerRightsTable]: rows.map(([row, bytes]) => [row, Buffer.from(bytes).toString('base64')]),
+    },
+  }
+}
+
+/** The ledgers that name a locked folder and are not contained in a newer one. */
+function neededOf(ledgers: readonly Ledger[], locked: ReadonlySet<string>): Ledger[] {
+  const ids = ledgers.map((ledger) => new Set(ledger.all().map(({ id }) => id)))
+  return ledgers.filter(
+    ({ state }, at) =>
+      !locked.isDisjointFrom(state.folders) && !ids.slice(0, at).some((newer) => ids[at]!.isSubsetOf(newer)),
+  )
+}

@@ -1,0 +1,49 @@
+// Which kits wait for a confirmation, and what the exclusion of a machine means for folders, recovery keys and kits.
+// A cluster without roles forgets machines outside the ledger, so this asks the members too. It reads only memory.
+import type { Rotated } from '../../api/cluster.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { foldersAwaiting, isOrphaned, kitIdOf } from '../../network/rights/kits.ts'
+import { type Kit, levelIn } from '../../network/rights/state.ts'
+import type { Components } from './assemble.ts'
+
+type Parts = Pick<Components, 'ledger' | 'members'>
+
+export function goneFrom({ members }: Parts): (peer: PeerId) => boolean {
+  return (peer) => members.isForgotten(peer) || members.member(peer)?.state === 'left'
+}
+
+export function awaited(parts: Parts, kit: Kit): string[] {
+  const { ledger } = parts
+  return foldersAwaiting({ state: ledger.state, statements: ledger.all() }, kit, goneFrom(parts))
+}
+
+export function isUnconfirmed(parts: Parts, kit: Kit): boolean {
+  const isAlone = isOrphaned(parts.ledger.state, kit, goneFrom(parts))
+  return !kit.isRevoked && (isAlone || awaited(parts, kit).length > 0)
+}
+
+/** The folders that this machine reads, and for which the kit waits. */
+export function awaitedHere(parts: Parts, kit: Kit): string[] {
+  return awaited(parts, kit).filter((folder) => levelIn(parts.ledger.state, folder, parts.members.self) !== 'none')
+}
+
+/** The private folders that these machines could read, and the kits that have lost a sponsor with them and now wait. */
+export function affectedBy(components: Components, excluded: readonly PeerId[]): Pick<Rotated, 'folders' | 'kits'> {
+  const { ledger, keys } = components
+  const folders = [...ledger.state.folders].flatMap(([id, { readers, recovery }]) => {
+    const former = excluded.filter((peer) => (readers.get(peer)?.level ?? 'none') !== 'none')
+    const name = keys.nameOf(id)
+    const recoveryKeys = former.filter((peer) => recovery.values().some((owner) => owner === peer))
+    const remaining = [...readers.keys()].filter(
+      (peer) => !excluded.includes(peer) && levelIn(ledger.state, id, peer) !== 'none',
+    )
+    return former.length > 0 ? [{ id, ...(name !== undefined && { name }), recoveryKeys, readers: remaining }] : []
+  })
+  const kits = [...ledger.state.kits].filter(
+    ([, kit]) => kit.sponsors.some((peer) => excluded.includes(peer)) && isUnconfirmed(components, kit),
+  )
+  return {
+    ...(folders.length > 0 && { folders }),
+    ...(kits.length > 0 && { kits: kits.map(([statement]) => kitIdOf(statement)) }),
+  }
+}

@@ -1,0 +1,197 @@
+// The names of the cluster's machines, as their owners gave them. Each machine keeps a record of its own name, which counts only
+// if that machine wrote it: nobody can rename another. Names are for people; two machines may have the same, and nothing but
+// what people type is ever looked up by one.
+
+import { toString as bytesToString } from 'uint8arrays/to-string'
+import { backOffMs } from '../../base/backoff.ts'
+import { Lru } from '../../base/lru.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
+import { basicMachineName } from '../../core/input/names.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Table, TableOperation } from '../../core/ports.ts'
+import type { Rights } from '../../core/rights.ts'
+import { times } from '../../core/times.ts'
+import { counted } from '../../core/units.ts'
+import { isMachineName } from '../home/config.ts'
+import type { Members } from '../../network/members/members.ts'
+import type { Records } from '../../content/records/records.ts'
+import type { Found, Listed } from '../../content/records/types.ts'
+
+export interface MachinesDeps {
+  members: Pick<Members, 'self' | 'standing' | 'members' | 'onChange'>
+  records: Pick<Records, 'get' | 'put' | 'list' | 'watch'>
+  /** A storage machine can write only there. */
+  vault?: () => { records: MachinesDeps['records'] } | undefined
+  ledger?: Pick<Rights, 'roleOf'>
+  /** Keeps the names for when the owners of their records are away. */
+  table: Table
+}
+
+export const machinePrefix = 'machine/'
+/** Older releases ignore a name with punctuation, so the main record has it without, and a second one has all of it. */
+const fullSuffix = '/full'
+const nameRow = 'name/'
+
+/** What machines are called. */
+export type MachineNames = ReadonlyMap<PeerId, string>
+
+export class Machines extends WakeableWorker {
+  readonly name = 'names of machines'
+  /** All that are known, those of machines that are away or have left included. */
+  readonly names: MachineNames
+  readonly #deps: MachinesDeps
+  #own: string
+  readonly #names: Map<PeerId, string>
+  /** The content of each machine's two records, which arrive in any order. */
+  readonly #spellings = new Lru<PeerId, { basic?: string; full?: string }>(limits.membersMax + limits.forgottenMax)
+  readonly #stops: (() => void)[]
+  #stopWatchingVault: (() => void) | undefined
+  #looksInVain = 0
+
+  constructor(deps: MachinesDeps, { name }: { name: string }) {
+    super()
+    this.#deps = deps
+    this.#own = name
+    this.#names = new Map([...storedNames(deps.table), [deps.members.self, name]])
+    this.names = this.#names
+    this.#stops = [
+      deps.records.watch(machinePrefix, (found) => this.#take(found)),
+      deps.members.onChange(({ view }) => view && this.#greet()),
+    ]
+  }
+
+  /** This machine has another name from now on. */
+  rename(name: string): void {
+    this.#own = name
+    this.#names.set(this.#deps.members.self, name)
+    this.wake()
+  }
+
+  status(): string {
+    return `this machine is called ${this.#own}; ${counted(this.#names.size - 1, 'other is', 'others are')} known by name`
+  }
+
+  /** Tells the cluster what this machine is called, and reads what the others are. */
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { members } = this.#deps
+    if (members.standing !== 'member') return { next: 'later', delayMs: times.machineNamesMostMs }
+    await this.#store()
+    const { own, vault } = this.#records()
+    if (own) await this.#tell(own, signal)
+    await this.refresh(signal)
+    if (vault) this.#stopWatchingVault ??= vault.watch(machinePrefix, (found) => this.#take(found))
+    await this.#store()
+    // A machine that has just come tells its name in a moment; one of an older release never does.
+    const isComplete = this.#isComplete()
+    this.#looksInVain = isComplete ? 0 : this.#looksInVain + 1
+    const wait = { firstMs: times.machineNamesFirstMs, mostMs: times.machineNamesMostMs }
+    return isComplete ? whileActive(wait.mostMs) : { next: 'later', delayMs: backOffMs(this.#looksInVain, wait) }
+  }
+
+  /** Reads the names from all members. Returns those that did not answer. */
+  async refresh(signal?: AbortSignal): Promise<PeerId[]> {
+    const unreached: PeerId[] = []
+    for (const records of new Set(Object.values(this.#records())))
+      for (let after: string | undefined = ''; records && after !== undefined; ) {
+        const page: Listed = await records.list(machinePrefix, { signal, after })
+        for (const found of page.entries) this.#take(found)
+        unreached.push(...page.unreached)
+        after = page.next
+      }
+    return unreached
+  }
+
+  /** `own`: where this machine writes its name. */
+  #records(): Record<'own' | 'vault', MachinesDeps['records'] | undefined> {
+    const { members, ledger, records } = this.#deps
+    const isStorage = (peer: PeerId): boolean => ledger?.roleOf(peer) === 'storage'
+    const vault = members.members().some(({ peer }) => isStorage(peer)) ? this.#deps.vault?.()?.records : undefined
+    return { own: isStorage(members.self) ? vault : records, vault }
+  }
+
+  [Symbol.dispose](): void {
+    for (const stop of this.#stops) stop()
+    this.#stopWatchingVault?.()
+  }
+
+  // Its name may be kept on others only, which nobody tells us of.
+  #greet(): void {
+    if (this.#isComplete()) return
+    this.#looksInVain = 0
+    this.wake()
+  }
+
+  #isComplete(): boolean {
+    const { members, ledger } = this.#deps
+    // A storage machine does not learn the names of the others.
+    if (ledger?.roleOf(members.self) === 'storage') return this.#stopWatchingVault !== undefined
+    return members.members().every(({ peer, state }) => state === 'left' || this.#names.has(peer))
+  }
+
+  async #tell(records: MachinesDeps['records'], signal: AbortSignal): Promise<void> {
+    const { members } = this.#deps
+    const [full, basic] = [this.#own, basicMachineName(this.#own)]
+    for (const [suffix, name] of [
+      [fullSuffix, full],
+      ['', basic],
+    ] as const) {
+      const key = machinePrefix + members.self + suffix
+      const found = await records.get(key, { signal })
+      if (suffix === fullSuffix && full === basic && found.siblings.length === 0) continue
+      if (found.siblings.length === 1 && nameIn(found)?.[1] === name) continue
+      await records.put(key, Buffer.from(name), { signal, context: found.context })
+    }
+  }
+
+  #take(found: Pick<Found, 'key' | 'siblings'>): void {
+    const [peer, spelling] = nameIn(found) ?? []
+    const name = peer && spelling && this.#bestName(peer, found.key, spelling)
+    const isNew = peer && !this.#names.has(peer)
+    if (!peer || !name || peer === this.#deps.members.self) return
+    if (isNew && this.#names.size >= limits.membersMax + limits.forgottenMax) return
+    // A machine that was forgotten and came back has the same name under another id: the one that is a member keeps it.
+    for (const [other] of [...this.#names].filter(([other, same]) => same === name && other !== peer)) {
+      if (!this.#isMember(peer)) return
+      if (!this.#isMember(other)) this.#names.delete(other)
+    }
+    if (this.#names.get(peer) !== name) this.wake()
+    this.#names.set(peer, name)
+  }
+
+  async #store(): Promise<void> {
+    const { table } = this.#deps
+    const stored = storedNames(table)
+    const changes: TableOperation[] = [
+      ...stored.keys().flatMap((peer) => (this.#names.has(peer) ? [] : [{ delete: nameRow + peer }])),
+      ...[...this.#names].flatMap(([peer, name]) =>
+        stored.get(peer) === name ? [] : [{ put: nameRow + peer, value: Buffer.from(name) }],
+      ),
+    ]
+    if (changes.length > 0) await table.write(changes)
+  }
+
+  /** A full name that does not match the basic one is left over from before a rename. */
+  #bestName(peer: PeerId, key: string, spelling: string): string | undefined {
+    const known = { ...this.#spellings.get(peer), [key.endsWith(fullSuffix) ? 'full' : 'basic']: spelling }
+    this.#spellings.set(peer, known)
+    return known.full && basicMachineName(known.full) === known.basic ? known.full : known.basic
+  }
+
+  #isMember(peer: PeerId): boolean {
+    return this.#deps.members.members().some((member) => member.peer === peer && member.state !== 'left')
+  }
+}
+
+function storedNames(table: Table): Map<PeerId, string> {
+  const rows = table.range({ from: nameRow, to: 'name0' })
+  return new Map(Array.from(rows, ([row, name]) => [row.slice(nameRow.length) as PeerId, bytesToString(name)]))
+}
+
+/** Who is called what by a record; undefined if another machine wrote it. */
+function nameIn({ key, siblings }: Pick<Found, 'key' | 'siblings'>): [peer: PeerId, name: string] | undefined {
+  const peer = key.slice(machinePrefix.length).replace(fullSuffix, '') as PeerId
+  const own = siblings.find(({ author, value }) => author === peer && value !== undefined)
+  const name = own && bytesToString(own.value!)
+  return name !== undefined && isMachineName(name) ? [peer, name] : undefined
+}

@@ -1,0 +1,304 @@
+// What a peer does as a member of its cluster, step by step: telling who else is one, leaving with everything handed off,
+// and dropping one that is lost.
+
+import type { MemberInfo, Rotated } from '../../api/cluster.ts'
+import type { LongOptions } from '../../api/operation.ts'
+import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
+import { isSameMachineName } from '../../core/input/names.ts'
+import type { Member } from '../../core/member.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { times } from '../../core/times.ts'
+import { formatSize, lastDateMs } from '../../core/units.ts'
+import { NodeError } from '../home/errors.ts'
+import { sentenceOfTrouble } from '../../network/members/problems.ts'
+import { ringOf } from '../../content/placement/ring.ts'
+import { requireMayBeForgotten } from './access/role-checks.ts'
+import type { Components } from './assemble.ts'
+import { affectedBy } from './kits.ts'
+import { type MachineNames, machinePrefix } from './machines.ts'
+import type { Online } from './online.ts'
+
+type Cluster = Pick<Components, 'members' | 'pins' | 'ledger' | 'vault'>
+type Leaving = Cluster & Pick<Components, 'records'>
+/** The readable records and pins, or the vault. */
+type Keeping = Pick<Components, 'records' | 'pins'>
+
+/** Throws NO_MEMBER on a machine that is none. */
+export function requireMember<T extends Pick<Components, 'members'>>(components: T): T {
+  const { standing } = components.members
+  if (standing === 'none')
+    throw new NodeError(
+      'NO_MEMBER',
+      'only a member of a cluster can do this: a hub relays and keeps nothing, an open network has no members',
+    )
+  if (standing === 'forgotten') throw new NodeError('NO_MEMBER', components.members.status())
+  return components
+}
+
+/** All members, each asked how much it holds. */
+export async function memberInfos(
+  components: Cluster,
+  names: MachineNames,
+  { clock, lastSeen, ...options }: Abortable & { clock: Clock; lastSeen?: ReadonlyMap<PeerId, number | undefined> },
+): Promise<MemberInfo[]> {
+  const { members, ledger } = components
+  const roleOf = (peer: PeerId) => (ledger.hasRoles ? { role: ledger.roleOf(peer) } : {})
+  const seenOf = ({ peer, liveness }: Member): Pick<MemberInfo, 'lastSeen'> => {
+    // To the minute, so that the list of those who are here does not change all the time.
+    const atMs = liveness === 'alive' ? Math.floor(clock.nowMs() / 60_000) * 60_000 : lastSeen?.get(peer)
+    return atMs === undefined ? {} : { lastSeen: new Date(Math.min(atMs, lastDateMs)).toISOString() }
+  }
+  const ring = ringOf(members.view())
+  const infos = members.members().map(async (member) => ({
+    peerId: member.peer,
+    name: names.get(member.peer),
+    self: member.peer === members.self,
+    state: member.state,
+    ...roleOf(member.peer),
+    liveness: member.liveness,
+    ...(member.presence && { presence: member.presence }),
+    ...seenOf(member),
+    zone: member.zone,
+    capacity: member.capacity,
+    ...(await spaceOf(components, member, clock, options)),
+    share: ring.share(member.peer),
+    latencyMs: member.latencyMs,
+    addresses: member.addresses,
+    trouble: member.trouble && sentenceOfTrouble(member.trouble),
+  }))
+  // They have redeemed an invite, and hold its rights.
+  const unseen = ledger.admitted().filter((peer) => !members.member(peer))
+  return [
+    ...(await Promise.all(infos)),
+    ...unseen.map((peerId) => ({ peerId, ...neverSeen, ...roleOf(peerId), addresses: [] })),
+  ]
+}
+
+const neverSeen = {
+  self: false,
+  state: 'joined',
+  liveness: 'dead',
+  zone: '',
+  capacity: 0,
+  used: null,
+  share: 0,
+} as const
+
+/** Null if it does not say. Who is not alive is not asked. */
+async function spaceOf(
+  { members, pins, ledger, vault }: Cluster,
+  { peer, state, liveness }: Member,
+  clock: Clock,
+  options: Abortable,
+): Promise<Pick<MemberInfo, 'used' | 'free' | 'stored'>> {
+  if (state === 'left' || (liveness !== 'alive' && peer !== members.self)) return { used: null }
+  const isInVault = [peer, members.self].some((one) => ledger.roleOf(one) === 'storage')
+  const ask = (signal: AbortSignal) => ((isInVault && vault()?.pins) || pins).space(peer, { signal })
+  try {
+    const {
+      usedBytes: used,
+      freeBytes: free,
+      storedBytes: stored,
+    } = await withDeadline(clock, times.usedBytesMs, `asking ${peer}`, ask, options)
+    return { used, ...(free !== undefined && { free }), ...(stored !== undefined && { stored }) }
+  } catch {
+    options.signal?.throwIfAborted()
+    return { used: null }
+  }
+}
+
+export interface LeaveOptions extends LongOptions {
+  /** Runs after the refusals, before anything is handed off. */
+  prepare?: ((signal: AbortSignal) => Promise<void>) | undefined
+}
+
+/**
+ * Hands everything off, then leaves. Ends early only by the signal; the member then stays `leaving` and goes on handing off.
+ * Throws NO_HEIR.
+ */
+export async function leaveCluster(
+  cluster: Leaving,
+  clock: Clock,
+  { signal, onProgress, prepare }: LeaveOptions,
+): Promise<void> {
+  const { members, ledger } = cluster
+  const isStorage = (peer: PeerId) => ledger.roleOf(peer) === 'storage'
+  const others = members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')
+  // Without a ledger it is open only for the locks of a former cluster, and no other member has one.
+  const vault = ledger.isEmpty ? undefined : cluster.vault()
+  // Its own 'left' is signed last, so after a crash there is nothing more to hand off.
+  const isDone = ledger.standingOf(members.self) === 'left'
+  const parts: Keeping[] = []
+  const readers = others.filter(({ peer }) => !isStorage(peer))
+  if (!isDone && !isStorage(members.self) && findHeirs(cluster, readers)) parts.push(cluster)
+  if (!isDone && vault && findHeirs(vault, others)) parts.push(vault)
+  if (!isDone && others.length > 0) await prepare?.(signal ?? new AbortController().signal)
+  await members.beginLeave()
+  for (const part of parts) await handOff({ ...part, members }, clock, { signal, onProgress })
+  const isAdmitted = ledger.hasRoles && ledger.roleOf(members.self) !== undefined
+  if (isAdmitted && others.length > 0) await ledger.assign(members.self, 'left')
+  await abortable(members.finishLeave(), signal)
+}
+
+async function handOff(
+  { members, records, pins }: Keeping & Pick<Components, 'members'>,
+  clock: Clock,
+  { signal, onProgress }: LongOptions,
+): Promise<void> {
+  const partitions = { total: 0, left: () => records.status().partitionsToHandOver }
+  const bytes = { total: 0, left: () => pins.bytesToHandOver() }
+  // What others had when this began may be lost by now.
+  while (!(records.drained() && pins.drained() && (await pins.proveDrained({ signal })))) {
+    // What others have not noticed yet comes on top later.
+    for (const each of [partitions, bytes]) each.total = Math.max(each.total, each.left())
+    const done = ({ total, left }: typeof bytes) => ({ done: total - left(), total })
+    const absent = members.members().filter(({ state, liveness }) => state === 'joined' && liveness === 'dead')
+    const awaited =
+      absent.length > 0
+        ? `(may wait for ${absent.map(({ peer }) => peer).join(', ')}; wake or start them, or forget one that is lost)`
+        : undefined
+    if (!records.drained()) {
+      const content = bytes.left() > 0 ? `and ${formatSize(bytes.left())} of content` : undefined
+      onProgress?.({ phase: 'handing off', ...done(partitions), unit: 'partitions', note: awaited ?? content })
+    } else
+      onProgress?.({
+        phase: 'copying',
+        ...done(bytes),
+        unit: 'bytes',
+        note:
+          awaited ??
+          (pins.orphansHere().length > 0
+            ? "(waits until 'potluck pin orphans' lists none)"
+            : 'to its new holders, which must prove it'),
+      })
+    await sleep(clock, times.drainPollMs, signal)
+  }
+}
+
+// Whoever begins to leave owns nothing any more: without anybody to hand to, all that it holds would be out of reach. False if there
+// is nobody and nothing to hand over.
+function findHeirs({ records, pins }: Keeping, others: readonly Member[]): boolean {
+  const heirs = others.filter(({ state, capacity }) => state === 'joined' && capacity > 0)
+  // What a machine is called is of no use to anybody without it.
+  const holdsRecords =
+    records.status().keys > 0 && [...records.local()].some(({ key }) => !key.startsWith(machinePrefix))
+  const holds = holdsRecords || pins.summary().pins > 0
+  if (heirs.some(({ liveness }) => liveness !== 'dead')) return true
+  if (!holds) return false
+  throw new NodeError(
+    'NO_HEIR',
+    heirs.length === 0
+      ? 'no other member gives any space, so nobody can take over what this peer keeps; to end it for good, stop it and delete its home'
+      : `none of the members that could take over what this peer keeps is alive now; try again when ${heirs.map(({ peer }) => peer).join(' or ')} is back`,
+    { retryable: heirs.length > 0 },
+  )
+}
+
+/** Throws REQUEST_INVALID for this peer itself and for a peer that is no member, and ROLE_REFUSED. */
+export async function forgetMember(
+  { components, machines, folders }: Online,
+  given: string,
+  { signal, acceptLoss }: Abortable & { acceptLoss?: boolean | undefined },
+): Promise<{ peerId: PeerId }> {
+  const { members } = components
+  const peer = admittedNamed(components, machines.names, given)
+  const member = members.member(peer)
+  if (peer === members.self)
+    throw new NodeError('REQUEST_INVALID', "a peer cannot forget itself: 'potluck leave' is the way out")
+  if (member?.state === 'joined' && member.liveness === 'alive')
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `${member.peer} is alive: run 'potluck leave' there, so that it hands off what it holds`,
+    )
+  if (acceptLoss !== true) await requireMayBeForgotten({ ...components, folders }, peer, { signal })
+  await abortable(members.forget(peer), signal)
+  return { peerId: peer }
+}
+
+/** Makes a new secret. Who is excluded is shut out and forgotten. Throws CONFIG_INVALID in an open network, REQUEST_INVALID. */
+export async function rotateSecret(
+  { rotations, components, host, machines, folders }: Online,
+  exclude: readonly string[],
+  { clock, signal }: Abortable & { clock: Clock },
+): Promise<Rotated> {
+  if (!rotations) throw new NodeError('CONFIG_INVALID', 'an open network has no secret that could be replaced')
+  const excluded = exclude.map((given) => excludable(components, machines.names, given))
+  if (excluded.length === 0)
+    requireNewer(components.members.olderPeers(), host.secrets()?.previous ?? [], clock.nowMs())
+  // Before they are cut off: so they hear of it themselves, and nobody takes them for members that missed the new secret.
+  const { members, ledger } = components
+  for (const peer of excluded) if (members.member(peer) || ledger.standingOf(peer)) await members.forget(peer)
+  const rotated = await rotations.rotate({ exclude: excluded }, { signal })
+  if (excluded.length === 0) return rotated
+  // Without roles this ends their access to private folders. If it fails, the worker tries again.
+  await folders?.private.step().catch(() => {})
+  return { ...rotated, ...affectedBy(components, excluded) }
+}
+
+// Members of the release of December 2026 would refuse each other from the second rotation on, until the first secret ends.
+function requireNewer(older: PeerId[], previous: readonly { untilMs: number }[], nowMs: number): void {
+  const endMs = Math.max(...previous.map(({ untilMs }) => untilMs))
+  if (older.length < 2 || endMs <= nowMs) return
+  throw new NodeError(
+    'REQUEST_INVALID',
+    `${older.join(' and ')} run an older potluck and would lose each other if the secret were replaced again now: update them first, or wait until ${new Date(endMs).toISOString().slice(0, 16)}Z`,
+  )
+}
+
+/** Whom a rotation shall shut out: a member, or one that was, which still has the secret. Throws REQUEST_INVALID. */
+function excludable(components: Components, names: MachineNames, given: string): PeerId {
+  const { members, ledger } = components
+  const isGone = (peer: PeerId) => members.isForgotten(peer) || ledger.standingOf(peer) === 'left'
+  const isMeant = (peer: PeerId) => isGone(peer) && (peer === given || names.get(peer) === given)
+  const isMember = members.members().some(({ peer }) => names.get(peer) === given)
+  const gone = isMember ? undefined : [given as PeerId, ...names.keys()].find(isMeant)
+  return gone ?? admittedNamed(components, names, given)
+}
+
+/** As `memberNamed`, and by its PeerId also a machine that is admitted and has never connected. */
+export function admittedNamed({ members, ledger }: Components, names: MachineNames, given: string): PeerId {
+  const isMeant = (peer: PeerId) => given.length >= 6 && peer.endsWith(given)
+  const [peer, ...others] = ledger.admitted().filter(isMeant)
+  return peer && others.length === 0 && !members.member(peer) ? peer : memberNamed(members, names, given).peer
+}
+
+/** By its PeerId or the end of it, or by the name of the machine. Throws REF_NOT_FOUND, and REQUEST_INVALID where several are called like this. */
+export function memberNamed(members: Components['members'], names: MachineNames, given: string): Member {
+  const isMeant = ({ peer }: Member) =>
+    peer === given || (given.length >= 6 && peer.endsWith(given)) || names.get(peer) === given
+  const exact = members.members().filter(isMeant)
+  const isSimilar = ({ peer }: Member) => names.has(peer) && isSameMachineName(names.get(peer)!, given)
+  // The exact name of a former member must not select a current one with a similar name.
+  const isExact = exact.length > 0 || [...names.values()].includes(given)
+  const known = isExact ? exact : members.members().filter(isSimilar)
+  const [member] = known
+  if (member && known.length === 1) return member
+  if (member) {
+    const peers = known.map(({ peer }) => peer).join(' and ')
+    throw new NodeError('REQUEST_INVALID', `${known.length} machines are called '${given}': say which, ${peers}`)
+  }
+  // A name arrives after its machine has become a member.
+  const unnamed = members.members().find(({ peer, state }) => state !== 'left' && !names.has(peer))
+  const doubt = unnamed ? `, unless it is ${unnamed.peer}, whose name is not known here` : ''
+  throw new NodeError('REF_NOT_FOUND', `'${given}' is not a member${doubt}; 'potluck members' shows all of them`)
+}
+
+/**
+ * True if one of the addresses is of a member that is known here: the line is of this cluster, and only its secret is another.
+ * A peer of another cluster must leave it first: what its members count on this peer for would be gone. Throws IN_CLUSTER.
+ */
+export function isRenewal({ members }: Components, addresses: readonly string[]): boolean {
+  const others = members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')
+  if (others.some(({ peer }) => addresses.some((address) => address.endsWith(`/p2p/${peer}`)))) return true
+  if (members.standing !== 'member' || others.length === 0) return false
+  throw new NodeError(
+    'IN_CLUSTER',
+    `this peer is in a cluster with ${others.length} other ${others.length === 1 ? 'member' : 'members'}: 'potluck leave' first, or use another --home`,
+  )
+}
+
+/** True for a machine that was invited, and has not reached any other yet. */
+export function hasMetNobody({ members, records }: Pick<Components, 'members' | 'records'>): boolean {
+  return members.members().length < 2 && records.status().hasMetNobody
+}

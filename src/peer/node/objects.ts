@@ -1,0 +1,84 @@
+// Wires the commits and indexes of folders that are used as buckets. Every member stages commits for the others, whether or not it
+// serves S3 itself.
+import type { Abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import type { Random } from '../../base/random.ts'
+import type { Scope } from '../../base/scope.ts'
+import { runWorkers, type WorkerLoop } from '../../base/worker.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { AnswerCall, Calls } from '../../core/ports.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import { registerPrefix } from '../../folders/commits/register.ts'
+import { Staging, stageAnswers, stageRequests, stagingProtocol } from '../../folders/commits/staging.ts'
+import { ObjectFolders } from '../../folders/objects/object-folders.ts'
+import type { Config } from '../home/config.ts'
+import { isAuthorIn } from '../../network/rights/state.ts'
+import { isPrivateId } from '../../network/rights/statement.ts'
+import type { Store } from '../../content/store/open.ts'
+import type { Components } from './assemble.ts'
+
+export interface ObjectsDeps {
+  store: Store
+  components: Components
+  folders: AllFolders
+  settings: () => Pick<Config, 'copies' | 'limit.upload' | 'limit.download' | 'lock.max'>
+  diskFreeBytes: () => Promise<number>
+  onLetGo: () => void
+  clock: Clock
+  random: Random
+  log: Log
+}
+
+export async function openObjects(
+  deps: ObjectsDeps,
+  scope: Scope,
+): Promise<{ objects: ObjectFolders; calls: Calls; loops: WorkerLoop[] }> {
+  const { store, folders, components, settings } = deps
+  const { records, ledger, circles, exchange, pins } = components
+  const isAuthor = (id: string, peer: PeerId): boolean => !isPrivateId(id) || isAuthorIn(ledger.state, id, peer)
+  const common = { ...deps, records, isAuthor, passed: pins.passed, membership: circles.readable.membership }
+  // A machine with the whole folder holds it whatever its capacity.
+  const isWhole = (id: string): boolean =>
+    folders.all().some(({ ids, state }) => ids.includes(id) && state.roots.keeps === 'all')
+  const staging = scope.use(
+    new Staging({
+      ...common,
+      fetcher: exchange,
+      freeBytes: (id) => (isWhole(id) ? deps.diskFreeBytes() : pins.freeBytes()),
+      adopt: (...given) => objects.adopt(...given),
+    }),
+  )
+  const answer: AnswerCall = async (bytes, from, options) => {
+    const request = stageRequests.decode(bytes)
+    const edited = request.edit && folders.all().find(({ ids }) => ids.includes(request.id))
+    return stageAnswers.encode({
+      receipt: await edited?.replication.pushes.receive(request, from, options),
+      noRoom: request.edit ? undefined : await staging.stage(request, from, options),
+      takesBlocks: !settings()['limit.download'],
+    })
+  }
+  const calls = scope.use(await components.openCalls({ protocol: stagingProtocol, answer }))
+  const objects: ObjectFolders = scope.use(
+    new ObjectFolders({
+      ...{ ...common, staging, calls, table: store.table('objects'), roots: store.pins },
+      copies: () => settings().copies,
+      lockMaxMs: () => settings()['lock.max'],
+      unlimited: new Set(),
+      slowUntilMs: new Map(),
+      isUploadLimited: () => settings()['limit.upload'] > 0,
+      holders: ({ options }) => circles[isPrivateId(options.id) ? 'vault' : 'readable'].membership,
+    }),
+  )
+  return { objects, calls, loops: runWorkers(scope, deps, [staging, ...objects.workers]) }
+}
+
+/** The registers of all folders, also of private ones that this machine cannot read. */
+export async function registerKeys(
+  { components, folders }: { components: Components; folders?: AllFolders | undefined },
+  options: Abortable,
+): Promise<string[]> {
+  const plain = await Array.fromAsync(folders?.plain.known(options) ?? [])
+  const ids = [...plain, ...(folders?.all() ?? [])].flatMap(({ ids }) => ids)
+  return [...new Set([...ids, ...components.ledger.state.folders.keys()])].map((id) => registerPrefix + id)
+}

@@ -1,0 +1,48 @@
+// How the online part of a peer reaches the monitor of problems, which outlives it, and how alerts leave the machine.
+import type { ProblemKind } from '../../api/alerts.ts'
+import type { Abortable } from '../../base/abort.ts'
+import type { AnswerCall } from '../../core/ports.ts'
+import type { AlertFormat } from '../home/config-alerts.ts'
+
+export const problemsProtocol = '/potluck/problems/1.0.0'
+
+export interface Observer {
+  /** The settings have changed, the online part has been opened, or something has failed or recovered. */
+  wake(): void
+  membersChanged(): void
+  /** A folder has another state, has paused or has resumed. It may be called many times a second. */
+  folderChanged(): void
+  /** Answers `problemsProtocol`. */
+  answer: AnswerCall
+}
+
+/** What `alerts.url` receives as JSON. It names no file, and no private folder. */
+export interface Alert {
+  event: 'begin' | 'end' | 'test'
+  /** The same for the beginning and the end of one occurrence. */
+  id: string
+  kind: ProblemKind | 'test'
+  title: string
+  message: string
+  /** The name of the machine that sends it. */
+  from: string
+  machine?: string | undefined
+  folder?: string | undefined
+  /** ISO 8601. */
+  at: string
+}
+
+/** `unavailable`: this machine has no desktop. `unseen`: nobody is at it now. */
+export type Delivered = 'sent' | 'unavailable' | 'unseen'
+
+/** Errors must not contain the URL. */
+export interface AlertPorts {
+  post(url: string, alert: Alert, options: Abortable & { format: AlertFormat }): Promise<void>
+  heartbeat(url: string, options: Abortable): Promise<void>
+  notify(alert: Alert, options: Abortable): Promise<Delivered>
+  /**
+   * The addresses of this machine except loopback and link-local ones, each with its prefix length and, where that is known, the
+   * hardware address of its router: 192.168.1.7/24/02:00:5e:10:00:01.
+   */
+  networks(): string[]
+}

@@ -1,0 +1,352 @@
+// The online part of a peer, and the cluster that it belongs to. Joining, leaving and replacing the secret take turns, and the
+// online part is opened anew with what they leave: when that fails, all is put back and opened as it was; and when even that
+// fails it is tried again until it works, so that a peer which runs is never offline for good.
+import type { Joined, JoinPreview, Left, Rotated, Visible } from '../../api/cluster.ts'
+import { type Abortable, linkedController, withDeadline } from '../../base/abort.ts'
+import { backOffMs } from '../../base/backoff.ts'
+import { sleep } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { disclosureOf } from '../../core/rendezvous.ts'
+import { times } from '../../core/times.ts'
+import { changeHome, finishChange, wayBack, writeDown } from '../home/change.ts'
+import {
+  type Config,
+  type ConfigKey,
+  configKeys,
+  configure,
+  mergeConfig,
+  parseSetting,
+  readSettings,
+} from '../home/config.ts'
+import { withDiskDefaults } from '../home/config-disks.ts'
+import { NodeError } from '../home/errors.ts'
+import { inviteLine } from '../../network/p2p/secrets/secrets.ts'
+import { requireMayLeave } from './access/role-checks.ts'
+import { visibleAfterJoin } from './arriving.ts'
+import { connectToAny } from './first-contact.ts'
+import { keepingRights } from './former-rights.ts'
+import { joining, leaving, originOf, readLine, rejoinRow, rejoinTable } from './join.ts'
+import { type LeaveOptions, leaveCluster, requireMember, rotateSecret } from './membership.ts'
+import type { Online, OnlineDeps } from './online.ts'
+
+export class Belonging implements AsyncDisposable {
+  readonly #deps: OnlineDeps
+  readonly #stop = new AbortController()
+  readonly #appliers = new Map<ConfigKey, (config: Config) => unknown>()
+  /** Each with the function that detaches it from the present online part. */
+  readonly #followers = new Map<(online: Online) => () => void, (() => void) | undefined>()
+  #config: Config
+  #online: Online | undefined
+  /** Ends with the online part. */
+  #session = new AbortController()
+  #last: Promise<unknown> = Promise.resolve()
+  /** How to go online again, while that has failed, and why it has. */
+  #wayOnline: (() => Promise<void>) | undefined
+  #failure: string | undefined
+  /** What `capacity` is unless it is set. */
+  #defaultCapacity: number
+
+  constructor(deps: OnlineDeps, config: Config) {
+    this.#deps = deps
+    this.#config = config
+    this.#defaultCapacity = this.#capacityOfDisks()
+    // A removal can end in the background.
+    deps.store.disks.changes.add(() => void this.followDisks().catch(() => {}))
+  }
+
+  /** The settings in force. */
+  get config(): Config {
+    return this.#config
+  }
+
+  /** Calls `apply` when this setting is changed. If it throws, the setting keeps its value. */
+  onSetting(key: ConfigKey, apply: (config: Config) => unknown): void {
+    this.#appliers.set(key, apply)
+  }
+
+  /** Calls `attach` with the online part, now and whenever it is opened again, until the returned function is called. */
+  follow(attach: (online: Online) => () => void): () => void {
+    this.#followers.set(attach, this.#online && attach(this.#online))
+    return () => {
+      this.#followers.get(attach)?.()
+      this.#followers.delete(attach)
+    }
+  }
+
+  get online(): Online | undefined {
+    return this.#online
+  }
+
+  /** What joining another cluster would show to its members. */
+  get visible(): Visible {
+    return visibleAfterJoin(this.#deps.store)
+  }
+
+  /** The same, and what third parties would learn if the line turns the rendezvous on. Throws INVITE_INVALID. */
+  async preview(line: string | undefined): Promise<JoinPreview> {
+    if (!line) return this.visible
+    const { invite, rendezvous: nodes } = await readLine(this.#deps.home, line, this.#chosenRendezvous)
+    const storage = 'role' in invite && invite.role === 'storage'
+    const origin = await originOf(this.#deps, invite, this.#online)
+    return { ...this.visible, origin, ...(storage && { storage }), ...(nodes && { disclosure: disclosureOf(nodes) }) }
+  }
+
+  /** Undefined if the rendezvous is off, unless this peer was opened with that choice. */
+  get #chosenRendezvous(): string | undefined {
+    const { rendezvous } = this.#config
+    return rendezvous !== 'off' || this.#deps.flags?.rendezvous !== undefined ? rendezvous : undefined
+  }
+
+  /** Throws NO_PEER when this peer is offline. */
+  need(): Online {
+    if (this.#online) return this.#online
+    if (this.#failure === undefined)
+      throw new NodeError('NO_PEER', "no peer is running: start one with 'potluck start'")
+    throw new NodeError('NO_PEER', `this peer is offline, and tries again: ${this.#failure}`, { retryable: true })
+  }
+
+  async open(config = this.#config): Promise<void> {
+    this.#online = await this.#deps.environment.openOnline(this.#deps, config)
+    this.#config = config
+    this.#session = new AbortController()
+    this.#wayOnline = undefined
+    this.#failure = undefined
+    for (const attach of this.#followers.keys()) this.#followers.set(attach, attach(this.#online))
+    this.#deps.observer?.wake()
+  }
+
+  /** Throws INVITE_INVALID, INVITE_REFUSED, IN_CLUSTER, JOIN_UNREACHED, and what kept the peer from opening with the line. */
+  join(line: string, { signal }: Abortable): Promise<Joined> {
+    return this.#inTurn({ signal }, async () => {
+      const joined = await this.#joinOnce(line, { signal })
+      if (!joined.connected || (await this.#isWelcome(joined.bootstrap, { signal })) !== false)
+        return await this.#arrived(joined, { signal })
+      // Only now has it heard that it was shut out or forgotten: its machine comes back as a new member.
+      return await this.#arrived({ ...joined, ...(await this.#joinOnce(line, { signal })) }, { signal })
+    })
+  }
+
+  /** Does for a join without a running peer what `join` does once it is connected. It goes on in the background if nobody answers. */
+  async finishJoin(attempt = 1): Promise<void> {
+    const { store, clock, log } = this.#deps
+    const [table, { signal }] = [store.table(rejoinTable), this.#stop]
+    if (!table.get(rejoinRow)) return
+    try {
+      const [online, { bootstrap }] = [this.need(), this.#config]
+      const { members } = online.components
+      const others = members.members().flatMap(({ peer }) => (peer === members.self ? [] : `/p2p/${peer}`))
+      const isWelcome = await this.#isWelcome([...bootstrap, ...others], { signal })
+      await this.#inTurn({}, async () => {
+        if (isWelcome === undefined || online !== this.#online) return
+        if (isWelcome) return await table.write([{ delete: rejoinRow }])
+        const invite = { hub: false, addresses: bootstrap.slice(-limits.inviteAddressesMax) }
+        await this.#joinOnce(inviteLine(online.host.secrets()!, invite), { signal })
+      })
+    } catch (error) {
+      if (!signal.aborted) log.warn(`the join is not finished: ${sentenceOf(error)}`)
+    }
+    sleep(clock, backOffMs(attempt, { firstMs: times.welcomeMs, mostMs: times.idleDiscoveryMs }), signal)
+      .then(() => this.finishJoin(attempt + 1))
+      .catch(() => {})
+  }
+
+  /** Adds who is there, and which folders got other names. If the members do not answer now, that happens later. */
+  async #arrived(joined: Joined, { signal }: Abortable): Promise<Joined> {
+    const { folders, components } = this.#online ?? {}
+    if (!joined.visible || !folders || !components) return joined
+    const { names } = folders.plain
+    const isListed = await names.relist({ signal }).catch(() => void signal?.throwIfAborted())
+    const others = components.members.view().members.filter(({ peer }) => peer !== components.members.self)
+    const renamed = Array.from(names.renamed, ([from, to]) => ({ from, to }))
+    return { ...joined, members: others.map(({ peer }) => peer), ...(isListed && { renamed }) }
+  }
+
+  async #joinOnce(line: string, { signal }: Abortable): Promise<Joined> {
+    const options = { signal, chosen: this.#chosenRendezvous }
+    const { bootstrap, change, isSame, zone, rendezvous, keptRole } = await joining(
+      this.#deps,
+      line,
+      this.#online,
+      options,
+    )
+    const visible = isSame ? keptRole && { keptRole } : { visible: this.visible }
+    const placed = { ...(zone !== undefined && { zone }), ...(rendezvous !== undefined && { rendezvous }) }
+    if (!this.#online && !this.#wayOnline) {
+      await changeHome(this.#deps, change)
+      return { bootstrap, connected: false, ...placed, ...visible }
+    }
+    const before = this.#config
+    await this.#close()
+    const back = await wayBack(this.#deps, change)
+    try {
+      await changeHome(this.#deps, change)
+      await this.open(mergeConfig({ ...before, ...placed, network: 'private', bootstrap }, {}))
+    } catch (error) {
+      await this.#return(async () => {
+        await changeHome(this.#deps, back)
+        await this.open(before)
+      })
+      throw error
+    }
+    await connectToAny({ host: this.need().host, clock: this.#deps.clock }, bootstrap, { signal })
+    return { bootstrap, connected: true, ...placed, ...visible }
+  }
+
+  /** False if the cluster says that this peer was forgotten. Undefined if nobody says anything in time. */
+  async #isWelcome(bootstrap: readonly string[], { signal }: Abortable): Promise<boolean | undefined> {
+    const { members } = this.need().components
+    const inviting = bootstrap.flatMap((address) => /\/p2p\/([^/]+)$/.exec(address)?.[1] ?? []) as PeerId[]
+    const { clock } = this.#deps
+    const untilMs = clock.monotonicMs() + times.welcomeMs
+    // The next command may run on the inviter, and name this machine.
+    const introduce = (peer: PeerId): Promise<boolean> =>
+      withDeadline(clock, times.welcomeMs, 'joining', (signal) => members.compareWith(peer, { signal }), {
+        signal,
+      }).then(
+        () => true,
+        () => false,
+      )
+    while (clock.monotonicMs() < untilMs && members.standing === 'member') {
+      const inviter = inviting.find((peer) => members.proven(peer))
+      if (inviter && (await introduce(inviter))) return !members.isForgotten(members.self)
+      await sleep(clock, times.proofPollMs, signal)
+    }
+    return members.standing === 'forgotten' ? false : undefined
+  }
+
+  /** Others may have their turn while everything is handed off. Throws NO_MEMBER, NO_HEIR, ROLE_REFUSED. */
+  async leave({ signal, onProgress, prepare }: LeaveOptions): Promise<Left> {
+    const online = this.need()
+    const components = requireMember(online.components)
+    const peerId = components.members.self
+    await requireMayLeave({ ...components, folders: online.folders }, { signal })
+    // Only for the report: leaving does not depend on it.
+    const short = await components.pins.preview({ kind: 'leave', peer: peerId }, { signal }).then(
+      ({ short }) => short,
+      () => 0,
+    )
+    const { controller, detach } = linkedController(signal)
+    const onClose = () => controller.abort(this.#session.signal.reason)
+    const session = this.#session.signal
+    session.addEventListener('abort', onClose, { once: true })
+    try {
+      await leaveCluster(components, this.#deps.clock, { signal: controller.signal, onProgress, prepare })
+    } finally {
+      detach()
+      session.removeEventListener('abort', onClose)
+    }
+    return await this.#inTurn({}, async () => {
+      session.throwIfAborted()
+      const change = await keepingRights(this.#deps, await leaving(this.#deps.home))
+      await this.#close()
+      const before = this.#config
+      // Once it is written down there is no way back: the others have taken over.
+      const failure = await writeDown(this.#deps.home, change).catch((error: Error) => error)
+      await this.#return(async () => {
+        await finishChange(this.#deps)
+        await this.open(failure ? before : mergeConfig({ ...before, bootstrap: [] }, {}))
+      })
+      if (failure) throw failure
+      this.#online?.collectSoon()
+      return { peerId, ...(short > 0 && { short }) }
+    })
+  }
+
+  rotate(exclude: readonly string[], { signal }: Abortable): Promise<Rotated> {
+    const { clock } = this.#deps
+    return this.#inTurn({ signal }, () => rotateSecret(this.need(), exclude, { clock, signal }))
+  }
+
+  configure(key?: string, value?: string): Promise<Partial<Config>> {
+    const { home } = this.#deps
+    if (value === undefined) return this.#show(key)
+    return this.#inTurn({}, async () => {
+      const set = { [key as ConfigKey]: parseSetting(key as ConfigKey, value) }
+      if (configKeys[key as ConfigKey].atOnce) {
+        const config = mergeConfig(set, this.#config)
+        // What cannot be in force is not kept either.
+        await this.#appliers.get(key as ConfigKey)?.(config)
+        await this.#online?.change(config)
+        this.#config = config
+        this.#deps.observer?.wake()
+      }
+      return await configure(home, key, value)
+    })
+  }
+
+  /** Lets `capacity` follow the disks, unless it is set. */
+  followDisks(): Promise<void> {
+    return this.#inTurn({}, async () => {
+      const [before, capacity] = [this.#defaultCapacity, this.#capacityOfDisks()]
+      const follows = capacity !== before && this.#config.capacity === before
+      if (follows && (await readSettings(this.#deps.home)).capacity === undefined) {
+        const config = mergeConfig({ capacity }, this.#config)
+        await this.#online?.change(config)
+        this.#config = config
+      }
+      this.#defaultCapacity = capacity
+    })
+  }
+
+  #capacityOfDisks(): number {
+    return mergeConfig({}, withDiskDefaults({}, this.#deps.store.disks)).capacity
+  }
+
+  async #show(key: string | undefined): Promise<Partial<Config>> {
+    const { home, store } = this.#deps
+    const shown = await configure(home, key)
+    if (shown.capacity === undefined || !store.disks.areUsed) return shown
+    return { ...shown, capacity: (await readSettings(home)).capacity ?? this.#capacityOfDisks() }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#stop.abort(new NodeError('STOPPING', 'the peer is stopping', { retryable: true }))
+    await this.#last
+    await this.#close()
+  }
+
+  #inTurn<T>({ signal }: Abortable, work: () => Promise<T>): Promise<T> {
+    const turn = this.#last.then(() => {
+      signal?.throwIfAborted()
+      this.#stop.signal.throwIfAborted()
+      return work()
+    })
+    this.#last = turn.catch(() => {})
+    return turn
+  }
+
+  async #close(): Promise<void> {
+    const online = this.#online
+    this.#online = undefined
+    for (const [attach, detach] of this.#followers) {
+      detach?.()
+      this.#followers.set(attach, undefined)
+    }
+    this.#session.abort(new NodeError('STOPPING', 'this peer has joined or left a cluster meanwhile'))
+    await online?.[Symbol.asyncDispose]()
+  }
+
+  /** Goes online this way, now or as soon as it works. */
+  async #return(wayOnline: () => Promise<void>): Promise<void> {
+    try {
+      await wayOnline()
+    } catch (error) {
+      this.#wayOnline = wayOnline
+      const why = sentenceOf(error)
+      if (why !== this.#failure) this.#deps.log.error(`this peer is offline, and tries again: ${why}`)
+      this.#failure = why
+      void this.#tryAgain().catch(() => {})
+    }
+  }
+
+  async #tryAgain(): Promise<void> {
+    const way = this.#wayOnline
+    await sleep(this.#deps.clock, times.onlineRetryMs, this.#stop.signal)
+    // Unless somebody has joined a cluster meanwhile.
+    await this.#inTurn({}, async () => {
+      if (way && way === this.#wayOnline) await this.#return(way)
+    })
+  }
+}

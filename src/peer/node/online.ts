@@ -1,0 +1,306 @@
+// The part of a peer that talks to others: components, folders and background work. It is opened again when the peer joins another
+// cluster, since the secret is part of every handshake. It opens no file and no socket, so the simulator runs it as production does.
+
+import type { CheckResult } from '../../api/peer.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import type { Random } from '../../base/random.ts'
+import type { Scope } from '../../base/scope.ts'
+import type { WorkerLoop } from '../../base/worker.ts'
+import { runWorkers } from '../../base/worker.ts'
+import type { ActivityDeps } from '../../core/activities.ts'
+import type { BlockStore, Broadcast, Calls, Dht, LinksOf } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import type { ExchangeOptions } from '../../network/exchange/exchange.ts'
+import { measureDag } from '../../content/files/read/dag.ts'
+import type { DiskEvents } from '../../content/files/system/disk-events.ts'
+import type { WrittenPieces } from '../../content/files/write/written-pieces.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import type { ObjectFolders } from '../../folders/objects/object-folders.ts'
+import type { BeforeSnapshot } from '../../folders/open/open-folder.ts'
+import type { OpenDisk } from '../../folders/private/private-folder.ts'
+import type { Config } from '../home/config.ts'
+import type { Home } from '../home/home.ts'
+import { removable } from '../home/reserve.ts'
+import { clusterTables } from '../home/tables.ts'
+import { isAddress } from '../../network/p2p/addresses.ts'
+import type { Host } from '../../network/p2p/host.ts'
+import type { Rotations } from '../../network/p2p/secrets/rotation.ts'
+import { HubIndex } from '../../network/routing/hub-index.ts'
+import type { HubPort } from '../../network/routing/hub-port.ts'
+import { Collecting } from '../../content/store/collecting.ts'
+import { blockSpace, spareOf } from '../../content/store/disk-space.ts'
+import { DiskMonitor } from '../../content/store/disks/monitor.ts'
+import { MissingFiles } from '../../content/store/missing.ts'
+import type { Store } from '../../content/store/open.ts'
+import { Scrub } from '../../content/store/scrub.ts'
+import { prepareArrival } from './arriving.ts'
+import type { assemble, Components, Ports } from './assemble.ts'
+import { type BeforeFolderRename, openFolders } from './folders.ts'
+import { formerRightsTable } from './former-rights.ts'
+import { answerLinkLists, linkListProtocol, type PlainLink } from './link-lists.ts'
+import { answerTries, tryProtocol } from './link-tries.ts'
+import { Machines } from './machines.ts'
+import { openObjects } from './objects.ts'
+import { type AlertPorts, type Observer, problemsProtocol } from './observer.ts'
+import { offerRecovery, type visitorOf } from './recovery.ts'
+import { announceKept, rootsOf } from './roots.ts'
+import { type Access, openClusterSecrets } from './rotate.ts'
+import { StoreWatch } from './store-watch.ts'
+import { uptimeTable, uptimeWorker } from './uptime.ts'
+import { answerZoneRisk, type IsExposed, zoneRiskProtocol } from './zone-risk.ts'
+
+export interface OnlineDeps extends ActivityDeps {
+  home: Home
+  store: Store
+  /** Where in the user's files there are pieces that `get` has written. */
+  pieces: WrittenPieces
+  /** The store and those. */
+  readable: BlockStore
+  linksOf: LinksOf
+  clock: Clock
+  random: Random
+  log: Log
+  hubPort: HubPort
+  environment: Environment
+  beforeFolderRename?: BeforeFolderRename
+  beforeSnapshot?: BeforeSnapshot
+  plainLinks?: () => PlainLink[]
+  isExposed?: IsExposed
+  observer?: Observer
+  /** The settings that were given when the peer was opened, which config.json may not have. */
+  flags?: Partial<Config>
+}
+
+/** Everything that a peer needs from the operating system, except its home and its store. */
+export interface Environment {
+  /** Starts a host, and calls `assembleOnline` with it. */
+  openOnline(deps: OnlineDeps, config: Config): Promise<Online>
+  alerts: AlertPorts
+  /** Undefined if the home has no service. */
+  checkService?(): Promise<CheckResult | undefined>
+  /** Without them the store's disks are polled, also while nothing changes. */
+  diskEvents?: DiskEvents | undefined
+  /** Runs the work again with the home's reserved space if the disk is too full for it. */
+  withReserve<T>(work: () => Promise<T>): Promise<T>
+  makeReserve(): Promise<void>
+  /** Resolves symbolic links. Throws if nothing is at the path. */
+  realPath(path: string): Promise<string>
+  /** The same for a path that may not exist yet. */
+  futurePath(path: string): Promise<string>
+  /** False for an empty directory. Without it, nobody waits for the first file list of a new folder. */
+  hasEntries?(path: string): Promise<boolean>
+  /** Takes a real path. */
+  isDirectory(path: string): Promise<boolean>
+  /** Also makes its parents. */
+  makeDirectory(path: string): Promise<unknown>
+  visitor: typeof visitorOf
+}
+
+/** A host, without anything that only libp2p has. */
+export interface OnlineHost extends Omit<Host, 'dht' | 'broadcast' | typeof Symbol.asyncDispose> {
+  readonly dht: Dht
+  readonly broadcast: Broadcast
+}
+
+export interface OnlinePorts extends OnlineDeps {
+  host: OnlineHost
+  openDisk: OpenDisk
+  /** The simulator passes its own, to shorten periods and to inject bugs. */
+  assemble: typeof assemble
+}
+
+export interface Online extends AsyncDisposable {
+  readonly host: OnlineHost
+  /** Undefined in an open network. */
+  readonly rotations: Rotations | undefined
+  /** Undefined in an open network and on a hub. */
+  readonly access: Access | undefined
+  readonly components: Components
+  /** Undefined on a machine that is no member. */
+  readonly folders: AllFolders | undefined
+  readonly objects: ObjectFolders | undefined
+  readonly machines: Machines
+  /** Asks members whether links of this machine open. */
+  readonly linkTries: Calls
+  /** Asks members what their links show. */
+  readonly linkLists: Calls
+  /** Asks members what they would lose with a zone. */
+  readonly zoneRisks: Calls
+  /** Exchanges problems with members. */
+  readonly problemCalls: Calls
+  /** The hubs that this peer asks. */
+  readonly hubs: HubIndex
+  /** Takes over those settings that need no restart. */
+  change(config: Config): Promise<void>
+  /** What is not needed any more goes in some seconds. */
+  collectSoon(): void
+  /** All background work. */
+  readonly loops: readonly WorkerLoop[]
+}
+
+/** Wires everything above the ports, and starts it. The result takes over the scope. */
+export async function assembleOnline(deps: OnlinePorts, config: Config, scope: Scope): Promise<Online> {
+  const { host, store, clock, log } = deps
+  await prepareArrival(store)
+  const hubs = openHubs(deps, config)
+  const collecting = new Collecting({ store, space: () => blockSpace(deps), clock, log }, config)
+  const space = { diskFreeBytes: async () => spareOf(await blockSpace(deps)), onLetGo: () => collecting.soon() }
+  const components: Components = scope.use(
+    await deps.assemble(
+      {
+        ...deps,
+        ...portsOf(host),
+        roots: removable(rootsOf(store.pins), deps.environment),
+        hubs,
+        measure: async (cid, { reader = store, signal } = {}) => (await measureDag(reader, cid, { signal })).dagBytes,
+        ...space,
+        storedBytes: () => store.stats().bytes,
+        tables: tablesOf(store),
+        copyLog: store.pins.log,
+        lockTable: store.table('locks'),
+        formerTable: store.table(formerRightsTable),
+      },
+      {
+        ...config,
+        isInvited: config.bootstrap.length > 0,
+        private: config.network === 'private',
+        ...keepingOf(config),
+        ...ratesOf(config),
+        trashMs: times.trashMs,
+      },
+    ),
+  )
+  let inForce = config
+  let staging: Calls | undefined
+  const folders = await openFolders({ ...deps, ...space, settings: () => inForce, staging: () => staging }, components)
+  if (folders) scope.use(folders)
+  const shared = { ...deps, ...space, components, settings: () => inForce }
+  const { objects, calls, loops: objectLoops = [] } = folders ? await openObjects({ ...shared, folders }, scope) : {}
+  staging = calls
+  scope.defer(offerRecovery(host, components, folders?.private, () => inForce['lock.rescue']))
+  const table = store.table(clusterTables.members)
+  scope.defer(host.onOwnCopy((place) => components.members.meetCopy(place)))
+  const { workers, ...secrets } = await openClusterSecrets({ ...deps, components, table }, config, scope)
+  const machines = scope.use(new Machines({ ...components, table }, config))
+  components.records.votes.useNames(machines.names)
+  const questions = await openQuestions(deps, components, scope)
+  const problemCalls = await observe(deps.observer, components, scope)
+  const kept = announceKept(store.pins, components.announcer)
+  const uptime = scope.use(uptimeWorker({ ...deps, table: store.table(uptimeTable) }, () => inForce.presence === ''))
+  const ofStore = runStoreWorkers(deps, { collecting, folders, mend: () => components.pins.mend() }, scope)
+  const housekeeping = runWorkers(scope, deps, [machines, kept, uptime, ...workers])
+  const loops = [...host.loops, ...components.loops, ...objectLoops, ...ofStore, ...housekeeping]
+  const closing = scope.move()
+  return {
+    ...{ host, components, folders, objects, machines, ...questions, problemCalls, hubs, loops },
+    ...secrets,
+    async change(config) {
+      const isPresenceNew = config.presence !== inForce.presence
+      await changeParts({ host, hubs, components, machines, collecting }, config)
+      inForce = config
+      deps.activities?.machine.note()
+      // The lid may be closed next.
+      if (isPresenceNew) await components.records.votes.followPresence({})
+    },
+    collectSoon: () => collecting.soon(),
+    [Symbol.asyncDispose]: () => closing.close(),
+  }
+}
+
+function runStoreWorkers(
+  deps: OnlineDeps,
+  { collecting, folders, mend }: Pick<Online, 'folders'> & { collecting: Collecting; mend: () => void },
+  scope: Scope,
+): WorkerLoop[] {
+  const { store, activities } = deps
+  const events = deps.environment.diskEvents
+  const scrub = new Scrub({ ...deps, table: store.table('scrub'), onRot: mend })
+  const missing = new MissingFiles({ ...deps, onMissing: mend })
+  const disks = scope.use(new DiskMonitor(store, () => collecting.soon()))
+  const folderPaths = (): string[] => folders?.all().flatMap(({ options }) => options.path ?? []) ?? []
+  const watch = activities && events ? [scope.use(new StoreWatch({ ...deps, activities, events, folderPaths }))] : []
+  return [
+    ...runWorkers(scope, { ...deps, activity: events && activities?.store }, [collecting, missing, disks, ...watch]),
+    ...runWorkers(scope, { ...deps, activity: activities?.store }, [scrub, deps.pieces]),
+  ]
+}
+
+async function openQuestions(
+  { clock, plainLinks, isExposed }: OnlineDeps,
+  { openCalls, ledger }: Components,
+  scope: Scope,
+): Promise<Pick<Online, 'linkTries' | 'linkLists' | 'zoneRisks'>> {
+  return {
+    linkTries: scope.use(await openCalls({ protocol: tryProtocol, answer: answerTries({ fetch: fetchLate, clock }) })),
+    linkLists: scope.use(await openCalls({ protocol: linkListProtocol, answer: answerLinkLists(ledger, plainLinks) })),
+    zoneRisks: scope.use(await openCalls({ protocol: zoneRiskProtocol, answer: answerZoneRisk(ledger, isExposed) })),
+  }
+}
+
+async function observe(observer: Observer | undefined, components: Components, scope: Scope): Promise<Calls> {
+  scope.defer(components.members.onChange(() => observer?.membersChanged()))
+  scope.defer(components.ledger.onChange(() => components.ledger.state.kits.size > 0 && observer?.folderChanged()))
+  const answer = observer?.answer ?? (async (): Promise<Uint8Array> => new Uint8Array())
+  return scope.use(await components.openCalls({ protocol: problemsProtocol, answer }))
+}
+
+type Changing = Pick<Online, 'host' | 'hubs' | 'components' | 'machines'> & { collecting: Collecting }
+
+async function changeParts({ host, hubs, components, machines, collecting }: Changing, config: Config): Promise<void> {
+  // First what may be refused.
+  await host.change({ announce: config.announce, relayRate: config['relay.rate'], rendezvous: config.rendezvous })
+  hubs.configured = config.hubs
+  machines.rename(config.name)
+  collecting.capacity = config.capacity
+  collecting.cacheBytes = config['cache.size']
+  components.records.change(config)
+  components.changePins(keepingOf(config))
+  components.exchange.change(ratesOf(config))
+  await components.members.move(config)
+}
+
+function portsOf({ network, dht, broadcast, signer, admission, envelopes }: OnlineHost) {
+  return { network, dht, broadcast, signer, admission, envelopes }
+}
+
+/** How this machine keeps copies for others. */
+function keepingOf(config: Config) {
+  return {
+    copies: config.copies,
+    capacity: config.capacity,
+    graceMs: config['repair.grace'],
+    sleepMs: config['repair.sleep'],
+    lockMaxMs: config['lock.max'],
+    concurrency: config['repair.concurrency'],
+  }
+}
+
+function ratesOf(config: Config): ExchangeOptions {
+  return {
+    backgroundRate: config['repair.rate'] || undefined,
+    uploadRate: config['limit.upload'],
+    downloadRate: config['limit.download'],
+  }
+}
+
+function tablesOf(store: Store): Ports['tables'] {
+  return {
+    announcements: store.table('announcements'),
+    ipns: store.table('ipns'),
+    members: store.table(clusterTables.members),
+    records: store.table(clusterTables.records),
+    pins: store.table(clusterTables.pins),
+  }
+}
+
+// Node.js loads what `fetch` needs when it is first named, which takes as long as a tenth of a start.
+export const fetchLate: typeof fetch = (...given) => fetch(...given)
+
+function openHubs({ host, clock, log }: OnlinePorts, config: Config): HubIndex {
+  const token = () => host.hubTokens()?.[0]
+  return new HubIndex(
+    { network: host.network, fetch: fetchLate, isAddress, token, clock, log, onSelf: host.suspectCopyAt },
+    { hubs: config.hubs, kind: config.network },
+  )
+}

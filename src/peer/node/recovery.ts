@@ -1,0 +1,95 @@
+// Connects the recovery of private folders with the door, through which a machine without a cluster key reaches a holder. The
+// door is open for it only while some folder has a recovery key, or there is a kit.
+
+import type { Abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import type { Random } from '../../base/random.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Channel } from '../../core/ports.ts'
+import type { Envelopes } from '../../core/rights.ts'
+import type { PrivateFolders } from '../../folders/private/private-folders.ts'
+import { type RecoveryKey, seedOf } from '../../folders/private/recovery-key.ts'
+import { serveKit, serveRecovery } from '../../folders/private/recovery-server.ts'
+import { kitService, recoveryService } from '../../folders/private/recovery-stream.ts'
+import type { DoorHandler } from '../../network/p2p/door/door.ts'
+import { knock } from '../../network/p2p/door/knock.ts'
+import { envelopesOf } from '../../network/p2p/envelopes.ts'
+import type { Host } from '../../network/p2p/host.ts'
+import { identityFromSeed, peerIdOf } from '../../network/p2p/identity.ts'
+import type { Components } from './assemble.ts'
+
+export function recoveryIdentityOf(key: RecoveryKey): PeerId {
+  return peerIdOf(identityFromSeed(seedOf(key)))
+}
+
+/** Returns the way to stop. */
+export function offerRecovery(
+  { door }: Pick<Host, 'door'>,
+  { ledger, formerLedgers, members, openVault, records }: Components,
+  folders: PrivateFolders | undefined,
+  rescues: () => boolean,
+): () => void {
+  const ledgers = [ledger, ...formerLedgers]
+  const isMember = (): boolean => members.standing === 'member' && ledger.roleOf(members.self) !== undefined
+  const isLettingGo = (): boolean => {
+    const own = members.member(members.self)
+    return ledger.roleOf(members.self) === 'storage' && (own?.capacity === 0 || own?.state !== 'joined')
+  }
+  const services = [
+    {
+      name: recoveryService,
+      serve: serveRecovery,
+      isNeeded: () => ledgers.some(({ state }) => state.folders.values().some(({ recovery }) => recovery.size > 0)),
+    },
+    { name: kitService, serve: serveKit, isNeeded: () => ledgers.some(({ state }) => state.kits.size > 0) },
+  ]
+  const closers = new Map<string, () => void>()
+  const update = (): void => {
+    for (const { name, serve, isNeeded } of services) {
+      if (closers.has(name) || !isNeeded()) continue
+      const handler: DoorHandler = async (channel, accept) =>
+        serve(
+          {
+            ...(await openVault()),
+            ledger,
+            formerLedgers,
+            folders,
+            votes: records.votes,
+            isMember: isMember(),
+            isLettingGo: isLettingGo(),
+            rescues: rescues(),
+          },
+          channel,
+          accept,
+        )
+      closers.set(name, door.handle(name, handler))
+    }
+  }
+  update()
+  const stopListening = ledger.onChange(update)
+  return () => {
+    stopListening()
+    for (const close of closers.values()) close()
+  }
+}
+
+/** Whoever shows a recovery key at the doors of holders. */
+export interface Visitor {
+  readonly identity: PeerId
+  readonly envelopes: Pick<Envelopes, 'open'>
+  /** Throws what `knock` throws. */
+  knock(address: string, service: string, options: Abortable): Promise<Channel>
+}
+
+export function visitorOf(
+  { clock, random, log }: { clock: Clock; random: Random; log: Log },
+  seed: Uint8Array,
+): Visitor {
+  const identity = identityFromSeed(seed)
+  return {
+    identity: peerIdOf(identity),
+    envelopes: envelopesOf(identity, random),
+    knock: (address, service, { signal }) => knock({ clock, log }, { identity, address, service, signal }),
+  }
+}

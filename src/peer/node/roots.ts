@@ -1,0 +1,73 @@
+// The roots that the store keeps, as pins see them. Whatever is kept is announced, and what goes is withdrawn, so
+// that nobody has to remember both. Nothing here asks the network; the announcer does so later.
+import { CID } from 'multiformats/cid'
+import { eachOf } from '../../base/parallel.ts'
+import type { Worker } from '../../base/worker.ts'
+import { codecs } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import { superseded } from '../../core/roots.ts'
+import type { Roots } from '../../content/pins/ports.ts'
+import type { Announcer } from '../../network/routing/announcer.ts'
+import type { GcRoots } from '../../content/store/gc-roots.ts'
+
+/** The pins of a store, all of them with everything below. */
+export function rootsOf(pins: Pick<GcRoots, 'get' | 'list' | 'change'>): Roots {
+  return {
+    has: (cid) => pins.get(cid) !== undefined,
+    *list() {
+      for (const { cid } of pins.list()) yield cid
+    },
+    add: (cid, { edits, ...more } = { edits: [], reason: superseded }) =>
+      pins.change({ ...more, edits: [{ name: cid, root: cid }, ...edits] }),
+    async remove(cid, { edits, ...more }) {
+      const wasKept = pins.get(cid) !== undefined
+      await pins.change({ ...more, edits: [{ name: cid, root: undefined }, ...edits] })
+      return wasKept
+    },
+  }
+}
+
+/** The same, announced. */
+export function announced(roots: Roots, announcer: Pick<Announcer, 'announce' | 'withdraw'>): Roots {
+  return {
+    has: (cid) => roots.has(cid),
+    list: () => roots.list(),
+    async add(cid, more) {
+      await roots.add(cid, more)
+      await announcer.announce(cid)
+    },
+    async remove(cid, more) {
+      if (!(await roots.remove(cid, more))) return false
+      // What is announced is the multihash, which a pin under another codec may still need.
+      const needed = Object.values(codecs).some((code) => roots.has(CID.createV1(code, cid.multihash)))
+      if (!needed) await announcer.withdraw(cid)
+      return true
+    },
+  }
+}
+
+/** Announces a root of which groups are held, or withdraws it unless it is also pinned here. */
+export function providing(roots: Pick<Roots, 'has'>, announcer: Pick<Announcer, 'announce' | 'withdraw'>) {
+  return async (root: CID, isProvided: boolean): Promise<void> => {
+    if (isProvided) await announcer.announce(root)
+    else if (!roots.has(root)) await announcer.withdraw(root)
+  }
+}
+
+/**
+ * Announces what was pinned while no peer ran, and what a crash came between. Nearly all is known already: this looks once,
+ * beside everything else, since there may be a million.
+ */
+export function announceKept(pins: Pick<GcRoots, 'list'>, announcer: Pick<Announcer, 'announce'>): Worker {
+  return {
+    name: 'looking for what was never announced',
+    status: () => 'checks all stored content',
+    async step(signal) {
+      await eachOf(pins.list(), limits.announcedAtOnce, async ({ cid }) => {
+        signal.throwIfAborted()
+        await announcer.announce(cid, { signal })
+      })
+      return { next: 'never' }
+    },
+  }
+}

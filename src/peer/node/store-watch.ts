@@ -1,0 +1,71 @@
+// Ends the idle time of the store when it is written to, or when something happens to its disks. While the store is idle this touches
+// no disk: the system reports changes in its directories, and what leads to them is in memory.
+
+import { abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { StepResult, Worker } from '../../base/worker.ts'
+import type { Activities } from '../../core/activities.ts'
+import { times } from '../../core/times.ts'
+import type { DiskEvents } from '../../content/files/system/disk-events.ts'
+import type { Home } from '../home/home.ts'
+import { blocksDirectory } from '../../content/store/disks/system-host.ts'
+import type { Store } from '../../content/store/open.ts'
+import { leavingReaderOpen } from '../../content/store/open-reader.ts'
+
+interface StoreWatchDeps {
+  home: Pick<Home, 'path' | 'at'>
+  store: Pick<Store, 'disks' | 'onLost' | 'stats' | 'garbage'>
+  activities: Activities
+  events: DiskEvents
+  /** The directories of the open folders. */
+  folderPaths: () => string[]
+  clock: Clock
+}
+
+export class StoreWatch implements Worker, Disposable {
+  readonly name = 'watching the store'
+  readonly #deps: StoreWatchDeps
+  readonly #stops: (() => void)[]
+  readonly #note = (): void => this.#deps.activities.store.note()
+  #watching: Disposable | undefined
+  #cancelRest: (() => void) | undefined
+  #layout: string | undefined
+  #usage: string | undefined
+
+  constructor(deps: StoreWatchDeps) {
+    const { store, events, activities } = deps
+    this.#deps = deps
+    const onOverflow = (): void => activities.disks.note()
+    this.#stops = [store.onLost(this.#note), store.disks.changes.add(this.#note), events.onOverflow(onOverflow)]
+  }
+
+  status(): string {
+    return this.#deps.activities.store.isIdle ? 'its disks may sleep' : 'its disks are in use'
+  }
+
+  async step(signal?: AbortSignal): Promise<StepResult> {
+    const { home, store, activities, events, folderPaths, clock } = this.#deps
+    const added = store.disks.all().slice(1)
+    const paths = [home.path, ...added.map(({ place }) => place.path), ...folderPaths()]
+    const layout = await abortable(events.places(paths), signal)
+    if (layout !== this.#layout) activities.disks.note()
+    const usage = JSON.stringify([store.stats(), store.garbage()])
+    if (usage !== this.#usage) this.#note()
+    ;[this.#layout, this.#usage] = [layout, usage]
+    if (!activities.store.isIdle) {
+      const places = added.flatMap(({ isReadable, place }) => (isReadable ? [place] : []))
+      const directories = [home.path, ...places.map(({ path }) => path)]
+      const watching = await events.watch(directories, [home.at('blocks'), ...places.map(blocksDirectory)], this.#note)
+      this.#watching?.[Symbol.dispose]()
+      this.#watching = watching
+      if (!watching) this.#note()
+    } else this.#cancelRest = clock.timer(times.idleReaderMs, () => leavingReaderOpen(() => store.stats()))
+    return { next: 'later', delayMs: times.idleLookMs / 2, idleMs: times.idleLookMs }
+  }
+
+  [Symbol.dispose](): void {
+    this.#watching?.[Symbol.dispose]()
+    this.#cancelRest?.()
+    for (const stop of this.#stops) stop()
+  }
+}

@@ -1,0 +1,82 @@
+// Records with links. A record is one block of DAG-CBOR, pinned with everything that it links to.
+// The declared operations carry DAG-JSON; the library passes values.
+import type { DagPutOptions, DagStored } from '../../api/dag.ts'
+import type { LongOptions } from '../../api/operation.ts'
+import type { Block } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import { readAtMost } from '../../content/files/pull.ts'
+import { resolveValue } from '../../content/files/read/resolve.ts'
+import { blockOfValue, jsonOfValue, valueOfJson, valueTooLarge } from '../../content/files/unixfs/values.ts'
+import type { Online, OnlineDeps } from '../node/online.ts'
+import { contentOf } from './content.ts'
+import type { Operations } from './in-flight.ts'
+import { copiesAdded, type PinningDeps, pinContent, requireWish, waitForCopies } from './pins.ts'
+import type { Reading } from './reading.ts'
+import { refuseOnStorage } from './role-guard.ts'
+
+interface DagDeps extends Pick<OnlineDeps, 'readable'> {
+  operations: Operations
+  reading: Reading
+  needOnline: () => Online
+  pinning: () => PinningDeps
+}
+
+/** Base64, escapes and indentation make a value larger as JSON. */
+const jsonBytesMax = 4 * limits.blockBytesMax
+
+export class Dag {
+  readonly #deps: DagDeps
+
+  constructor(deps: DagDeps) {
+    this.#deps = deps
+  }
+
+  put(json: AsyncIterable<Uint8Array>, options: DagPutOptions = {}): Promise<DagStored> {
+    return this.#deps.operations.run(options, async (signal) => {
+      const bytes = await readAtMost(json, jsonBytesMax, { signal })
+      if (!bytes) throw valueTooLarge()
+      return await this.putValue(valueOfJson(bytes), { ...options, signal })
+    })
+  }
+
+  async *get(ref: string, options: LongOptions = {}): AsyncGenerator<Uint8Array> {
+    yield jsonOfValue(await this.getValue(ref, options))
+  }
+
+  /** The value is encoded before this returns. */
+  putValue(value: unknown, given: DagPutOptions): Promise<DagStored> {
+    return this.#deps.operations.run(given, async (signal) => {
+      const [online, pinning, options] = [this.#deps.needOnline(), this.#deps.pinning(), { ...given, signal }]
+      refuseOnStorage(online)
+      requireWish(pinning, options)
+      const block = blockOfValue(value)
+      const pinned = await this.#pin(block, options)
+      const settled = await waitForCopies(pinning, block.cid, options, options)
+      if (options.offload) online.collectSoon()
+      return { cid: block.cid.toString(), ...copiesAdded(settled ?? pinned) }
+    })
+  }
+
+  getValue(ref: string, options: LongOptions): Promise<unknown> {
+    return this.#deps.reading.run(ref, 'cat', options, (content, resolved, signal) =>
+      resolveValue(content, resolved, { signal }),
+    )
+  }
+
+  async #pin(block: Block, options: DagPutOptions): ReturnType<typeof pinContent> {
+    const { readable: store, needOnline, pinning, reading } = this.#deps
+    const { signal, onProgress } = options
+    const [first, ...others] = reading.plainLinks(block)
+    using lease = store.lease('dag put')
+    if (first) {
+      await using content = contentOf({ store, online: needOnline() }, { root: first, lease, signal, onProgress })
+      await content.bringAll!([first, ...others], { signal, linksOf: reading.plainLinks })
+    }
+    await using writer = store.writer(lease)
+    await writer.put(block, { signal })
+    if (!first)
+      return await pinContent(pinning(), block.cid, options, { dagBytes: block.bytes.byteLength, writer, signal })
+    await writer.flush({ signal })
+    return await pinContent(pinning(), block.cid, options, { signal })
+  }
+}

@@ -1,0 +1,94 @@
+// `disk add`, `disk ls` and `disk remove`, and the rule that keeps shared folders and disks apart: a folder around a disk would share
+// the store's own files, the plaintext of private folders included.
+
+import { resolve } from 'node:path'
+import type { DiskInfo } from '../../api/disks.ts'
+import type { Peer } from '../../api/operations.ts'
+import { abortable } from '../../base/abort.ts'
+import { FilesError } from '../../content/files/errors.ts'
+import { openRows } from '../../folders/registry/open-rows.ts'
+import { privateTables } from '../../folders/private/tables.ts'
+import { NodeError } from '../home/errors.ts'
+import type { OnlineDeps } from '../node/online.ts'
+import { isInside, refused } from '../../content/store/disks/adding.ts'
+import type { DiskStatus } from '../../content/store/disks/disks.ts'
+import type { Store } from '../../content/store/open.ts'
+import { requireNoMount } from '../mounts/places.ts'
+import type { Operations } from './in-flight.ts'
+
+type DisksDeps = Pick<OnlineDeps, 'store' | 'environment' | 'home'> & {
+  operations: Operations
+  /** Resolves when the capacity has followed the disks. */
+  followDisks(): Promise<void>
+}
+
+/** A smaller limit is a forgotten unit. */
+const sizeBytesMin = 1_000_000
+
+export function peerDisks(deps: DisksDeps): Peer['disks'] {
+  const { store, operations } = deps
+  return {
+    add: (given, { size, ...options } = {}) =>
+      operations.run(options, async (signal) => {
+        if (size !== undefined && size !== 0 && !(Number.isSafeInteger(size) && size >= sizeBytesMin))
+          throw new NodeError(
+            'REQUEST_INVALID',
+            'the size of a disk must be at least 1 MB, such as 500GB, or 0 for no limit',
+          )
+        await requireNoMount(deps, absolute(given))
+        await requireNoFolder(deps, absolute(given))
+        const { path, arrival } = await abortable(store.diskChanges.add(absolute(given), size), signal)
+        await deps.followDisks()
+        const status = (await store.disks.statuses()).find((each) => each.path === path)!
+        return { ...diskInfo(status), known: arrival === 'known' }
+      }),
+    list: (options = {}) =>
+      operations.stream(options, async function* () {
+        yield* (await store.disks.statuses()).map(diskInfo)
+      }),
+    remove: (given, { lost, ...options } = {}) =>
+      operations.run(options, async (signal) => {
+        if (lost !== undefined && typeof lost !== 'boolean')
+          throw new NodeError('REQUEST_INVALID', 'lost must be true or false')
+        const removed = await store.diskChanges.remove(absolute(given), { ...options, lost, signal })
+        await deps.followDisks()
+        return { path: removed.path, moved: removed.movedBytes, lost: removed.lostBytes }
+      }),
+  }
+}
+
+/** Takes the real path of a folder. Throws SPECIAL_FILE. */
+export function requireNoDisk({ disks }: Pick<Store, 'disks'>, folder: string): void {
+  const isWithin = (path: string, around: string): boolean => path === around || isInside(path, around)
+  const disk = disks.places().find(({ path, directory }) => isWithin(path, folder) || isWithin(folder, directory))
+  if (!disk) return
+  throw new FilesError(
+    'SPECIAL_FILE',
+    `'${folder}' would include the blocks that this peer stores in ${disk.directory}; use another directory on that disk`,
+  )
+}
+
+async function requireNoFolder({ store, environment, home }: DisksDeps, given: string): Promise<void> {
+  const path = await environment.realPath(given).catch(() => given)
+  // Folders leave out the home.
+  if (path === (await environment.realPath(home.path))) return
+  const table = store.table('folders')
+  const tables = [table, ...privateTables(table)]
+  for (const { name, path: folder } of tables.flatMap(openRows))
+    if (folder !== undefined && (path === folder || isInside(path, folder)))
+      throw refused(`${path} is in the shared folder '${name}'; use a directory outside it`)
+}
+
+function absolute(path: unknown): string {
+  if (typeof path === 'string' && path !== '' && !path.includes('\0')) return resolve(path)
+  throw new NodeError('REQUEST_INVALID', 'a disk is named by the path of a directory')
+}
+
+function diskInfo(status: DiskStatus): DiskInfo {
+  const { path, state, why, sharesWith } = status
+  return {
+    ...{ path, state, ...(why !== undefined && { why }) },
+    ...{ home: status.isHome, inUse: status.isInUse, removing: status.isRemoving, size: status.sizeBytes ?? null },
+    ...{ used: status.usedBytes, free: status.freeBytes, total: status.totalBytes, sharesWith },
+  }
+}

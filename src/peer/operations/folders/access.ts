@@ -1,0 +1,176 @@
+// Private folders as commands and programs use them: sharing one, granting and revoking access, and recovery.
+// Each method checks its arguments, runs as one operation, and returns the shapes of the API.
+import type { FolderInfo } from '../../../api/folders.ts'
+import type { PeerFolders } from '../../../api/operations.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { codeOf } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import type { Random } from '../../../base/random.ts'
+import { CoreError } from '../../../core/block.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { FoldersError } from '../../../folders/errors.ts'
+import type { ShareOptions } from '../../../folders/registry/folders-deps.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { addRecoveryKey, readersOf, setAccess } from '../../../folders/private/access.ts'
+import type { PrivateFolder } from '../../../folders/private/private-folder.ts'
+import { type Recovered, recoverFolder, sourceOf } from '../../../folders/private/recovery.ts'
+import { formatRecoveryKey, parseRecoveryKey, recoveryKeyOf, seedOf } from '../../../folders/private/recovery-key.ts'
+import { framesOf, recoveryService } from '../../../folders/private/recovery-stream.ts'
+import { NodeError } from '../../home/errors.ts'
+import { typedAddress } from '../../../network/p2p/typed-address.ts'
+import { learnMachines } from '../../node/catch-up.ts'
+import { memberNamed } from '../../node/membership.ts'
+import type { Environment, Online } from '../../node/online.ts'
+import { recoveryIdentityOf } from '../../node/recovery.ts'
+import { KeyRing } from '../../../network/rights/keys.ts'
+import { noteKey } from '../../kits/papers.ts'
+import { requireFlag, requireTime } from './arguments.ts'
+import type { FolderFilesDeps } from './files.ts'
+import { outdatedReasons, writtenOut } from './recovered.ts'
+import { leftOutTexts, lossReasons, recoveredText } from './recovered-text.ts'
+
+export interface AccessDeps extends Pick<FolderFilesDeps, 'operations' | 'needFolders'> {
+  needOnline: () => Online
+  /** The real path at which a folder may be opened. */
+  placeOf: (path: string) => Promise<string>
+  environment: Pick<Environment, 'visitor' | 'makeDirectory'>
+  clock: Clock
+  random: Random
+  log: Log
+}
+
+export function folderAccess(deps: AccessDeps): Pick<PeerFolders, 'grant' | 'revoke' | 'key' | 'recover'> {
+  const { operations, needOnline } = deps
+  const change = (name: string, machine: string, level: 'write' | 'read' | 'none', options: Abortable) =>
+    operations.run(options, async (signal) => {
+      const { components } = needOnline()
+      const folder = await needPrivate(deps, name, { signal })
+      await learnMachines(needOnline(), [machine], { clock: deps.clock, signal })
+      const peer = machineNamed(needOnline(), folder, machine, { isFormerAllowed: level === 'none' })
+      if (level !== 'none' && components.ledger.roleOf(peer) === 'storage')
+        throw new CoreError(
+          'ROLE_REFUSED',
+          `${machine} is a storage machine, which holds private folders without a grant and cannot read them; 'potluck role' makes it a member`,
+        )
+      if (level !== 'none') await components.pins.pool.upgrades.requireRoles('a private folder', { signal })
+      const changed = await setAccess(components, folder, { peer, level, signal })
+      return { name: folder.name, peerId: peer, changed, readers: shownReaders(needOnline(), folder.id) }
+    })
+  return {
+    grant: async (name, machine, { readOnly, ...options } = {}) => {
+      requireFlag('readOnly', readOnly)
+      return await change(name, machine, readOnly ? 'read' : 'write', options)
+    },
+    revoke: (name, machine, options = {}) => change(name, machine, 'none', options),
+    key: (name, options = {}) =>
+      operations.run(options, async (signal) => {
+        const folder = await needPrivate(deps, name, { signal })
+        if (folder.access === 'none')
+          throw new CoreError(
+            'ROLE_REFUSED',
+            `this machine no longer reads '${folder.name}', so its recovery key would not work; print one on a reader`,
+          )
+        return { name: folder.name, key: await ownRecoveryKey(needOnline(), folder.id, { isShown: true }) }
+      }),
+    recover: (key, path, { from, name, ...options } = { from: '' }) =>
+      operations.run(options, (signal) => recover(deps, { key, path, from, name }, { ...options, signal })),
+  }
+}
+
+/** Throws UPGRADE_NEEDED, FOLDER_EXISTS and ROLE_REFUSED. */
+export async function sharePrivate({ needFolders, needOnline }: AccessDeps, wish: ShareOptions): Promise<OpenFolder> {
+  await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', wish)
+  return await needFolders().createPrivate(wish, async ({ folders, id, name }) => {
+    await ownRecoveryKey(needOnline(), id, { isShown: false })
+    return await folders.share({ ...wish, id, name })
+  })
+}
+
+export function shownReaders({ components, machines }: Online, id: string): NonNullable<FolderInfo['readers']> {
+  return readersOf(components, id).map(({ peer, access, hasRecoveryKey }) => {
+    const machine = machines.names.get(peer)
+    return { peerId: peer, ...(machine !== undefined && { machine }), access, recoveryKey: hasRecoveryKey }
+  })
+}
+
+/** A key is registered with its folder, so that holders know it even if they are away when it is printed. */
+export async function ownRecoveryKey(online: Online, id: string, { isShown }: { isShown: boolean }): Promise<string> {
+  const { host, components } = online
+  const key = recoveryKeyOf(host.signer, id)
+  const identity = recoveryIdentityOf(key)
+  if (!isShown && !components.ledger.state.folders.get(id)?.recovery.has(identity)) await noteKey(online, id, false)
+  await addRecoveryKey(components, id, identity)
+  if (isShown) await noteKey(online, id, true)
+  return formatRecoveryKey(key)
+}
+
+async function needPrivate({ needFolders }: AccessDeps, name: string, options: Abortable): Promise<PrivateFolder> {
+  const folders = needFolders()
+  const folder = await folders.privateOf(name, options)
+  if (folder) return folder
+  if (!(await folders.isPlain(name, options))) folders.plain.need(name)
+  throw new NodeError(
+    'REQUEST_INVALID',
+    `the folder '${name}' is not private: every member can read it, and it has no key`,
+  )
+}
+
+function machineNamed(
+  { components, machines }: Online,
+  { id }: PrivateFolder,
+  given: string,
+  { isFormerAllowed }: { isFormerAllowed: boolean },
+): PeerId {
+  if (typeof given !== 'string') throw new NodeError('REQUEST_INVALID', 'say which machine')
+  try {
+    return memberNamed(components.members, machines.names, given).peer
+  } catch (error) {
+    // Revoking a forgotten reader ends its recovery key.
+    const former = [...(components.ledger.state.folders.get(id)?.readers.keys() ?? [])]
+    const found = former.find((peer) => peer === given || machines.names.get(peer) === given)
+    if (!found || !isFormerAllowed) throw error
+    return found
+  }
+}
+
+async function recover(
+  deps: AccessDeps,
+  given: { key: string; path: string; from: string; name: string | undefined },
+  options: NonNullable<Parameters<PeerFolders['key']>[1]> & { atMs?: number | undefined },
+): ReturnType<PeerFolders['recover']> {
+  if (options.atMs !== undefined) requireTime('atMs', options.atMs)
+  const { needFolders, needOnline, environment, clock } = deps
+  const key = parseRecoveryKey(String(given.key))
+  if (!given.from)
+    throw new NodeError('REQUEST_INVALID', "say where the folder is held: --from and the holder's address")
+  const [address, path] = [typedAddress(String(given.from)), await deps.placeOf(given.path)]
+  await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', options)
+  const visitor = environment.visitor(deps, seedOf(key))
+  const channel = await visitor.knock(address, recoveryService, options).catch((error: unknown) => {
+    if (codeOf(error) !== 'PROTOCOL_UNSUPPORTED') throw error
+    throw new FoldersError(
+      'RECOVERY_REFUSED',
+      'that machine holds no private folder; try the address of another holder',
+    )
+  })
+  const download = async (): Promise<Recovered> => {
+    const ring = new KeyRing(visitor.identity, visitor.envelopes)
+    const source = await sourceOf(framesOf(channel, { ...options, clock }), key, ring)
+    // Failing here costs no download, and leaves no folder that takes the name.
+    await environment.makeDirectory(path)
+    return await recoverFolder(needFolders(), { ...options, ...source }, { name: given.name ?? source.name, path })
+  }
+  const recovered = await download().finally(() => channel.abort(new Error('the recovery has ended')))
+  const recoveryKey = await ownRecoveryKey(needOnline(), recovered.folder.options.id, { isShown: false })
+  const got = await writtenOut(recovered, { ...options, clock })
+  const reasons = outdatedReasons(recovered)
+  if (reasons.length === 0) return { ...got, key: recoveryKey }
+  const advice = recovered.isLocked
+    ? 'The machine that printed this key was removed; use a recovery kit or the key of a later reader'
+    : 'Try another holder'
+  throw new FoldersError(
+    'RECOVERY_INCOMPLETE',
+    `only an older state of '${got.name}' was recovered (${recoveredText(got)}): ${[...reasons, ...lossReasons(got), ...leftOutTexts(got)].join('; ')}. ${advice}. Recovering into the same directory again adds what is missing`,
+  )
+}

@@ -1,0 +1,87 @@
+// Lets every folder operation accept a folder as people type it: by name, as a shell completes it, or by its directory.
+import { existsSync } from 'node:fs'
+import { isAbsolute, join, resolve, sep } from 'node:path'
+import { folderOperations } from '../../../api/folders.ts'
+import type { PeerFolders } from '../../../api/operations.ts'
+import { folderName } from '../../../core/input/names.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import { NodeError } from '../../home/errors.ts'
+
+type Method = (...args: unknown[]) => unknown
+
+/** Wraps the methods whose first argument is declared as `name`. */
+export function withFolderArguments(methods: PeerFolders, needFolders: () => AllFolders): PeerFolders {
+  const wrapped = { ...methods } as unknown as Record<string, Method>
+  for (const [key, { positional }] of Object.entries(folderOperations)) {
+    if (Object.keys(positional.fields)[0] !== 'name') continue
+    const method = wrapped[key]!
+    wrapped[key] = (typed, ...rest) => {
+      if (typeof typed !== 'string') return method(typed, ...rest)
+      const open = openFolders(needFolders)
+      const name = typedFolderName(typed, needFolders)
+      const root = open.find((folder) => folder.name === name)?.path
+      // Not for put, delete, move and purge, where a wrong reading of the path would change another file.
+      if (['files', 'versions', 'settle'].includes(key)) rest[0] = relativeFile(rest[0], root)
+      if (key === 'restore' && rest[1])
+        rest[1] = { ...rest[1], file: relativeFile((rest[1] as { file?: string }).file, root) }
+      return method(name, ...rest)
+    }
+  }
+  return wrapped as unknown as PeerFolders
+}
+
+export function typedFolderName(typed: string, needFolders: () => AllFolders): string {
+  const open = isAbsolute(typed) && openFolders(needFolders).find(({ path }) => path === resolve(typed))
+  return open ? open.name : folderName(typed)
+}
+
+function openFolders(needFolders: () => AllFolders): { name: string; path: string | undefined }[] {
+  try {
+    return needFolders()
+      .all()
+      .map(({ options }) => options)
+  } catch {
+    // The peer is offline, which the method reports through its promise or stream.
+    return []
+  }
+}
+
+/** Accepts a file's full path on disk, unless the same text could also be a path from the top of the folder. */
+export function relativeFile(file: unknown, root: string | undefined): unknown {
+  if (typeof file !== 'string') return file
+  // A folder separates names by `/` on every system.
+  const path = file.replaceAll(sep, '/')
+  const isOnDisk = root && path.startsWith(`${root.replaceAll(sep, '/')}/`) && !existsSync(join(root, root))
+  return isOnDisk ? path.slice(root.length + 1) : path
+}
+
+/** Calls to the library do not pass through the validation of the HTTP API. Throws REQUEST_INVALID. */
+export function requireChoice(argument: string, value: string, choices: readonly string[]): void {
+  if (!choices.includes(value))
+    throw new NodeError('REQUEST_INVALID', `${argument} must be one of: ${choices.join(', ')}`)
+}
+
+/** Throws REQUEST_INVALID. */
+export function requireFlag(argument: string, value: unknown): void {
+  if (value !== undefined && typeof value !== 'boolean')
+    throw new NodeError('REQUEST_INVALID', `${argument} must be true or false`)
+}
+
+/** Throws REQUEST_INVALID. */
+export function requireCount(argument: string, value: number): void {
+  if (!Number.isSafeInteger(value) || value < 0)
+    throw new NodeError('REQUEST_INVALID', `${argument} must be a whole number, 0 or more`)
+}
+
+/** Also accepts what converts to a number, such as a Date. Throws REQUEST_INVALID. */
+export function requireTime(argument: string, value: unknown, latestMs = Number.POSITIVE_INFINITY): void {
+  if ((value || value === 0) && Number(value) <= latestMs) return
+  throw new NodeError('REQUEST_INVALID', `${argument} must be a time in milliseconds since 1970`)
+}
+
+/** Throws REQUEST_INVALID unless exactly one of the two is given. Beside a snapshot, a time of 0 counts as none. */
+export function requireTimeOrSnapshot(argument: string, value: unknown, snapshot: unknown): void {
+  if (snapshot === undefined) requireTime(argument, value)
+  else if (value || typeof snapshot !== 'string')
+    throw new NodeError('REQUEST_INVALID', `give either ${argument} or the label of a snapshot`)
+}

@@ -1,0 +1,57 @@
+// Decides whether content that a folder lists can be read, so that an upload of it may be skipped. In doubt it cannot: sending
+// the bytes costs time, but turning them away may lose the only original.
+import { CID } from 'multiformats/cid'
+import { withDeadline } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { Lru } from '../../../base/lru.ts'
+import { codecs } from '../../../core/block.ts'
+import { leavesOf } from '../../../content/files/read/read.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { fileLimits } from './limits.ts'
+
+const keyOf = ({ options }: OpenFolder, cid: string): string => `${options.id}/${cid}`
+
+export class Availability {
+  readonly #clock: Clock
+  /** The monotonic time at which content was last found. */
+  readonly #foundMs = new Lru<string, number>(fileLimits.batchMax)
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  async check(folder: OpenFolder, cid: string, signal: AbortSignal): Promise<boolean> {
+    const look = (signal: AbortSignal) => isReadable(folder, CID.parse(cid), signal)
+    const looking = withDeadline(this.#clock, fileLimits.availabilityMs, 'looking for a file', look, { signal })
+    const isFound = await looking.catch(() => false)
+    signal.throwIfAborted()
+    this.#foundMs.set(keyOf(folder, cid), isFound ? this.#clock.monotonicMs() : Number.NEGATIVE_INFINITY)
+    return isFound
+  }
+
+  /** The same, but relies on a recent check, so that a batch does not hold up other writes while it asks again. */
+  async confirm(folder: OpenFolder, cid: string, signal: AbortSignal): Promise<boolean> {
+    const foundMs = this.#foundMs.get(keyOf(folder, cid)) ?? Number.NEGATIVE_INFINITY
+    return this.#clock.monotonicMs() - foundMs < fileLimits.availableForMs || (await this.check(folder, cid, signal))
+  }
+}
+
+/** A machine that should have all content must have it itself, and an upload repairs that. No leaf is fetched. */
+async function isReadable({ state, store, replication }: OpenFolder, root: CID, signal: AbortSignal): Promise<boolean> {
+  const { set } = replication
+  const isHolder = state.roots.keeps === 'all'
+  const hasAll = async (blocks: CID[]): Promise<boolean> =>
+    isHolder ? blocks.every((cid) => store.has(cid)) : (await set.probe(blocks, { signal })).absent.length === 0
+  if (!(await hasAll([root]))) return false
+  const leaves =
+    root.code === codecs.raw
+      ? [root]
+      : await Array.fromAsync(
+          leavesOf(isHolder ? store : state.reader, root, { skipRaw: true, signal }),
+          ({ cid }) => cid,
+        )
+  // That the user's file has changed or gone is noticed only when it is read.
+  const referenced = leaves.find((cid) => store.isReference?.(cid))
+  if (referenced) await set.readable.get(referenced, { signal })
+  return root.code === codecs.raw || (await hasAll(leaves))
+}

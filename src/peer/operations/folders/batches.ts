@@ -1,0 +1,130 @@
+// Deletes, moves and restores many paths in one change of a folder's state, which is published once. A path that fails is
+// reported and does not hold up the others.
+
+import type { FileFailure } from '../../../api/folder-files.ts'
+import type { PeerFolders } from '../../../api/operations.ts'
+import { codeOf } from '../../../base/errors.ts'
+import { FilesError } from '../../../content/files/errors.ts'
+import { type ChangeOptions, requirePermitted } from '../../../folders/ignore/protection.ts'
+import type { Put } from '../../../folders/map/put.ts'
+import { planMove } from '../../../folders/state/move.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { NodeError } from '../../home/errors.ts'
+import { requireTime } from './arguments.ts'
+import { planDelete, planUndelete } from './deletion.ts'
+import { changerOf, type FolderFilesDeps, newPath, pathOf } from './files.ts'
+import { fileLimits } from './limits.ts'
+import type { Listings } from './listings.ts'
+import { numberedName } from './naming.ts'
+import { existsAlready, Targets } from './targets.ts'
+
+type Methods = Pick<PeerFolders, 'deleteMany' | 'moveMany' | 'undelete' | 'makeDirectory'>
+
+export function folderBatches(deps: FolderFilesDeps, listings: Listings): Methods {
+  const { clock } = deps
+  const change = changerOf(deps)
+  return {
+    deleteMany: (name, files, options = {}) =>
+      change(name, options, async (folder, how) => {
+        const { nodes, state } = folder.state
+        const atMs = Math.max(0, Math.floor(clock.nowMs()))
+        return { atMs, ...(await applyAll(folder, files, how, (names) => planDelete(nodes, state.top, names))) }
+      }),
+    undelete: (name, files, { sinceMs, ...options } = {}) =>
+      change(name, options, async (folder, how) => {
+        const { nodes, state } = folder.state
+        requireTime('sinceMs', sinceMs ?? 0)
+        const remaining: { file: string; files: number }[] = []
+        const result = await applyAll(folder, files, how, async (names) => {
+          const plan = await planUndelete(nodes, state.top, names, sinceMs)
+          if (plan.remaining > 0) remaining.push({ file: names.join('/'), files: plan.remaining })
+          return plan.puts
+        })
+        return { ...result, remaining }
+      }),
+    moveMany: (name, files, to, { keepBoth, ...options } = {}) =>
+      change(name, options, async (folder, how) => {
+        const { nodes, state } = folder.state
+        const target = pathOf(to).length === 0 ? [] : newPath(to)
+        const targets = new Targets(folder, listings)
+        const renamed: { file: string; storedAs: string }[] = []
+        const result = await applyAll(folder, files, how, async (from) => {
+          const own = from.at(-1)!
+          const { above, contents } = await targets.directory(target)
+          const wanted = [...above, own].join('/')
+          if (wanted === from.join('/')) throw new FilesError('OPTION_CONFLICT', `'${wanted}' is there already`)
+          const taken = contents.find(own)
+          if (taken && !keepBoth) throw existsAlready([...above, taken.name])
+          const free = taken ? numberedName(own, contents) : own
+          const { puts } = await planMove(nodes, state.top, { from, to: [...above, free] })
+          contents.add(free, { type: 'file', cid: null })
+          if (free !== own) renamed.push({ file: from.join('/'), storedAs: [...above, free].join('/') })
+          return puts
+        })
+        return { ...result, renamed }
+      }),
+    makeDirectory: (name, file, options = {}) =>
+      change(name, options, async (folder, how) => {
+        const given = newPath(file)
+        const { above, contents } = await new Targets(folder, listings).directory(given.slice(0, -1))
+        const taken = contents.find(given.at(-1)!)
+        if (taken) throw existsAlready([...above, taken.name])
+        const names = [...above, given.at(-1)!]
+        await folder.state.put([{ names, item: { type: 'folder', mode: 0o755 } }], how)
+        return { name, file: names.join('/') }
+      }),
+  }
+}
+
+/** All plans are made against the same state. */
+async function applyAll(
+  { state }: OpenFolder,
+  files: readonly string[],
+  how: ChangeOptions,
+  plan: (names: string[]) => Promise<Put[]>,
+): Promise<{ done: string[]; failed: FileFailure[] }> {
+  requireBatch(files)
+  if (files.some((file) => typeof file !== 'string'))
+    throw new NodeError('REQUEST_INVALID', 'files must be a list of paths')
+  const plans: Put[][] = []
+  const [done, failed]: [string[], FileFailure[]] = [[], []]
+  for (const file of outermost(files)) {
+    how.signal?.throwIfAborted()
+    try {
+      if (file === '') throw new FilesError('NAME_INVALID', 'give a path inside the folder, not the folder itself')
+      const puts = await plan(file.split('/'))
+      requirePermitted(puts, how)
+      plans.push(puts)
+      done.push(file)
+    } catch (error) {
+      failed.push(failureOf(file, error))
+    }
+  }
+  const puts = plans.flat()
+  if (puts.length > 0) await state.put(puts, how)
+  return { done, failed }
+}
+
+/** Normalized, without duplicates, and without paths inside another of them. Pure. */
+export function outermost(files: readonly string[]): string[] {
+  const paths = new Set(files.map((file) => pathOf(file).join('/')))
+  return [...paths].filter((path) => ![...path.matchAll(/\//g)].some(({ index }) => paths.has(path.slice(0, index))))
+}
+
+/** Throws REQUEST_INVALID. */
+export function requireBatch(files: readonly unknown[]): void {
+  if (!Array.isArray(files) || files.length > fileLimits.batchMax)
+    throw new NodeError('REQUEST_INVALID', `files must be a list of at most ${fileLimits.batchMax}`)
+}
+
+const errorsOfOneFile = [
+  ...['FOLDER_PATH_UNKNOWN', 'TARGET_EXISTS', 'OPTION_CONFLICT', 'NAME_INVALID', 'REQUEST_INVALID'],
+  ...['UPLOAD_UNKNOWN', 'MISMATCH', 'RULES_PROTECTED'],
+]
+
+/** Throws an error again if it concerns the whole batch, such as a full disk. */
+export function failureOf(file: string, error: unknown): FileFailure {
+  const code = codeOf(error) ?? ''
+  if (!errorsOfOneFile.includes(code)) throw error
+  return { file, code, message: (error as Error).message }
+}

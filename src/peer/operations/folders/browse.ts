@@ -1,0 +1,70 @@
+// Lists a directory in pages and in a chosen order, so that a client need not load all of a large one.
+import { type FolderEntry, type SortKey, sortKeys } from '../../../api/folder-files.ts'
+import type { PeerFolders } from '../../../api/operations.ts'
+import { FoldersError } from '../../../folders/errors.ts'
+import { compareTexts } from '../../../folders/map/entries.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { requireChoice, requireCount } from './arguments.ts'
+import { type FolderFilesDeps, pathOf, unknownPath, writable } from './files.ts'
+import { fileLimits } from './limits.ts'
+import type { Entries, Listings } from './listings.ts'
+
+let collator: Intl.Collator | undefined
+
+/** Directories first, and `photo 2` before `photo 10`. The order is total, so pages never overlap. Pure. */
+export function sortEntries(entries: Iterable<FolderEntry>, sort: SortKey, descending: boolean): FolderEntry[] {
+  collator ??= new Intl.Collator('en', { numeric: true, sensitivity: 'base' })
+  const { compare } = collator
+  const byKey = (a: FolderEntry, b: FolderEntry): number =>
+    (sort === 'date' ? a.changedMs - b.changedMs : sort === 'size' ? a.size - b.size : 0) ||
+    compare(a.name, b.name) ||
+    compareTexts(a.name, b.name)
+  return [...entries].sort(
+    (a, b) => Number(b.type === 'folder') - Number(a.type === 'folder') || (descending ? byKey(b, a) : byKey(a, b)),
+  )
+}
+
+export function folderBrowse({ operations, needFolders }: FolderFilesDeps, listings: Listings): PeerFolders['browse'] {
+  const lastSorted = new WeakMap<Entries, { order: string; sorted: FolderEntry[] }>()
+  return (name, file, options = {}) =>
+    operations.run(options, async (signal) => {
+      const { sort = 'name', descending = false, offset = 0, limit = fileLimits.browsedByDefault } = options
+      requireChoice('sort', sort, sortKeys)
+      requireCount('offset', offset)
+      requireCount('limit', limit)
+      using handle = await needFolders().read(name, signal)
+      const { folder } = handle
+      const names = pathOf(file)
+      const at = names.length > 0 ? await folder.state.nodes.shownAt(folder.state.state.top, names) : undefined
+      if (names.length > 0 && !at) throw unknownPath(file)
+      if (at && at.item.type !== 'folder')
+        throw new FoldersError('FOLDER_PATH_UNKNOWN', `'${file}' is a file, not a directory`)
+      const { entries, version: content } = await listings.at(folder, names)
+      const order = `${sort}${descending ? '-' : '+'}`
+      const last = lastSorted.get(entries)
+      const sorted = last?.order === order ? last.sorted : sortEntries(entries.values(), sort, descending)
+      lastSorted.set(entries, { order, sorted })
+      const version = order + content
+      const start = (options.version ?? version) === version ? offset : 0
+      const readOnly = whyReadOnly(folder)
+      return {
+        version,
+        offset: start,
+        total: sorted.length,
+        files: sorted.reduce((sum, entry) => sum + entry.files, 0),
+        size: sorted.reduce((sum, entry) => sum + entry.size, 0),
+        keepMs: folder.retention.keepMs,
+        ...(readOnly !== undefined && { readOnly }),
+        entries: sorted.slice(start, offset + limit).map((entry) => ({ ...entry })),
+      }
+    })
+}
+
+function whyReadOnly(folder: OpenFolder): string | undefined {
+  try {
+    writable(folder).requireRunning()
+    return undefined
+  } catch (error) {
+    return (error as Error).message
+  }
+}

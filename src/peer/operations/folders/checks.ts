@@ -1,0 +1,135 @@
+// Scanning and reverting a folder's disk on request, and the results of its checks as the API shows them.
+import type { ExistingFiles, HeldInfo } from '../../../api/folder-held.ts'
+import type { FolderInfo } from '../../../api/folders.ts'
+import type { PeerFolders } from '../../../api/operations.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import { type Clock, sleep } from '../../../base/clock.ts'
+import { times } from '../../../core/times.ts'
+import { FoldersError } from '../../../folders/errors.ts'
+import { holdExplanations } from '../../../folders/open/held-text.ts'
+import { folderLimits } from '../../../folders/limits.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import type { DiskStatus, Held, Loss } from '../../../folders/types.ts'
+import { NodeError } from '../../home/errors.ts'
+import { relativeFile } from './arguments.ts'
+import type { FolderFilesDeps } from './files.ts'
+import { readSelection, withDirectory } from './local-options.ts'
+
+export function folderChecks(
+  { operations, needFolders }: FolderFilesDeps,
+  statusOf: (folder: OpenFolder, signal: AbortSignal) => Promise<FolderInfo>,
+): Pick<PeerFolders, 'scan' | 'accept' | 'revert'> {
+  return {
+    scan: (name, { quick = false, ...options } = {}) =>
+      operations.run(options, async (signal) => {
+        const folder = withDirectory(needFolders().need(name))
+        await folder.disk.scan({ rehash: !quick, signal })
+        return await statusOf(folder, signal)
+      }),
+    accept: (name, { paths, ...options } = {}) =>
+      operations.run(options, async (signal) => {
+        const folder = withDirectory(needFolders().need(name))
+        folder.requireRunning()
+        if (folder.options.mode === 'receive')
+          throw new NodeError('REQUEST_INVALID', `'${name}' is receive-only here, and shares no local files`)
+        const files = await folder.disk.accept!({ paths: chosenPaths(folder, paths), signal })
+        requireMatch(files, paths)
+        await folder.publish()
+        return { name: folder.options.name, files }
+      }),
+    revert: (name, { paths, ...options } = {}) =>
+      operations.run(options, async (signal) => {
+        const folder = needFolders().need(name)
+        const { disk, options: opened } = folder
+        const { held, state } = disk.status()
+        const isOneWay = opened.mode === 'receive' || folder.access === 'read'
+        if (!(isOneWay || held || state === 'paused') || !disk.revert)
+          throw new NodeError(
+            'REQUEST_INVALID',
+            `'${name}' is not receive-only here, and has no held files; 'potluck folder restore' undoes changes that were shared`,
+          )
+        const reverted = await disk.revert({ paths: chosenPaths(folder, paths), signal })
+        requireMatch(reverted.files + reverted.skipped.length, paths)
+        return { name: opened.name, ...reverted }
+      }),
+  }
+}
+
+/** Also accepts the full paths of files on the disk. Undefined stands for all. Throws SELECTION_INVALID. */
+function chosenPaths({ options }: OpenFolder, paths: readonly string[] | undefined): string[] | undefined {
+  if (paths === undefined) return undefined
+  if (!Array.isArray(paths) || paths.length === 0)
+    throw new NodeError('REQUEST_INVALID', 'paths must list at least one path')
+  return readSelection(paths.map((path) => relativeFile(path, options.path) as string))
+}
+
+function requireMatch(files: number, paths: readonly string[] | undefined): void {
+  if (files === 0 && paths)
+    throw new FoldersError(
+      'FOLDER_PATH_UNKNOWN',
+      "nothing at these paths waits for a decision; see 'potluck folder status'",
+    )
+}
+
+/** Waits a moment for the comparison of a newly opened folder with the files that were in its directory. */
+export async function comparisonOf(
+  { clock }: { clock: Clock },
+  current: () => OpenFolder | undefined,
+  { signal }: Abortable,
+): Promise<ExistingFiles> {
+  const untilMs = clock.monotonicMs() + folderLimits.comparisonMs
+  for (;;) {
+    const { held, comparison, state } = current()?.disk.status() ?? {}
+    const { isPending = false, conflictCopies = 0 } = comparison ?? {}
+    if (!isPending || state === 'paused' || clock.monotonicMs() >= untilMs)
+      return {
+        ...(held && { held: shownHeld(held) }),
+        ...(conflictCopies > 0 && { conflictCopies }),
+        ...(isPending && { comparing: true }),
+      }
+    await sleep(clock, times.folderDiskLookMs, signal)
+  }
+}
+
+function shownHeld({ reasons, ...held }: Held): HeldInfo {
+  return { ...held, reasons: reasons.map((one) => ({ ...one, why: holdExplanations[one.reason] })) }
+}
+
+const explanations: Record<Loss | 'syncthing rules', string> = {
+  'early date': 'its date is before 1970, and other machines get 1970-01-01 until all members are upgraded',
+  'syncthing rules':
+    "Syncthing's ignore rules apply on this machine, and what they match is neither shared nor received; rename the file to end that",
+  'special mode': 'its setuid, setgid or sticky bit is not shared',
+  'hard links': 'it has hard links, and is a separate file on other machines',
+  'local attributes': 'its extended attributes or ACL stay on this machine',
+  date: 'this disk cannot store its date',
+  mode: 'its permissions could not be set here',
+  owner: 'the new version could not be given the previous owner',
+  group: 'the new version could not be given the previous group',
+  'extended attributes': 'the new version could not be given the previous extended attributes',
+  journal:
+    "database journals are not written, so the database on this disk may lack commits; 'potluck get' fetches both files",
+}
+
+export function shownChecks({
+  warnings = [],
+  localChanges = [],
+  held,
+  volumes = [],
+  scannedAtMs,
+  rehashedAtMs,
+}: DiskStatus): Pick<FolderInfo, 'warnings' | 'localChanges' | 'held' | 'fileSystems' | 'lastScan' | 'lastRehash'> {
+  const iso = (atMs: number | undefined): string | null => (atMs === undefined ? null : new Date(atMs).toISOString())
+  return {
+    warnings: warnings.map(({ path, losses }) => ({
+      path,
+      losses: [...losses],
+      why: losses.map((loss) => explanations[loss]).join('; '),
+    })),
+    localChanges: [...localChanges],
+    ...(held && { held: shownHeld(held) }),
+    fileSystems: [...volumes],
+    lastScan: iso(scannedAtMs),
+    lastRehash: iso(rehashedAtMs),
+  }
+}

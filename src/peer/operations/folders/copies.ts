@@ -1,0 +1,66 @@
+// Checks of a folder's proven copies: waiting for them after a write, and before this machine stops replicating its writes.
+import type { LongOptions } from '../../../api/operation.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import { type Clock, sleep } from '../../../base/clock.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import { folderLimits } from '../../../folders/limits.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { NodeError } from '../../home/errors.ts'
+import { PinsError } from '../../../content/pins/errors.ts'
+
+/** Throws REQUEST_INVALID for a number of copies that the folder will never have. */
+export async function requireReachable(folder: OpenFolder, count: number, options: Abortable): Promise<void> {
+  if (!Number.isSafeInteger(count) || count < 1)
+    throw new NodeError('REQUEST_INVALID', 'wait must be a whole number, 1 or more')
+  const { wanted } = await folder.replication.status(options)
+  if (count > wanted)
+    throw new NodeError('REQUEST_INVALID', `cannot wait for ${count} copies: the 'copies' setting asks for ${wanted}`)
+}
+
+/** Resolves with the number of proven copies once it is at least `count`. Throws COPIES_UNAVAILABLE if no more will be made. */
+export async function waitForCopies(
+  { clock, folders }: { clock: Clock; folders: AllFolders },
+  { name, count }: { name: string; count: number },
+  { signal, onProgress }: LongOptions,
+): Promise<number> {
+  let hopefulAtMs = clock.monotonicMs()
+  let most = 0
+  for (;;) {
+    const folder = folders.need(name)
+    folder.requireRunning()
+    const { copies, state, why } = await folder.replication.status({ signal })
+    if (copies >= count) return copies
+    const note = `${copies} of ${count} copies${why ? `; ${why}` : ''}`
+    if (state === 'copying') hopefulAtMs = clock.monotonicMs()
+    else if (clock.monotonicMs() - hopefulAtMs >= folderLimits.copiesStalledMs)
+      throw new PinsError('COPIES_UNAVAILABLE', `the file is written, but the folder has only ${note}`)
+    most = Math.max(most, copies)
+    onProgress?.({ phase: 'copying', done: most, unit: 'peers', note })
+    await sleep(clock, folderLimits.copiesPollMs, signal)
+  }
+}
+
+/**
+ * Without a directory, a write that is in no proven group yet would vanish from the folder when this machine closes it. Waits a
+ * moment for the first copy. Throws COPIES_UNAVAILABLE.
+ */
+export async function requireReplicated(
+  { clock, folders }: { clock: Clock; folders: AllFolders },
+  name: string,
+  { signal }: Abortable,
+): Promise<void> {
+  const sinceMs = clock.monotonicMs()
+  for (;;) {
+    const folder = folders.need(name)
+    const { state, copiesWithAway } = await folder.replication.status({ signal })
+    // Waiting does not bring lost files back.
+    if (!folder.state.cid || state === 'safe' || state === 'unavailable' || copiesWithAway > 0) return
+    folder.requireRunning()
+    if (clock.monotonicMs() - sinceMs >= folderLimits.copiesStalledMs)
+      throw new PinsError(
+        'COPIES_UNAVAILABLE',
+        `the latest changes in '${name}' have no copies yet, so it stays open; see 'potluck folder status'`,
+      )
+    await sleep(clock, folderLimits.copiesPollMs, signal)
+  }
+}

@@ -1,0 +1,233 @@
+// The files of a shared folder, for those who have no shell on this machine: what is in it, putting content into it and taking it out,
+// ending a conflict, and finding a folder of the disk that could be shared. All of it goes through the folder's state and not past it:
+// what is replaced or deleted stays as a version, and a change that the disk has not told yet is not lost.
+
+import { homedir } from 'node:os'
+import { dirname, extname, join } from 'node:path'
+import type { folderOperations } from '../../../api/folders.ts'
+import type { OptionsOf } from '../../../api/operation.ts'
+import type { PeerFolders } from '../../../api/operations.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { platform } from '../../../base/platform.ts'
+import { limits } from '../../../core/limits.ts'
+import { addStream } from '../../../content/files/add/add.ts'
+import { FilesError } from '../../../content/files/errors.ts'
+import { readFolder, realPath } from '../../../content/files/system/disk.ts'
+import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
+import { foldedName, requireEntryName } from '../../../content/files/write/names.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import { FoldersError } from '../../../folders/errors.ts'
+import type { ChangeOptions } from '../../../folders/ignore/protection.ts'
+import { modeAfter } from '../../../folders/map/attributes.ts'
+import { originalOf } from '../../../folders/map/conflict-names.ts'
+import { fileTimeOf } from '../../../folders/map/dates.ts'
+import { listShown } from '../../../folders/map/put.ts'
+import { planMove, requireDepth, requireParents } from '../../../folders/state/move.ts'
+import { isMarkerIn } from '../../../folders/objects/markers.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import type { Item } from '../../../folders/types.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { Home } from '../../home/home.ts'
+import type { Operations } from '../in-flight.ts'
+import { requireChoice, requireTime } from './arguments.ts'
+import { requireReachable, waitForCopies } from './copies.ts'
+import { fileLimits } from './limits.ts'
+import { entryOf, type Listings } from './listings.ts'
+import { existsAlready, Targets } from './targets.ts'
+
+type Methods = Pick<PeerFolders, 'files' | 'put' | 'delete' | 'move' | 'settle' | 'places'>
+
+export interface FolderFilesDeps {
+  home: Home
+  clock: Clock
+  operations: Operations
+  profile?: () => string
+  /** Throws NO_PEER while the peer is offline, and NO_MEMBER on one that is none. */
+  needFolders: () => AllFolders
+  /** What nothing keeps goes soon, and not when the disk is nearly full. */
+  collectSoon: () => void
+}
+
+export function folderFiles(deps: FolderFilesDeps, listings: Listings): Methods {
+  const { operations, needFolders } = deps
+  const change = changerOf(deps)
+  return {
+    files: (name, file, options = {}) =>
+      operations.stream(options, async function* (signal) {
+        using handle = await needFolders().read(name, signal)
+        const { nodes, state } = handle.folder.state
+        const names = pathOf(file)
+        const at = names.length > 0 ? await nodes.shownAt(state.top, names) : undefined
+        // An empty directory has no rows.
+        const found =
+          at && !at.below ? (at.item.type === 'folder' ? [] : undefined) : await listShown(nodes, state.top, names)
+        if (!found)
+          throw at ? new FoldersError('FOLDER_PATH_UNKNOWN', `'${file}' is a file, not a directory`) : unknownPath(file)
+        // One after the other: of a hundred thousand, all else would wait.
+        for (const shown of found) if (!isMarkerIn(names, shown)) yield entryOf(shown)
+      }),
+    put: (name, file, content, options = {}) =>
+      operations.run(options, (signal) => putFile(deps, [name, file, content, { ...options, signal }])),
+    delete: (name, file, options = {}) =>
+      change(name, options, async ({ state }, how) => {
+        const names = pathOf(file)
+        const shown = await state.nodes.shownAt(state.state.top, names)
+        if (!shown) throw unknownPath(file)
+        if (shown.item.type !== 'folder') await state.put([{ names, item: undefined }], how)
+        const files = shown.item.type === 'folder' ? await state.restore(names, undefined, how) : 1
+        return { name, file: names.join('/'), files }
+      }),
+    move: (name, from, to, options = {}) =>
+      change(name, options, async (folder, how) => {
+        const { state } = folder
+        const paths = await pathsOfMove(
+          new Targets(folder, listings),
+          pathOf(from),
+          newPath(to, fileLimits.diskDepthMax),
+        )
+        const { puts, files } = await planMove(state.nodes, state.state.top, paths)
+        await state.put(puts, how)
+        return { name, from: paths.from.join('/'), to: paths.to.join('/'), files }
+      }),
+    settle: (name, file, keep, options = {}) =>
+      change(name, options, async (folder, how) => {
+        requireChoice('keep', keep, ['copy', 'file', 'both'])
+        const original = originalOf(pathOf(file).join('/'))
+        const copy = await folder.state.nodes.shownAt(folder.state.state.top, pathOf(file))
+        if (original === undefined || !copy || copy.item.type === 'folder')
+          throw new FoldersError(
+            'FOLDER_PATH_UNKNOWN',
+            `'${file}' is not part of a conflict; 'potluck folder status' shows them`,
+          )
+        const names = keep === 'both' ? await freeName(folder, original) : original.split('/')
+        const gone = { names: pathOf(file), item: undefined }
+        await folder.state.put(keep === 'file' ? [gone] : [{ names, item: copy.item }, gone], how)
+        return { name, file: names.join('/') }
+      }),
+    places: (path = homedir()) => placesIn(path, needFolders()),
+  }
+}
+
+/** Runs a change of a folder as an operation. `work` must pass `how` on to the folder's state. */
+export function changerOf({ operations, needFolders }: FolderFilesDeps) {
+  return <T>(name: string, options: ChangeOptions, work: (folder: OpenFolder, how: ChangeOptions) => Promise<T>) =>
+    operations.run(options, (signal) =>
+      needFolders().write(name, signal, (folder) =>
+        work(writable(folder), { signal, protectsRules: options.protectsRules }),
+      ),
+    )
+}
+
+/** Throws TARGET_EXISTS if another spelling of the new name exists, unless the move only changes the spelling. */
+async function pathsOfMove(
+  targets: Targets,
+  from: string[],
+  given: string[],
+): Promise<{ from: string[]; to: string[] }> {
+  if (from.length === 0) throw new NodeError('REQUEST_INVALID', 'the top of a folder cannot be moved')
+  const name = given.at(-1)!
+  const { above, contents } = await targets.directory(given.slice(0, -1))
+  const taken = contents.find(name)
+  const isRespelled = above.join('/') === from.slice(0, -1).join('/') && foldedName(name) === foldedName(from.at(-1)!)
+  if (taken && taken.name !== name && !isRespelled) throw existsAlready([...above, taken.name])
+  return { from, to: [...above, name] }
+}
+
+type PutOptions = OptionsOf<typeof folderOperations.put> & { signal: AbortSignal }
+
+async function putFile(
+  { clock, needFolders, collectSoon }: FolderFilesDeps,
+  [name, file, content, { modifiedMs, wait, signal, onProgress }]: [
+    string,
+    string,
+    AsyncIterable<Uint8Array>,
+    PutOptions,
+  ],
+): ReturnType<Methods['put']> {
+  const folders = needFolders()
+  requireTime('modifiedMs', modifiedMs ?? 0, Number.MAX_SAFE_INTEGER)
+  const names = newPath(file, fileLimits.diskDepthMax)
+  const before = writable(await folders.attach(name, signal))
+  before.requireRunning()
+  if (wait !== undefined) await requireReachable(before, wait, { signal })
+  await requireFile(before, names)
+  const { store } = before
+  using lease = store.lease('put into a folder')
+  await using writer = store.writer(lease)
+  // The profile of the disk code: with another one, equal files would get different CIDs and conflict.
+  const adding = addStream({ writer }, content, { profile: defaultProfile, signal })
+  const { cid, dagBytes, sizeBytes } = await adding.catch((error: unknown) => {
+    // Much of it may be here.
+    collectSoon()
+    throw error
+  })
+  await writer.flush({ signal })
+  const mtimeMs = fileTimeOf(modifiedMs ?? clock.nowMs())
+  await folders.write(name, signal, async (folder) => {
+    // Somebody may have put a folder there meanwhile.
+    const mode = modeAfter(await requireFile(writable(folder), names))
+    await folder.state.put([{ names, item: { type: 'file', cid, sizeBytes, dagBytes, mode, mtimeMs } }], { signal })
+  })
+  const put = { name, file: names.join('/'), cid: cid.toString(), size: sizeBytes }
+  if (wait === undefined) return put
+  return { ...put, copies: await waitForCopies({ clock, folders }, { name, count: wait }, { signal, onProgress }) }
+}
+
+/** The folders in a folder of the disk, with the names of those that are shared. */
+async function placesIn(path: string, known: AllFolders): ReturnType<Methods['places']> {
+  const real = await realPath(path)
+  const { entries } = await readFolder(real)
+  const shared = new Map(known.all().map(({ options }) => [options.path, options.name]))
+  const folders = entries.filter((entry) => entry.isDirectory() && !entry.name.startsWith('.'))
+  const shown = folders.map(({ name }) => ({ name, path: join(real, name), folder: shared.get(join(real, name)) }))
+  shown.sort((a, b) => a.name.localeCompare(b.name))
+  const above = dirname(real)
+  return { path: real, above: above === real ? null : above, folders: shown.slice(0, limits.placesListed) }
+}
+
+export function writable(folder: OpenFolder): OpenFolder {
+  const { name, mode } = folder.options
+  if (mode === 'both') return folder
+  const why = mode === 'send' ? 'writes nothing to its disk' : 'tells others of no changes'
+  throw new NodeError('REQUEST_INVALID', `this machine ${why} for the folder '${name}': change it on another one`)
+}
+
+/** `./a//b/` is `a/b`. */
+export function pathOf(file = ''): string[] {
+  return file.split('/').filter((name) => name !== '' && name !== '.')
+}
+
+/** Throws NAME_INVALID for names that no disk could have, and for too many of them. */
+export function newPath(file: string, levelsMax?: number): string[] {
+  const names = pathOf(file)
+  requireDepth(names.length, levelsMax)
+  if (names.length === 0) throw new NodeError('REQUEST_INVALID', 'say what the file shall be called')
+  if (names.includes('..'))
+    throw new FilesError(
+      'NAME_INVALID',
+      `a path in a folder starts at its top and cannot contain '..': ${JSON.stringify(file)}`,
+    )
+  for (const name of names) requireEntryName(name, platform.name)
+  return names
+}
+
+/** Neither is there a folder in its place, nor a file where one of its folders has to be. Throws TARGET_EXISTS. */
+async function requireFile({ state }: OpenFolder, names: readonly string[]): Promise<Item | undefined> {
+  await requireParents(state.nodes, state.state.top, names)
+  const shown = await state.nodes.shownAt(state.state.top, names)
+  if (shown?.item.type === 'folder') throw new FilesError('TARGET_EXISTS', `'${names.join('/')}' is a folder already`)
+  return shown?.item
+}
+
+/** `notes 2.txt` beside `notes.txt`. */
+async function freeName({ state }: OpenFolder, path: string): Promise<string[]> {
+  const stem = path.slice(0, path.length - extname(path).length)
+  for (let number = 2; ; number++) {
+    const names = `${stem} ${number}${extname(path)}`.split('/')
+    if (!(await state.nodes.shownAt(state.state.top, names))) return names
+  }
+}
+
+export function unknownPath(file: string | undefined): FoldersError {
+  return new FoldersError('FOLDER_PATH_UNKNOWN', `there is no '${file}' in the folder now`)
+}

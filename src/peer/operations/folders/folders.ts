@@ -1,0 +1,382 @@
+// Folders of a running peer as commands and programs use them: each method checks its arguments, runs as one
+// operation, and returns the shapes of the API.
+
+import { basename, sep } from 'node:path'
+import type { FolderInfo, ListedFolder } from '../../../api/folders.ts'
+import type { PeerFolders } from '../../../api/operations.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import { codeOf } from '../../../base/errors.ts'
+import { folderName } from '../../../core/input/names.ts'
+import type { BlockReader } from '../../../core/ports.ts'
+import { times } from '../../../core/times.ts'
+import { describeDuration, timeOf } from '../../../core/units.ts'
+import { discardingWriter } from '../../../content/files/add/add.ts'
+import { FilesError } from '../../../content/files/errors.ts'
+import type { WriteOptions } from '../../../content/files/write/write.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import { snapshotBytes } from '../../../folders/open/storage-cost.ts'
+import type { ShareOptions } from '../../../folders/registry/folders-deps.ts'
+import { attributesBelow } from '../../../folders/map/attributes.ts'
+import { originalOf } from '../../../folders/map/conflict-names.ts'
+import { Nodes } from '../../../folders/map/nodes.ts'
+import { typedIdOf } from '../../../folders/registry/namesakes.ts'
+import { readPolicies, readPolicyOf, setReadPolicy } from '../../../folders/objects/read-policy.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { type FolderStatus, statusOfFolder } from '../../../folders/open/status.ts'
+import { NodeError } from '../../home/errors.ts'
+import { catchUp } from '../../node/catch-up.ts'
+import type { OnlineDeps } from '../../node/online.ts'
+import { isName } from '../../../content/records/names.ts'
+import { isPrivateId } from '../../../network/rights/statement.ts'
+import { requireNoDisk } from '../disks.ts'
+import type { Mounts } from '../../mounts/mounts.ts'
+import { requireNoMount } from '../../mounts/places.ts'
+import { folderWithMounts } from '../../mounts/reports.ts'
+import { almostCid } from '../refs.ts'
+import { folderAccess, sharePrivate, shownReaders } from './access.ts'
+import { requireChoice, requireFlag, withFolderArguments } from './arguments.ts'
+import { folderBatches } from './batches.ts'
+import { folderBrowse } from './browse.ts'
+import { comparisonOf, folderChecks, shownChecks } from './checks.ts'
+import { requireReplicated } from './copies.ts'
+import { folderFiles } from './files.ts'
+import { checkNewName, folderHidden } from './hidden.ts'
+import { changeOf, folderHistory } from './history.ts'
+import { Listings } from './listings.ts'
+import { localOptions, readSelection, selectionIn, withDirectory } from './local-options.ts'
+import { folderLocks } from './lock-list.ts'
+import { lockedOf } from './locked.ts'
+import { type MakePrivateDeps, makePrivate, requireConversionOptions } from './make-private.ts'
+import { folderMerge } from './merge.ts'
+import { type FolderReadsDeps, folderReads } from './reads.ts'
+import { relocateIfAsked } from './relocate.ts'
+
+import { folderSnapshots, requireSchedule, scheduleIfAsked, snapshotsStatusOf } from './snapshots.ts'
+
+import { requireBudget, spaceOf } from './space.ts'
+
+import { type FolderUploadsDeps, folderUploads } from './uploads.ts'
+
+export type PeerFoldersDeps = Omit<Deps, 'placeOf' | 'keys'>
+type Deps = FolderUploadsDeps &
+  FolderReadsDeps &
+  MakePrivateDeps &
+  Pick<OnlineDeps, 'environment' | 'store'> & { mounts: () => Mounts }
+
+export function peerFolders(deps: PeerFoldersDeps, keys: Deps['keys']): PeerFolders {
+  return withFolderArguments(folderMethods({ ...withPlaces(deps), keys }), deps.needFolders)
+}
+
+export function withPlaces(deps: PeerFoldersDeps): Omit<Deps, 'keys'> {
+  const placeOf = async (path: string): Promise<string> => {
+    const real = await deps.environment.futurePath(path)
+    await requireOutside(deps, real)
+    return real
+  }
+  return { ...deps, placeOf }
+}
+
+const modes = ['both', 'send', 'receive']
+
+/** Making a folder, opening it, and changing its settings. */
+function openings(deps: Deps): Pick<PeerFolders, 'create' | 'share' | 'open' | 'set'> {
+  const { environment, operations, needFolders } = deps
+  const share = async (wish: ShareOptions, isPrivate: boolean | undefined): Promise<string> => {
+    requireFlag('private', isPrivate)
+    return (await (isPrivate ? sharePrivate(deps, wish) : needFolders().share(wish))).options.name
+  }
+  return {
+    create: (name, { keepMs = times.folderKeepMs, ...options } = {}) =>
+      operations.run(options, async (signal) => {
+        const wish = { name, path: undefined, keepMs: validKeepMs(keepMs) }
+        const warning = await checkNewName(deps, name, { isEmptyDirectory: false, yes: options.yes, signal })
+        return { name: await share({ ...wish, mode: 'both', signal }, options.private), ...warning }
+      }),
+    share: (path, { name = basename(path), keepMs = times.folderKeepMs, mode = 'both', lean, ...options } = {}) =>
+      operations.run(options, async (signal) => {
+        requireChoice('mode', mode, modes)
+        requireFlag('lean', lean)
+        const real = await environment.realPath(path)
+        if (!(await environment.isDirectory(real)))
+          throw new FilesError('NOT_DIRECTORY', `'${path}' is not a folder; put it into one, and share that`)
+        await requireOutside(deps, real)
+        const wish = { name: folderName(name), path: real, keepMs: validKeepMs(keepMs), mode, lean }
+        const hasEntries = await environment.hasEntries?.(real)
+        const check = { isEmptyDirectory: hasEntries === false, yes: options.yes, signal }
+        const warning = await checkNewName(deps, wish.name, check)
+        return {
+          name: await share({ ...wish, hasEntries: hasEntries ?? false, signal }, options.private),
+          path: real,
+          ...warning,
+        }
+      }),
+    open: (name, path, { mode = 'both', only, lean, ...options } = {}) =>
+      operations.run(options, async (signal) => {
+        requireChoice('mode', mode, modes)
+        requireFlag('lean', lean)
+        const typed = only === undefined ? undefined : readSelection(only)
+        const real = await deps.placeOf(path)
+        // Without a file list the paths are taken as typed, and opening reports what else is wrong.
+        using handle =
+          typed &&
+          (await needFolders()
+            .read(name, signal)
+            .catch(() => void signal.throwIfAborted()))
+        const selection = handle && (await selectionIn(handle.folder, typed))
+        const join = (): Promise<OpenFolder> =>
+          needFolders().join({ name, path: real, mode, only: selection?.only ?? typed, lean, signal })
+        const folder = await join().catch(async (error: unknown) => {
+          if (codeOf(error) !== 'FOLDER_UNKNOWN') throw error
+          // Access to a private folder may have been granted a moment ago.
+          await catchUp(deps.needOnline(), deps.clock, signal)
+          return await join()
+        })
+        const existing = await comparisonOf(deps, () => needFolders().get(name), { signal })
+        return { name: folder.options.name, path: real, ...(selection && { missing: selection.missing }), ...existing }
+      }),
+    set: settings(deps),
+  }
+}
+
+function settings(deps: Deps): PeerFolders['set'] {
+  const { operations, needFolders } = deps
+  return (name, { keepMs: given, historyMax, lean, path, keepMonthly, keepYearly, reads, ...options } = {}) =>
+    operations.run(options, async (signal) => {
+      const folders = needFolders()
+      requireFlag('lean', lean)
+      requireSchedule({ keepMonthly, keepYearly })
+      requireBudget(historyMax)
+      if (reads !== undefined) requireChoice('reads', reads, readPolicies)
+      const hasOthers = (historyMax ?? lean ?? path ?? keepMonthly ?? keepYearly ?? reads) !== undefined
+      if (!(hasOthers || options.private !== undefined) || given !== undefined) validKeepMs(given)
+      requireConversionOptions(options, { isAlone: !hasOthers && given === undefined })
+      const conversion = options.private && (await makePrivate(deps, name, { ...options, signal }))
+      if (conversion && !hasOthers && given === undefined) {
+        using handle = await folders.read(name, signal, { isKnown: async () => true })
+        return { name, ...retentionOf(handle.folder), private: handle.folder.isPrivate, conversion }
+      }
+      const schedule = await scheduleIfAsked(folders, name, { keepMonthly, keepYearly, signal })
+      const directory = await relocateIfAsked(deps, name, path, { ...options, signal })
+      if (lean !== undefined) {
+        withDirectory(folders.need(name))
+        await folders.configure(name, { lean, isShort: false }, { signal })
+      }
+      const change = { keepMs: given, historyMaxBytes: historyMax }
+      const setting =
+        (given ?? historyMax) === undefined ? undefined : await folders.setRetention(name, change, { signal })
+      if (reads) await setReadPolicy(await folders.attach(name, signal), reads, { signal })
+      const folder = folders.get(name)
+      return {
+        name,
+        ...(folder ? retentionOf(folder) : period(validKeepMs(setting?.keepMs))),
+        ...(setting?.historyMaxBytes && { historyMax: setting.historyMaxBytes }),
+        ...schedule,
+        ...(lean !== undefined && { lean }),
+        ...(reads && { reads }),
+        ...(directory && { directory }),
+        ...(conversion && { private: true, conversion }),
+      }
+    })
+}
+
+function folderMethods(deps: Deps): PeerFolders {
+  const { operations, needFolders } = deps
+  const listings = new Listings()
+  const statusOf = (folder: OpenFolder, signal: AbortSignal, measures = false): Promise<FolderInfo> =>
+    fullStatusOf(deps, folder, { signal, measures })
+  return {
+    ...openings(deps),
+    list: (options = {}) => operations.stream(options, (signal) => listFolders(needFolders(), signal)),
+    hidden: folderHidden(deps),
+    status: (name, { disk = false, ...options } = {}) =>
+      operations.stream(options, async function* (signal) {
+        const folders = needFolders()
+        // Scripts check that a folder is still synchronized here by its status.
+        if (name !== undefined) await folders.requireNotClosed(name, { signal })
+        using handle = name === undefined ? undefined : await folders.read(name, signal)
+        for (const folder of handle ? [handle.folder] : folders.all()) {
+          const reads = handle && (await readPolicyOf(folder, { signal }))
+          const status = { ...(await statusOf(folder, signal, disk)), ...(reads === 'available' && { reads }) }
+          yield disk ? { ...status, disk: await onDisk(folder, status.extra, signal) } : status
+        }
+      }),
+    locks: folderLocks(deps),
+    merge: folderMerge(deps),
+    ...folderHistory(deps),
+    ...folderSnapshots(deps),
+    ...folderAccess(deps),
+    ...folderChecks(deps, statusOf),
+    ...folderFiles(deps, listings),
+    ...folderReads(deps),
+    ...folderBatches(deps, listings),
+    ...folderUploads(deps, listings),
+    browse: folderBrowse(deps, listings),
+    ...localOptions(deps),
+    remove: (name, options = {}) =>
+      operations.run(options, async (signal) => {
+        await needFolders().requireUnambiguous(name, { signal })
+        const open = needFolders().get(name)
+        if (open) deps.mounts().requireNone(open)
+        await needFolders().end(name, { signal })
+        return { name }
+      }),
+    close: (name, options = {}) =>
+      operations.run(options, async (signal) => {
+        const folders = needFolders()
+        deps.mounts().requireNone(folders.need(name))
+        if (folders.need(name).options.path === undefined)
+          await requireReplicated({ clock: deps.clock, folders }, name, { signal })
+        const closed = folders.need(name).options
+        await folders.close(name)
+        return { name: closed.name, path: closed.path ?? '' }
+      }),
+  }
+}
+
+/** For `get` of a REF that leads into a shared folder: where its permissions and times are. Undefined for any other. */
+export async function attributesOfRef(
+  folders: AllFolders | undefined,
+  reader: BlockReader,
+  { ref, path, signal }: Abortable & { ref: string; path: readonly string[] },
+): Promise<WriteOptions['attributesAt']> {
+  const names = ref.replace(/\/+$/, '').split('/')
+  const name = names.slice(0, Math.max(0, names.length - path.length)).join('/')
+  const top = isName(name) && !almostCid.test(name) ? await folders?.top(name, { signal }) : undefined
+  return top && attributesBelow(new Nodes({ reader, writer: discardingWriter }, { signal }), top, path)
+}
+
+/** Takes a path without links: with them, one folder has many. */
+async function requireOutside({ home, store, environment }: PeerFoldersDeps, path: string): Promise<void> {
+  requireNoDisk(store, path)
+  await requireNoMount({ store, environment }, path)
+  if (!`${path}${sep}`.startsWith(`${await environment.realPath(home.path)}${sep}`)) return
+  throw new FilesError(
+    'SPECIAL_FILE',
+    `'${path}' is in the home of this peer, which holds its secrets; it is not shared`,
+  )
+}
+
+function validKeepMs(keepMs: number | undefined): number {
+  if (keepMs !== undefined && Number.isSafeInteger(keepMs) && keepMs >= 0) return keepMs
+  throw new NodeError('REQUEST_INVALID', 'keepMs must be a whole number of milliseconds, 0 or more')
+}
+
+function period(keepMs: number): Pick<FolderInfo, 'keepMs' | 'keep'> {
+  return { keepMs, keep: describeDuration(keepMs) }
+}
+
+function retentionOf({ retention, others }: OpenFolder): Pick<FolderInfo, 'keepMs' | 'keep' | 'keepLimit'> {
+  const limit = retention.limit(others)
+  return { ...period(retention.keepMs), ...(limit && { keepLimit: { ...limit, ...period(limit.keepMs) } }) }
+}
+
+const privateIdIn = (ids: readonly string[]): string | undefined => ids.find(isPrivateId)
+
+async function* listFolders(folders: AllFolders, signal: AbortSignal): AsyncGenerator<ListedFolder> {
+  const open = new Set(folders.all())
+  const all: { name: string; ids: readonly string[]; folder: OpenFolder | undefined }[] = []
+  for await (const { name, ids } of folders.known({ signal })) {
+    const id = privateIdIn(ids)
+    const folder = id === undefined ? folders.plain.get(name) : folders.get(id)
+    if (folder) open.delete(folder)
+    all.push({ name, ids, folder })
+  }
+  for (const folder of open) all.push({ name: folder.options.name, ids: folder.ids, folder })
+  const byName = Map.groupBy(all, ({ name }) => name)
+  for (const { name, ids, folder } of all) {
+    const [top, id] = [folder?.state.state.top, privateIdIn(ids)]
+    yield {
+      name,
+      path: folder?.options.path ?? null,
+      files: folder ? (top?.files ?? 0) : null,
+      size: folder ? (top?.bytes ?? 0) : null,
+      ...(id === undefined ? byName.get(name)!.length > 1 && { id: typedIdOf(ids[0]!) } : { private: true, id }),
+      ...(folders.private.all().some((one) => one.id === id && one.access !== 'write') && { readOnly: true }),
+    }
+  }
+}
+
+async function fullStatusOf(
+  deps: Deps,
+  folder: OpenFolder,
+  { signal, measures }: { signal: AbortSignal; measures: boolean },
+): Promise<FolderInfo> {
+  const { id } = folder.options
+  const access = isPrivateId(id) && { private: true, readers: shownReaders(deps.needOnline(), id) }
+  // First, so that a change that is shared meanwhile is counted in one of the two.
+  const mounts = await deps.mounts().infos(folder)
+  const { replication, ...status } = await commonStatusOf(folder, signal)
+  const converting = deps.needFolders().conversions.obstacleOf(id)
+  // The copies that others keep are not those of this directory any more.
+  const info: FolderInfo = {
+    ...status,
+    ...(await spaceOf(folder, { measures, signal })),
+    ...(folder.access !== 'none' && { replication }),
+    ...access,
+    ...lockedOf(deps.needOnline().components, folder.ids),
+    ...(converting && { converting }),
+    ...(converting && folder.isKnown === false && { why: 'changes are shared again once it is private here' }),
+  }
+  return folderWithMounts(info, mounts)
+}
+
+async function commonStatusOf(folder: OpenFolder, signal: AbortSignal): Promise<FolderInfo> {
+  const { only, lean = false, isPaused: paused = false } = folder.options
+  const local = { ...(only && { only: [...only] }), lean, paused }
+  const snapshots = await snapshotsStatusOf(folder, { signal })
+  return { ...shown(await statusOfFolder(folder, { signal })), ...retentionOf(folder), ...snapshots, ...local }
+}
+
+function shown({
+  checks,
+  why,
+  bytes,
+  extraBytes,
+  behind,
+  problems,
+  conflicts,
+  changes,
+  cid,
+  path,
+  ...status
+}: FolderStatus): Omit<FolderInfo, 'keepMs' | 'keep'> {
+  const { files, cause, why: reason } = checks.missing
+  return {
+    ...status,
+    ...(cause && files > 0 && { unwritten: { files, cause, ...(reason && { why: reason }) } }),
+    path: path ?? '',
+    cid: cid?.toString() ?? null,
+    ...(why !== undefined && { why }),
+    size: bytes,
+    extra: extraBytes,
+    behind: behind.map(({ peer, files = null, bytes = null, ...one }) => ({
+      ...one,
+      ...(peer !== undefined && { peerId: peer }),
+      files,
+      bytes,
+    })),
+    problems: [...problems],
+    ...shownChecks(checks),
+    ...(checks.referencedBytes !== undefined && { referenced: checks.referencedBytes }),
+    ...(checks.deselecting && { deselecting: checks.deselecting }),
+    conflicts: conflicts.map(({ atMs, path, machine }) => ({
+      path,
+      file: originalOf(path) ?? path,
+      machine,
+      at: timeOf(atMs),
+    })),
+    changes: changes.map(changeOf),
+  }
+}
+
+async function onDisk(
+  { state, store, kept }: OpenFolder,
+  extraBytes: number,
+  signal: AbortSignal,
+): Promise<FolderInfo['disk']> {
+  const { sharedBytes, copiedBytes, versionsBytes } = await state.cost({ signal })
+  const tops = (await kept.snapshots.list()).map(({ snapshot }) => snapshot.top)
+  const snapshots = await snapshotBytes({ nodes: state.nodes, store }, tops, state.state.top, { signal })
+  const besides = copiedBytes + versionsBytes + extraBytes + snapshots
+  return { shared: sharedBytes, besides, versions: versionsBytes, ...(tops.length > 0 && { snapshots }) }
+}

@@ -1,0 +1,79 @@
+// The private folders that this machine cannot read. A new folder could duplicate one of them, so sharing checks for them first.
+// hidden-text.ts has the sentences.
+import type { HiddenFolder } from '../../../api/folder-access.ts'
+import type { PeerFolders } from '../../../api/operations.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import { folderPrefix } from '../../../folders/registry/definitions.ts'
+import { NodeError } from '../../home/errors.ts'
+import { catchUp } from '../../node/catch-up.ts'
+import type { Online } from '../../node/online.ts'
+import { levelIn, readersIn } from '../../../network/rights/state.ts'
+import type { AccessDeps } from './access.ts'
+import { requireFlag } from './arguments.ts'
+import { accessAdvice, possibleNamesake } from './hidden-text.ts'
+
+export function folderHidden({ operations, needOnline, clock }: AccessDeps): PeerFolders['hidden'] {
+  return ({ name, ...options } = {}) =>
+    operations.stream(options, async function* (signal) {
+      // A machine that has just joined may not have the ledger yet.
+      if (name !== undefined) await catchUp(needOnline(), clock, signal)
+      yield* await hiddenFolders(needOnline(), name, { signal })
+    })
+}
+
+/** With `name`, only those that could have it. A folder that was granted counts until its keys and its record have arrived. */
+async function hiddenFolders(
+  { components, machines, folders }: Online,
+  name: string | undefined,
+  options: Abortable,
+): Promise<HiddenFolder[]> {
+  const { ledger, keys, members } = components
+  const hidden: HiddenFolder[] = []
+  let converted: Map<string, string> | undefined
+  for (const [id, { readers }] of ledger.state.folders) {
+    if (name !== undefined && !keys.mayHaveName(id, String(name).normalize('NFC'))) continue
+    const granted = levelIn(ledger.state, id, members.self) !== 'none'
+    const [creator] = readers.keys()
+    if (granted && creator === members.self) continue
+    const { records } = await components.openVault()
+    const found = await records.get(folderPrefix + id, options).catch(() => void options.signal?.throwIfAborted())
+    const isRemoved = found && found.siblings.length > 0 && !found.winner
+    if (isRemoved || (granted && found?.winner && keys.nameOf(id))) continue
+    const writers = readersIn(ledger.state, id)
+      .filter((peer) => peer !== members.self && levelIn(ledger.state, id, peer) === 'write')
+      .filter((peer) => !members.isForgotten(peer))
+    // It stays in the ledger after a kit has restored it as a new folder.
+    if (name === undefined && writers.length === 0) continue
+    converted ??= await folders?.convertedNames(options).catch(() => void options.signal?.throwIfAborted())
+    const known = keys.nameOf(id) ?? converted?.get(id)
+    if (known && name !== undefined && known !== name.normalize('NFC')) continue
+    hidden.push({
+      id,
+      ...(known && { name: known }),
+      granted,
+      writers: writers.map((peer) => machines.names.get(peer) ?? peer),
+    })
+  }
+  return hidden
+}
+
+/**
+ * An empty directory is probably meant to receive the hidden folder, so it is refused with CONFIRMATION_NEEDED. Anything else gets a
+ * warning, because programs must be able to create folders beside private ones.
+ */
+export async function checkNewName(
+  { needOnline, clock }: AccessDeps,
+  name: string,
+  { isEmptyDirectory, yes, signal }: Abortable & { isEmptyDirectory: boolean; yes: boolean | undefined },
+): Promise<{ note?: string }> {
+  requireFlag('yes', yes)
+  if (yes) return {}
+  if (isEmptyDirectory) await catchUp(needOnline(), clock, signal).catch(() => signal?.throwIfAborted())
+  const hidden = await hiddenFolders(needOnline(), name, { signal })
+  if (hidden.length === 0) return {}
+  if (isEmptyDirectory)
+    throw new NodeError('CONFIRMATION_NEEDED', `${possibleNamesake(name, hidden)}. --yes shares a separate folder`)
+  return {
+    note: `this is a new folder, and a private folder that this machine cannot read may have the same name. If you meant that one, remove this one with 'potluck folder rm', and ${accessAdvice(hidden, name)}`,
+  }
+}

@@ -1,0 +1,106 @@
+// The operations on the history of a folder: listing and comparing versions, restoring them, and purging them.
+// src/folders decides what they change, and who may run them.
+
+import type { FolderChange } from '../../../api/folders.ts'
+import type { PeerFolders } from '../../../api/operations.ts'
+import { codeOf } from '../../../base/errors.ts'
+import { limits } from '../../../core/limits.ts'
+import { timeOf } from '../../../core/units.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import { historyWithBucket } from '../../../folders/bucket/past.ts'
+import type { Change } from '../../../folders/map/changes.ts'
+import { changedSince } from '../../../folders/map/history.ts'
+import { changedSinceSnapshot } from '../../../folders/snapshots/compare.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { OnlineDeps } from '../../node/online.ts'
+import { requireNoMount } from '../../mounts/places.ts'
+import { requireFlag, requireTimeOrSnapshot } from './arguments.ts'
+import type { FolderFilesDeps } from './files.ts'
+import { pathOf } from './files.ts'
+import { type LockedDeps, restoreCopy } from './locked.ts'
+import { restoreInPlace } from './restore.ts'
+
+export function folderHistory(
+  deps: Pick<FolderFilesDeps, 'operations' | 'needFolders' | 'clock'> &
+    LockedDeps &
+    Pick<OnlineDeps, 'store' | 'environment'>,
+): Pick<PeerFolders, 'versions' | 'diff' | 'restore' | 'purge'> {
+  const { clock, operations, needFolders } = deps
+  return {
+    versions: (name, file, { most = limits.folderVersionsShown, ...options } = {}) =>
+      operations.stream(options, async function* (signal) {
+        using handle = await needFolders().read(name, signal)
+        const { nodes, state } = handle.folder.state
+        const found = await historyWithBucket(nodes, state, { most, names: pathOf(file) })
+        yield* found.map(changeOf)
+      }),
+    diff: (name, sinceMs, { snapshot, ...options } = {}) =>
+      operations.stream(options, async function* (signal) {
+        using handle = await needFolders().read(name, signal)
+        const { nodes, state } = handle.folder.state
+        requireTimeOrSnapshot('sinceMs', sinceMs, snapshot)
+        const kept = snapshot === undefined ? undefined : await handle.folder.kept.snapshots.open(snapshot, { signal })
+        const changes = kept
+          ? await changedSinceSnapshot(nodes, kept, state.top)
+          : changedSince(nodes, state.top, sinceMs)
+        for await (const change of changes) yield changeOf(change)
+      }),
+    restore: (name, atMs, { file, output, ...options } = {}) =>
+      operations.run(options, async (signal) => {
+        requireTimeOrSnapshot('atMs', atMs, options.snapshot)
+        const request = { ...options, names: pathOf(file), atMs: atMs ?? 0, signal }
+        requireFlag('locked', options.locked)
+        requireFlag('affectedOnly', options.affectedOnly)
+        if (options.affectedOnly && (options.snapshot === undefined || output !== undefined))
+          throw new NodeError('REQUEST_INVALID', '--affected-only needs --snapshot, and restores in place, without -o')
+        if (options.locked && output === undefined)
+          throw new NodeError('REQUEST_INVALID', '--locked writes a copy; say where with -o')
+        // A copy may come from locked states, which must stay readable without the cluster's records.
+        try {
+          await needFolders().requireUnambiguous(name, { signal })
+        } catch (error) {
+          if (output === undefined || codeOf(error) === 'FOLDER_EXISTS') throw error
+        }
+        if (output === undefined) return await restoreInPlace({ folders: needFolders(), clock }, name, request)
+        if (request.dryRun || request.skipUnavailable)
+          throw new NodeError(
+            'REQUEST_INVALID',
+            '--dry-run and --skip-unavailable are for restoring in place, without -o',
+          )
+        await requireNoMount(deps, output)
+        return await restoreCopy(deps, name, { ...request, output })
+      }),
+    purge: (name, file, options = {}) =>
+      operations.run(options, async (signal) => {
+        await needFolders().requireUnambiguous(name, { signal })
+        const versions = await needFolders().history.purge(name, pathOf(file), signal)
+        const snapshots = await snapshotsAfterPurge(needFolders(), name, pathOf(file), signal)
+        const folder = needFolders().get(name)
+        const isLocked = folder?.replication.set.hasNotices
+        const left = { ...(isLocked && { locked: true }), ...(folder?.state.state.bucket && { objectVersions: true }) }
+        return { name, file, versions, ...snapshots, ...left }
+      }),
+  }
+}
+
+/** Returns the snapshots that still have earlier content of the path. */
+async function snapshotsAfterPurge(
+  folders: AllFolders,
+  name: string,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<{ snapshots?: string[]; lockedSnapshots?: string[] }> {
+  if (folders.get(name)?.kept.snapshots.isEmpty !== false) return {}
+  return await folders.write(name, signal, async ({ kept }) => {
+    await kept.reports.dismissWithin(names, { signal })
+    const snapshots = await kept.snapshots.holding(names, { signal })
+    const lockedSnapshots = (await kept.snapshots.list())
+      .filter((one) => snapshots.includes(one.name) && kept.snapshots.isLocked(one.snapshot))
+      .map((one) => one.name)
+    return { ...(snapshots.length > 0 && { snapshots }), ...(lockedSnapshots.length > 0 && { lockedSnapshots }) }
+  })
+}
+
+export function changeOf({ what, atMs, sizeBytes, cid, ...change }: Change): FolderChange {
+  return { ...change, change: what, at: timeOf(atMs), size: sizeBytes, cid: cid?.toString() ?? null }
+}

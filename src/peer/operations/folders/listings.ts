@@ -1,0 +1,75 @@
+// Directory listings by name, cached and updated from the differences between states. Paging through a large directory, or
+// uploading into it, therefore reads it only once.
+
+import type { FolderEntry } from '../../../api/folder-files.ts'
+import { Lru } from '../../../base/lru.ts'
+import type { Nodes } from '../../../folders/map/nodes.ts'
+import { type Shown, shownIn } from '../../../folders/map/shown.ts'
+import type { Directory } from '../../../folders/map/types.ts'
+import { isMarkerIn } from '../../../folders/objects/markers.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { fileLimits } from './limits.ts'
+
+export type Entries = ReadonlyMap<string, FolderEntry>
+
+interface Listing {
+  directory: Directory
+  entries: Entries
+}
+
+export class Listings {
+  readonly #cached = new Lru<string, Listing>(fileLimits.entriesCached, ({ entries }) => entries.size + 10)
+
+  /** Empty if the path leads to no directory. The same map is returned for as long as the directory is unchanged and cached. */
+  async at({ options, state }: OpenFolder, names: readonly string[]): Promise<{ entries: Entries; version: string }> {
+    const { nodes } = state
+    const directory = names.length === 0 ? state.state.top : (await nodes.shownAt(state.state.top, names))?.below
+    if (!directory) return { entries: new Map(), version: '' }
+    const key = [options.id, ...names].join('/')
+    const before = this.#cached.get(key)
+    // The blocks of the earlier state may have been collected.
+    const updated = before && (await update(nodes, before, directory, names).catch(() => undefined))
+    const entries =
+      updated ??
+      new Map(
+        shownIn(await nodes.rows(directory.names))
+          .filter((shown) => !isMarkerIn(names, shown))
+          .map((shown) => [shown.name, entryOf(shown)]),
+      )
+    this.#cached.set(key, { directory, entries })
+    return { entries, version: directory.names.toString() }
+  }
+}
+
+/** Undefined if there are conflict copies, whose names depend on other rows. */
+async function update(
+  nodes: Nodes,
+  before: Listing,
+  directory: Directory,
+  names: readonly string[],
+): Promise<Entries | undefined> {
+  if (before.directory.names.equals(directory.names)) return before.entries
+  if (before.directory.odd + directory.odd > 0) return undefined
+  const entries = new Map(before.entries)
+  for await (const differences of nodes.differences(before.directory.names, directory.names))
+    for (const [name, , row] of differences) {
+      const [shown] = row ? shownIn([[name, row]]) : []
+      if (shown && !isMarkerIn(names, shown)) entries.set(name, entryOf(shown))
+      else entries.delete(name)
+    }
+  return entries
+}
+
+export function entryOf({ name, item, below, entries, isCopy }: Shown): FolderEntry {
+  const changedMs =
+    below?.latestMs ?? (item.type === 'file' ? item.mtimeMs : Math.max(0, ...entries.map(({ atMs }) => atMs)))
+  return {
+    name,
+    type: item.type,
+    cid: item.type === 'folder' ? (below?.picture.toString() ?? null) : item.cid.toString(),
+    size: item.type === 'folder' ? (below?.bytes ?? 0) : item.sizeBytes,
+    files: item.type === 'folder' ? (below?.files ?? 0) : 1,
+    changedMs,
+    conflict: isCopy,
+  }
+}

@@ -1,0 +1,63 @@
+// What this machine keeps of a folder and whether it synchronizes: the selection, lean mode, pause and resume.
+import { sep } from 'node:path'
+import type { PeerFolders } from '../../../api/operations.ts'
+import { wholeFolder } from '../../../folders/offline/offline-files.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { matchSelection, parseSelection } from '../../../folders/open/selection.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { FolderFilesDeps } from './files.ts'
+
+export function localOptions({
+  operations,
+  needFolders,
+}: FolderFilesDeps): Pick<PeerFolders, 'select' | 'pause' | 'resume'> {
+  const pausing =
+    (isPaused: boolean): PeerFolders['pause'] =>
+    (name, options = {}) =>
+      operations.run(options, async (signal) => {
+        const folder = await needFolders().configure(name, { isPaused }, { signal })
+        return { name: folder.options.name, paused: isPaused }
+      })
+  return {
+    select: (name, { only, ...options } = {}) =>
+      operations.run(options, async (signal) => {
+        const folder = needFolders().need(name)
+        const hasDirectory = folder.options.path !== undefined
+        const given = only === undefined ? folder.options.only : only
+        if (!hasDirectory && (given === undefined || (Array.isArray(given) && given.length === 0))) {
+          if (only) await needFolders().configure(name, { only: undefined }, { signal })
+          return { name: folder.options.name, only: [], missing: [] }
+        }
+        const selection = await selectionIn(folder, given === undefined ? undefined : readSelection(given))
+        const stored = selection.only ?? (hasDirectory ? undefined : [wholeFolder])
+        if (only !== undefined) await needFolders().configure(name, { only: stored }, { signal })
+        return { name: folder.options.name, only: selection.only ?? null, missing: selection.missing }
+      }),
+    pause: pausing(true),
+    resume: pausing(false),
+  }
+}
+
+/** Accepts this system's separator too. Throws SELECTION_INVALID. */
+export function readSelection(only: readonly string[]): string[] | undefined {
+  const withSlashes = (path: string): string => (typeof path === 'string' ? path.replaceAll(sep, '/') : path)
+  return parseSelection(Array.isArray(only) ? only.map(withSlashes) : only)
+}
+
+/** The selection as the folder spells it. Undefined is all of the folder. */
+export async function selectionIn(
+  { state }: OpenFolder,
+  only: readonly string[] | undefined,
+): Promise<{ only: string[] | undefined; missing: string[] }> {
+  return only ? await matchSelection(state.nodes, state.state.top, only) : { only, missing: [] }
+}
+
+/** Throws REQUEST_INVALID unless the folder has a local directory. */
+export function withDirectory(folder: OpenFolder): OpenFolder {
+  const { name, path } = folder.options
+  if (path !== undefined) return folder
+  throw new NodeError(
+    'REQUEST_INVALID',
+    `the folder '${name}' has no directory here; 'potluck folder open' gives it one`,
+  )
+}

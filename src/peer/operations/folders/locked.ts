@@ -1,0 +1,182 @@
+// What this machine keeps because of locks, and writing it out. None of it needs the folder, or a membership.
+// src/folders/locks/locked-folder.ts reads the states.
+
+import type { RestoredFolder } from '../../../api/folder-restore.ts'
+import type { LockedData, LockedFolderInfo } from '../../../api/folder-snapshots.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import { codeOf } from '../../../base/errors.ts'
+import type { Random } from '../../../base/random.ts'
+import { lastDateMs, timeOf } from '../../../core/units.ts'
+import { discardingWriter } from '../../../content/files/add/add.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import { FoldersError } from '../../../folders/errors.ts'
+import { LockedFolder, labelOfState, type Seen } from '../../../folders/locks/locked-folder.ts'
+import { hasBrokenLock } from '../../../folders/locks/state-locks.ts'
+import { Nodes } from '../../../folders/map/nodes.ts'
+import type { RestoreStep } from '../../../folders/map/restore.ts'
+import type { Directory } from '../../../folders/map/types.ts'
+import { typedIdOf } from '../../../folders/registry/namesakes.ts'
+import { findListed } from '../../../folders/snapshots/labels.ts'
+import type { Components } from '../../node/assemble.ts'
+import type { Online, OnlineDeps } from '../../node/online.ts'
+import type { Pool } from '../../../content/pins/pool.ts'
+import { isPrivateId } from '../../../network/rights/statement.ts'
+import { gapsOf, type RestoreRequest, restoreTo, writeDirectory } from './restore.ts'
+
+export interface LockedDeps extends Pick<OnlineDeps, 'store'> {
+  needOnline: () => Online
+  needFolders: () => AllFolders
+  random: Random
+}
+
+type Request = RestoreRequest & { output: string; locked?: boolean | undefined }
+
+function poolOf({ pins, vault }: Components, id: string): Pool {
+  return ((isPrivateId(id) && vault()?.pins) || pins).pool
+}
+
+/** It reads nothing from disk. */
+export function lockedHere({ pins, vault, keys }: Components): LockedFolderInfo[] {
+  return [pins, vault()?.pins ?? []].flat().flatMap(({ pool, pool: { locks } }) =>
+    locks.sets().map(({ set: id, name: seen, sizeBytes, remainingMs, hasHold, isCapped }) => {
+      const name = keys.nameOf(id) ?? seen
+      return {
+        ...{ id, ...(name !== undefined && { name }), size: sizeBytes },
+        ...(remainingMs !== undefined && { until: timeOf(locks.now.wallMs + remainingMs) }),
+        ...(hasHold && { hold: true }),
+        ...(isCapped && { capped: true }),
+        ...(pool.doubtedLocks().get(id) === 'incomplete' && { incomplete: true }),
+      }
+    }),
+  )
+}
+
+export function lockedOf(components: Components, ids: readonly string[]): { locked?: LockedData } {
+  const some = lockedHere(components).filter(({ id }) => ids.includes(id))
+  if (some.length === 0) return {}
+  const inOrder = some.sort((a, b) => ((a.until ?? '') < (b.until ?? '') ? -1 : 1))
+  const { id: _, name: __, ...locked } = Object.assign({}, ...inOrder) as LockedFolderInfo
+  return { locked: { ...locked, size: some.reduce((sum, { size }) => sum + size, 0) } }
+}
+
+/** The folders that had this name when one of their states was locked, or have this ID. */
+export function lockedFolders(
+  components: Components,
+  store: LockedDeps['store'],
+  typed: string,
+  options: Abortable,
+): LockedFolder[] {
+  const [{ sealed, exchange: fetcher, keys }, wanted] = [components, String(typed).normalize('NFC')]
+  return lockedHere(components).flatMap(({ id, name }) => {
+    const { readable } = isPrivateId(id) ? sealed : store
+    const folder = new LockedFolder({ pool: poolOf(components, id), readable, fetcher, keys }, id, options)
+    return [id, typedIdOf(id), name].includes(wanted) || folder.states.some((one) => one.name === wanted) ? folder : []
+  })
+}
+
+function nothingLocked(name: string): FoldersError {
+  const why = `this machine has no locked state of '${name}' that it can read; 'potluck folder locks' lists what it keeps`
+  return new FoldersError('FOLDER_UNKNOWN', why)
+}
+
+/** Writes a copy from the folder, or from the locked states if the folder cannot give it or has lost a lock. */
+export async function restoreCopy(deps: LockedDeps, name: string, request: Request): Promise<RestoredFolder> {
+  const kept = lockedFolders(deps.needOnline().components, deps.store, name, request)
+  const fromFolder = async (): Promise<RestoredFolder> =>
+    await restoreTo({ ...deps, folders: deps.needFolders() }, name, request)
+  if (request.locked) return await restoreLocked(deps, kept, name, request)
+  if (kept.length === 0) return await fromFolder()
+  let failure: unknown
+  try {
+    if (!(await isTampered(deps, kept, name, request))) return await fromFolder()
+  } catch (error) {
+    if (request.signal.aborted || codeOf(error) === 'TARGET_EXISTS') throw error
+    failure = error
+  }
+  return await restoreLocked(deps, kept, name, request).catch((error: unknown) => {
+    throw failure && codeOf(error) === 'SNAPSHOT_UNKNOWN' && codeOf(failure) !== 'FOLDER_UNKNOWN' ? failure : error
+  })
+}
+
+async function isTampered(
+  deps: LockedDeps,
+  kept: readonly LockedFolder[],
+  name: string,
+  { atMs, snapshot, signal }: Request,
+): Promise<boolean> {
+  using handle = await deps.needFolders().read(name, signal)
+  const { state, kept: parts } = handle.folder
+  if (snapshot !== undefined) {
+    const present = new Set((await parts.snapshots.list()).flatMap(({ ids }) => ids))
+    const all = (await Promise.all(kept.map((folder) => folder.snapshots()))).flat()
+    return all.some(
+      (one) => one.snapshot.label === snapshot && parts.snapshots.isLocked(one.snapshot) && !present.has(one.ids[0]!),
+    )
+  }
+  const found = await stateAt(kept, atMs)
+  if (!found) return false
+  const get: LockedFolder['get'] = (cid) => found.folder.get(cid).catch(() => state.reader.get(cid, { signal }))
+  const nodes = new Nodes({ reader: { get }, writer: discardingWriter }, { signal })
+  return await hasBrokenLock(nodes, found.state, state.state, deps.needOnline().components.pins.pool.locks.now)
+}
+
+/** Of several folders with one name, the last that had arrived by then. */
+async function stateAt(
+  kept: readonly LockedFolder[],
+  atMs: number,
+): Promise<(Seen & { folder: LockedFolder }) | undefined> {
+  const firstMs = ({ states }: LockedFolder): number => states[0]?.seenMs ?? lastDateMs
+  const inOrder = kept.toSorted((a, b) => firstMs(a) - firstMs(b))
+  const folder = inOrder.findLast((one) => firstMs(one) <= atMs) ?? inOrder[0]
+  const seen = await folder?.at(atMs)
+  return folder && seen && { ...seen, folder }
+}
+
+/** Throws FOLDER_UNKNOWN, SNAPSHOT_UNKNOWN and SNAPSHOT_INVALID. */
+export async function lockedContent(
+  kept: readonly LockedFolder[],
+  name: string,
+  { atMs, snapshot: label, names }: Pick<Request, 'atMs' | 'snapshot' | 'names'>,
+): Promise<{ folder: LockedFolder; top: Directory | undefined; seenMs: number; steps: RestoreStep[] }> {
+  const steps: RestoreStep[] = []
+  if (label === undefined || kept.length === 0) {
+    const found = await stateAt(kept, atMs)
+    if (!found) throw nothingLocked(name)
+    const allows = (step: RestoreStep): boolean => !step.gap || steps.push(step) > 0
+    return { ...found, top: await found.folder.contentAt(found, names, { atMs, allows }), steps }
+  }
+  for (const folder of kept) {
+    const one = folder.states.find((state) => labelOfState(state) === label)
+    const seen = one && (await folder.read(one))
+    if (seen) return { folder, top: seen.state.top, seenMs: seen.seenMs, steps }
+  }
+  const lists = await Promise.all(
+    kept.map(async (folder) => (await folder.snapshots()).map((one) => ({ ...one, folder }))),
+  )
+  const { folder, snapshot, name: shown } = findListed(lists.flat(), label)
+  const rivals = lists
+    .flat()
+    .filter((one) => one.name === shown && !one.snapshot.top.picture.equals(snapshot.top.picture))
+  if (rivals.length > 0)
+    throw new FoldersError(
+      'SNAPSHOT_INVALID',
+      `several folders called '${name}' have that snapshot; name one by its ID: ${kept.map(({ id }) => id).join(', ')}`,
+    )
+  return { folder, top: snapshot.top, seenMs: snapshot.atMs, steps }
+}
+
+async function restoreLocked(
+  { random }: LockedDeps,
+  kept: readonly LockedFolder[],
+  name: string,
+  request: Request,
+): Promise<RestoredFolder> {
+  const { folder, top, seenMs, steps } = await lockedContent(kept, name, request)
+  if (!top?.files) {
+    const advice =
+      'for deleted files, use --locked --at with a time at which they existed, even one before the first locked state'
+    throw new FoldersError('FOLDER_PATH_UNKNOWN', `'${name}' had no files then; ${advice}`)
+  }
+  const { path, files } = await writeDirectory({ reader: folder, nodes: folder.nodes, random }, top, request)
+  return { name, path, files, lockedAt: timeOf(seenMs), ...gapsOf(steps) }
+}

@@ -1,0 +1,146 @@
+// `folder set NAME --private`: the checks before a plain folder is made private, and what the user has to confirm.
+// src/folders/conversion does the work.
+import type { Affected, Converted } from '../../../api/folder-conversion.ts'
+import type { PeerKeys } from '../../../api/operations.ts'
+import { sleep } from '../../../base/clock.ts'
+import { CodedError, sentenceOf } from '../../../base/errors.ts'
+import { keyOfBlock } from '../../../core/block.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Reporting } from '../../../core/progress.ts'
+import { times } from '../../../core/times.ts'
+import { walkBlocks } from '../../../core/walk.ts'
+import { FoldersError } from '../../../folders/errors.ts'
+import { isInForce, stateLocksSince } from '../../../folders/locks/state-locks.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { readersOf } from '../../../folders/private/access.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { Components } from '../../node/assemble.ts'
+import { catchUp } from '../../node/catch-up.ts'
+import { linksAt, type PlainLink } from '../../node/link-lists.ts'
+import type { OnlineDeps } from '../../node/online.ts'
+import { plainLinks } from '../../links/plain-links.ts'
+import { type AccessDeps, ownRecoveryKey } from './access.ts'
+import { requireFlag } from './arguments.ts'
+import { lockedOf } from './locked.ts'
+
+export interface MakePrivateDeps extends AccessDeps, Pick<OnlineDeps, 'store' | 'linksOf'> {
+  keys: Pick<PeerKeys, 'list'>
+}
+
+interface Options extends Reporting {
+  yes?: boolean | undefined
+  dryRun?: boolean | undefined
+  signal: AbortSignal
+}
+
+/** `isAlone`: no other setting is to be changed. Throws REQUEST_INVALID. */
+export function requireConversionOptions(
+  options: Partial<Record<'private' | 'yes' | 'dryRun', unknown>>,
+  { isAlone }: { isAlone: boolean },
+): void {
+  for (const flag of ['private', 'yes', 'dryRun'] as const) requireFlag(flag, options[flag])
+  if (options.private === false)
+    throw new NodeError('REQUEST_INVALID', 'a private folder cannot be made plain; share a copy under another name')
+  if (options.dryRun && !(options.private && isAlone))
+    throw new NodeError('REQUEST_INVALID', 'dryRun goes with private, and with no other setting')
+}
+
+/** Throws ROLE_REFUSED, FOLDER_UNKNOWN, UPGRADE_NEEDED, CONFIRMATION_NEEDED, DISK_FULL and FOLDER_PAUSED. */
+export async function makePrivate(deps: MakePrivateDeps, name: string, options: Options): Promise<Converted> {
+  const [folders, online, { signal }] = [deps.needFolders(), deps.needOnline(), options]
+  // Every member must be granted the folder, also one that has just joined.
+  await catchUp(online, deps.clock, signal)
+  folders.plain.guard.requireRight('makePrivate')
+  const readersIn = (id: string): PeerId[] => readersOf(online.components, id).map(({ peer }) => peer)
+  const existing = await folders.privateOf(name, { signal })
+  if (existing) {
+    if (!options.dryRun) await folders.conversions.resume(existing, { signal })
+    return { changed: false, readers: readersIn(existing.id), affected: [], unasked: [] }
+  }
+  using handle = await folders.read(name, signal)
+  await online.components.pins.pool.upgrades.requireConversion('making a folder private', { signal })
+  const { readers } = folders.conversions
+  const found = {
+    ...(await affectedBy(deps, handle.folder, readers, signal)),
+    ...((await hasLocks(online.components, handle.folder)) && { locked: true }),
+  }
+  if (options.dryRun) return { changed: false, readers, ...found }
+  if (found.affected.length > 0 && !options.yes) {
+    const listed = found.affected.map(({ kind, name }) => `the ${kind} '${name}'`).join(', ')
+    throw new NodeError('CONFIRMATION_NEEDED', `making '${name}' private affects ${listed}; confirm that with --yes`)
+  }
+  const id = await folders.conversions.start(handle.folder.options.name, options).catch((error: unknown) => {
+    throw withEnding(error, 'the folder is unchanged')
+  })
+  await untilMoved(deps, id, options).catch((error: unknown) => {
+    throw withEnding(error, "the peer keeps trying, and 'potluck folder status' shows how far it is")
+  })
+  await ownRecoveryKey(online, id, { isShown: false })
+  return { changed: true, readers: readersIn(id), ...found }
+}
+
+/** The state also shows the locks that only other machines hold. */
+async function hasLocks(components: Components, { ids, state }: OpenFolder): Promise<boolean> {
+  if (lockedOf(components, ids).locked) return true
+  for await (const lock of stateLocksSince(state.nodes, undefined, state.state))
+    if (isInForce(lock, components.pins.pool.locks.now)) return true
+  return false
+}
+
+async function untilMoved({ needFolders, clock }: MakePrivateDeps, id: string, options: Options): Promise<void> {
+  const { conversions } = needFolders()
+  for (;;) {
+    options.onProgress?.({ phase: 'waiting', done: 0, unit: 'files', note: 'encrypting' })
+    const obstacle = await conversions.move(id, options.signal)
+    if (!obstacle) break
+    if (obstacle.waitingFor === 'access')
+      throw new FoldersError('FOLDER_PAUSED', 'another admin has made it private, and not granted it to this machine')
+    await sleep(clock, times.folderBusyMs, options.signal)
+  }
+  if (conversions.successorOf(id) === undefined)
+    throw new NodeError('REQUEST_INVALID', "another machine has changed the folder meanwhile; see 'potluck folder ls'")
+}
+
+function withEnding(error: unknown, ending: string): unknown {
+  if (error instanceof CodedError && error.code !== 'REQUEST_INVALID') error.message = `${sentenceOf(error)}; ${ending}`
+  return error
+}
+
+async function affectedBy(
+  deps: MakePrivateDeps,
+  folder: OpenFolder,
+  members: readonly PeerId[],
+  signal: AbortSignal,
+): Promise<Pick<Converted, 'affected' | 'unasked'>> {
+  const { components, linkLists } = deps.needOnline()
+  const { name } = folder.options
+  const keys = (await Array.fromAsync(deps.keys.list({ signal })))
+    .filter(({ folders }) => folders?.includes(name) ?? true)
+    .map((key): Affected => ({ kind: key.device ? 'device' : 'key', name: key.name }))
+  const ask = async (peer: PeerId): Promise<readonly PlainLink[] | undefined> => {
+    if (peer === folder.self) return plainLinks(deps)
+    return components.pins.pool.groups.isAway(peer) ? undefined : await linksAt(linkLists, peer, { signal })
+  }
+  const answers = await Promise.all(members.map(ask))
+  const all = members.flatMap((peerId, at) => (answers[at] ?? []).map((link) => ({ ...link, peerId })))
+  const links = (await linksInto(deps, folder, all, signal)).map(
+    ({ ref, shown, peerId }): Affected => ({ kind: shown ? 'link' : 'upload link', name: ref, peerId }),
+  )
+  return { affected: [...keys, ...links], unasked: members.filter((_, at) => !answers[at]) }
+}
+
+/** Those that name the folder, and those that show some of its content under another REF. */
+async function linksInto<T extends PlainLink>(
+  { store, linksOf, clock, random }: MakePrivateDeps,
+  { options, state }: OpenFolder,
+  links: readonly T[],
+  signal: AbortSignal,
+): Promise<T[]> {
+  const isNamed = ({ ref }: T): boolean => `${ref.normalize('NFC')}/`.startsWith(`${options.name}/`)
+  const outside = new Set(links.flatMap((link) => (link.shown && !isNamed(link) ? [keyOfBlock(link.shown)] : [])))
+  if (state.cid && outside.size > 0) {
+    const deps = { readable: store.readable, linksOf, clock, random }
+    await walkBlocks(deps, state.cid, (cid) => void outside.delete(keyOfBlock(cid)), { signal })
+  }
+  return links.filter((link) => isNamed(link) || (link.shown && !outside.has(keyOfBlock(link.shown))))
+}

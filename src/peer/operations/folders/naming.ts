@@ -1,0 +1,93 @@
+// Decides under which name new content goes into a directory. Only content counts: a phone reuses names and changes times. Pure.
+
+import type { FolderEntry } from '../../../api/folder-files.ts'
+import type { PlacedFile } from '../../../api/folder-uploads.ts'
+import { foldedName } from '../../../content/files/write/names.ts'
+import { nameBeside } from '../../../folders/map/conflict-names.ts'
+
+type Occupant = Pick<FolderEntry, 'type' | 'cid'>
+type Occupants = ReadonlyMap<string, Occupant>
+
+/** For each listing, its names by their folded form. */
+const spellings = new WeakMap<Occupants, Map<string, string>>()
+
+/** A directory with what one change adds to it. Names that differ only in case or Unicode form are one name, as on macOS. */
+export class Contents {
+  readonly #listed: Occupants
+  readonly #added = new Map<string, Occupant>()
+  readonly #addedSpellings = new Map<string, string>()
+
+  constructor(listed: Occupants) {
+    this.#listed = listed
+  }
+
+  /** The entry that has this name, with the spelling in which it is stored. The exact spelling comes first. */
+  find(wanted: string): (Occupant & { name: string }) | undefined {
+    const name = this.#get(wanted) ? wanted : this.#spellingOf(foldedName(wanted))
+    return name === undefined ? undefined : { ...this.#get(name)!, name }
+  }
+
+  add(name: string, occupant: Occupant): void {
+    this.#added.set(name, occupant)
+    this.#addedSpellings.set(foldedName(name), name)
+  }
+
+  /** The files that have this content. */
+  namesWith(cid: string): string[] {
+    return [...namesWith(this.#listed, cid).filter((name) => !this.#added.has(name)), ...namesWith(this.#added, cid)]
+  }
+
+  #get(name: string): Occupant | undefined {
+    return this.#added.get(name) ?? this.#listed.get(name)
+  }
+
+  #spellingOf(folded: string): string | undefined {
+    const listed = this.#listed
+    if (!spellings.has(listed)) spellings.set(listed, new Map(listed.keys().map((name) => [foldedName(name), name])))
+    return spellings.get(listed)!.get(folded) ?? this.#addedSpellings.get(folded)
+  }
+}
+
+export interface Arrival {
+  name: string
+  cid: string
+  /** The same content under any name counts as this file. */
+  anyName?: boolean | undefined
+  /** Another file of this name is replaced. A directory never is. */
+  replace?: boolean | undefined
+}
+
+export function placeArrival(
+  contents: Contents,
+  { name, cid, anyName, replace }: Arrival,
+): { name: string; outcome: PlacedFile['outcome'] } {
+  const equal = contents.namesWith(cid)
+  const taken = contents.find(name)
+  if (taken && equal.includes(taken.name)) return { name: taken.name, outcome: 'skipped' }
+  if (replace && taken?.type !== 'folder') return { name: taken?.name ?? name, outcome: taken ? 'replaced' : 'added' }
+  const earlier = equal.find((other) => isFormOf(other, name)) ?? (anyName ? equal[0] : undefined)
+  if (earlier !== undefined) return { name: earlier, outcome: 'skipped' }
+  return taken ? { name: numberedName(name, contents), outcome: 'renamed' } : { name, outcome: 'added' }
+}
+
+/** The files that have this content. */
+export function namesWith(contents: Occupants, cid: string): string[] {
+  const names: string[] = []
+  for (const [name, entry] of contents) if (entry.cid === cid && entry.type === 'file') names.push(name)
+  return names
+}
+
+/** The first free one of `image (2).jpg`, `image (3).jpg` and so on. */
+export function numberedName(name: string, contents: Contents): string {
+  for (let number = 2; ; number++) {
+    const numbered = nameBeside(name, String(number))
+    if (!contents.find(numbered)) return numbered
+  }
+}
+
+/** True for the name in any spelling, with or without a number. */
+function isFormOf(candidate: string, name: string): boolean {
+  const folded = foldedName(candidate)
+  if (folded === foldedName(name)) return true
+  return [...candidate.matchAll(/\((\d+)\)/g)].some(([, number]) => foldedName(nameBeside(name, number!)) === folded)
+}

@@ -1,0 +1,119 @@
+// Reads a folder's content by path. A CID only selects among the versions of that path, so whoever may read one folder cannot use
+// it to reach another. A lookup reads a few map nodes for each level of the path, whatever the size of the directories.
+import type { CID } from 'multiformats/cid'
+import type { PeerFolders } from '../../../api/operations.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { FilesError } from '../../../content/files/errors.ts'
+import { readFile } from '../../../content/files/read/read.ts'
+import { zipOf } from '../../../content/files/read/zip.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import { FoldersError } from '../../../folders/errors.ts'
+import type { Directory, Row } from '../../../folders/map/types.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import type { Item } from '../../../folders/types.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { Operations } from '../in-flight.ts'
+import type { Reading, Resolved } from '../reading.ts'
+import { thumbnailSizeOf } from '../../thumbnails/sizes.ts'
+import type { Thumbnails } from '../../thumbnails/thumbnails.ts'
+
+export interface FolderReadsDeps {
+  clock: Clock
+  operations: Operations
+  reading: Reading
+  thumbnails: Pick<Thumbnails, 'of'>
+  needFolders: () => AllFolders
+}
+
+/** What is or was at a path. */
+export interface Located {
+  /** The last name of the path, or the folder's. */
+  name: string
+  item: Item
+  /** The contents of a directory. */
+  below: Directory | undefined
+  space: Resolved['space']
+}
+
+export function folderReads(deps: FolderReadsDeps): Pick<PeerFolders, 'stat' | 'read' | 'thumbnail' | 'zip'> {
+  const { clock, operations, reading, thumbnails, needFolders } = deps
+  return {
+    stat: (name, file = '', { cid, ...options } = {}) =>
+      operations.run(options, async (signal) => {
+        const { item, below, space, name: last } = await locate(needFolders(), { name, file, cid }, signal)
+        const about = { name: last, type: item.type, ...(space && { private: true }) }
+        if (item.type !== 'folder') return { ...about, cid: `${item.cid}`, size: item.sizeBytes }
+        return { ...about, cid: below?.picture.toString() ?? null, size: below?.bytes ?? 0 }
+      }),
+    read: (name, file, { cid, offset, length, ...options } = {}) =>
+      operations.stream(options, async function* (signal) {
+        const { item, space } = await locate(needFolders(), { name, file, cid }, signal)
+        if (item.type !== 'file') throw notAFile(file, item.type)
+        const resolved = { root: item.cid, path: [], space }
+        yield* reading.stream(name, 'cat', { signal, resolved }, (content, _, signal) =>
+          readFile(content, item.cid, { offset, length, signal }),
+        )
+      }),
+    thumbnail: (name, file, { cid, size = 'small', ...options } = {}) =>
+      operations.stream(options, async function* (signal) {
+        const { item, space } = await locate(needFolders(), { name, file, cid }, signal)
+        if (item.type !== 'file') throw notAFile(file, item.type)
+        yield await thumbnails.of({ cid: item.cid, space }, thumbnailSizeOf(size), { signal })
+      }),
+    zip: (name, file = '', { only, ...options } = {}) =>
+      operations.stream(options, async function* (signal) {
+        const { item, below, space, name: last } = await locate(needFolders(), { name, file }, signal)
+        if (item.type !== 'folder') throw new FilesError('NOT_DIRECTORY', `'${file}' is a file, not a directory`)
+        if (!below?.items) throw new FoldersError('FOLDER_PATH_UNKNOWN', `there are no files in '${last}'`)
+        const cid = below.picture
+        yield* reading.stream(name, 'cat', { signal, resolved: { root: cid, path: [], space } }, (content, _, signal) =>
+          zipOf(content, { cid }, { name: last, only, atMs: clock.nowMs(), signal }),
+        )
+      }),
+  }
+}
+
+/** What is at a path now, or its version with this CID. Throws FOLDER_PATH_UNKNOWN, and what opening the folder throws. */
+export async function locate(
+  folders: AllFolders,
+  { name, file, cid }: { name: string; file: string; cid?: string | undefined },
+  signal: AbortSignal,
+): Promise<Located> {
+  const names = file.split('/').filter((part) => part !== '' && part !== '.')
+  // A version never changes, so one that is known here needs no round trip to the other machines.
+  const isKnown = async (folder: OpenFolder) => cid !== undefined && (await versionOf(folder, names, cid)) !== undefined
+  using handle = await folders.read(name, signal, { isKnown })
+  const { folder } = handle
+  const found = cid === undefined ? await currentOf(folder, names) : await versionOf(folder, names, cid)
+  if (!found) {
+    const why = cid === undefined ? `there is no '${file}' in the folder now` : `'${file}' has no such version`
+    throw new FoldersError('FOLDER_PATH_UNKNOWN', why)
+  }
+  const space = folders.private.all().find(({ id }) => id === folder.options.id)
+  return { name: names.at(-1) ?? folder.options.name, item: found.item, below: found.below, space }
+}
+
+type Found = Pick<Located, 'item' | 'below'>
+
+async function currentOf({ state: { nodes, state } }: OpenFolder, names: string[]): Promise<Found | undefined> {
+  if (names.length === 0) return { item: { type: 'folder', mode: 0o755 }, below: state.top }
+  return await nodes.shownAt(state.top, names)
+}
+
+async function versionOf(folder: OpenFolder, names: string[], cid: string): Promise<Found | undefined> {
+  const matches = (other: CID | undefined) => other?.toString() === cid
+  // A conflict copy has no row under the name that it is shown by.
+  const current = await currentOf(folder, names)
+  if (current && matches(current.item.type === 'folder' ? current.below?.picture : current.item.cid)) return current
+  const { nodes, state } = folder.state
+  let row: Row | undefined
+  for (const [level, name] of names.entries())
+    row = await nodes.row((level === 0 ? state.top : row?.below)?.names, name)
+  const entry = row && [...row.live, ...row.past].find(({ item }) => item.type !== 'folder' && matches(item.cid))
+  return entry && { item: entry.item, below: undefined }
+}
+
+export function notAFile(file: string, type: 'folder' | 'link'): NodeError {
+  const what = type === 'link' ? 'a symbolic link' : 'a directory, which can be downloaded as a ZIP archive'
+  return new NodeError('REQUEST_INVALID', `'${file || '/'}' is ${what}`)
+}

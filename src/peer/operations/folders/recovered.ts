@@ -1,0 +1,53 @@
+// Waits until a recovered folder is in its directory, and says what it lacks.
+// A recovery key and a kit both end here.
+
+import type { RecoveredFolder } from '../../../api/folder-access.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import { type Clock, sleep } from '../../../base/clock.ts'
+import { limits } from '../../../core/limits.ts'
+import { times } from '../../../core/times.ts'
+import { timeOf } from '../../../core/units.ts'
+import { lockedText, type Recovered } from '../../../folders/private/recovery.ts'
+import { searchLostFiles } from '../../../folders/replication/lost-files.ts'
+import { countWritten } from './left-out.ts'
+
+export async function writtenOut(
+  { folder, altered, substituted }: Recovered,
+  { clock, signal }: Abortable & { clock: Clock },
+): Promise<RecoveredFolder> {
+  const { state, store, disk, options } = folder
+  const absent = async (blocks: Parameters<Parameters<typeof searchLostFiles>[1]['absent']>[0]) =>
+    blocks.filter((cid) => !store.has(cid))
+  const lost = await searchLostFiles({ state, clock }, { absent, away: [] }, { signal })
+  await disk.untilWritten?.({ signal })
+  // After an earlier recovery has failed, its files wait for a retry that may be minutes away. A scan starts it now.
+  if (disk.status().missing.files > (lost?.files ?? 0) && disk.status().why === undefined) {
+    await disk.scan({ signal }).catch(() => signal?.throwIfAborted())
+    const isRetrying = ({ isWriting, why, failure } = disk.status()): boolean => !!isWriting && !(why ?? failure)
+    while (isRetrying()) await sleep(clock, times.folderDiskLookMs, signal)
+  }
+  const { why, failure, missing } = disk.status()
+  const unwritten = why ?? failure ?? (missing.files > (lost?.files ?? 0) ? missing.why : undefined)
+  const { latestMs } = state.state.top ?? {}
+  const written = await countWritten(folder, { clock, lost: new Set(lost?.paths), signal })
+  return {
+    ...{ name: options.name, path: options.path!, ...written, altered },
+    ...(latestMs !== undefined && { changed: timeOf(latestMs) }),
+    ...(unwritten !== undefined && { unwritten }),
+    ...(substituted.length > 0 && {
+      earlier: { files: substituted.length, paths: substituted.slice(0, limits.folderRestoredListed) },
+    }),
+    ...(lost?.files && { lostPaths: lost.paths }),
+    // The version that a substitute has replaced is the lost file.
+    lostFiles: (lost?.files ?? 0) + substituted.length,
+    lostVersions: Math.max(0, (lost?.versions ?? 0) - substituted.length),
+  }
+}
+
+/** Why the recovered state is not the newest one. */
+export function outdatedReasons({ isLocked, behind }: Recovered): string[] {
+  return [
+    ...(isLocked ? [lockedText] : []),
+    ...(behind.length > 0 ? [`the last changes of ${behind.join(', ')} are not on the holders that answered`] : []),
+  ]
+}

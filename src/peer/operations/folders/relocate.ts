@@ -1,0 +1,111 @@
+// `folder set --path`: decides whether a folder's files have to be moved or are at the new path already, and copies them if that is
+// on another file system. The folder goes on running during the copy, so an interruption changes nothing.
+import { dirname, isAbsolute, sep } from 'node:path'
+import type { Relocated } from '../../../api/folder-held.ts'
+import type { LongOptions } from '../../../api/operation.ts'
+import { codeOf } from '../../../base/errors.ts'
+import { FilesError } from '../../../content/files/errors.ts'
+import { describe } from '../../../content/files/system/disk.ts'
+import { readMounts } from '../../../content/files/system/mounts.ts'
+import { namesIn, stagingName, TreeCopy } from '../../../folders/disk/fs/tree-copy.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { requireApart } from '../../../folders/registry/open-options.ts'
+import { NodeError } from '../../home/errors.ts'
+import { comparisonOf } from './checks.ts'
+import type { FolderFilesDeps } from './files.ts'
+import { withDirectory } from './local-options.ts'
+
+type Deps = Pick<FolderFilesDeps, 'needFolders' | 'clock' | 'home'> & { placeOf: (path: string) => Promise<string> }
+
+/** Two copies into one directory would remove each other's files. */
+const busyPaths = new Set<string>()
+
+/** Throws FOLDER_EXISTS, NOT_DIRECTORY, FILE_IN_USE, REQUEST_INVALID and what the disks throw. */
+export async function relocateIfAsked(
+  deps: Deps,
+  name: string,
+  path: string | undefined,
+  options: LongOptions,
+): Promise<Relocated | undefined> {
+  if (path === undefined) return undefined
+  if (typeof path !== 'string' || !isAbsolute(path)) throw new NodeError('REQUEST_INVALID', 'path must be absolute')
+  const to = await deps.placeOf(path)
+  const folders = deps.needFolders()
+  const folder = withDirectory(folders.need(name))
+  const from = folder.options.path!
+  if (from === to) return { path: to, from, moved: false }
+  if (busyPaths.has(from) || busyPaths.has(to)) throw new NodeError('REQUEST_INVALID', 'a move is under way already')
+  for (const path of [from, to]) busyPaths.add(path)
+  try {
+    const isMoving = (await isVacant(to)) && (await hasItsFiles(folder, options))
+    for (const open of folders.all())
+      if (open !== folder || isMoving) requireApart({ name: '', path: to, mode: 'both' }, open.options)
+    if (from.startsWith(to + sep) && (await describe(from)))
+      throw new NodeError(
+        'REQUEST_INVALID',
+        `'${to}' contains the folder's present directory, and all else in it would be shared`,
+      )
+    if (isMoving) await move(deps, name, { from, to }, options)
+    else await folders.relocate(name, { from, to, way: 'find' })
+    const isLeft = (await namesIn(from).catch(() => [])).length > 0
+    const found = await comparisonOf(deps, () => folders.get(name), options)
+    return { path: to, from, moved: isMoving, ...(isLeft && { left: true }), ...found }
+  } finally {
+    for (const path of [from, to]) busyPaths.delete(path)
+  }
+}
+
+async function isVacant(path: string): Promise<boolean> {
+  const stats = await describe(path)
+  if (stats && !stats.isDirectory()) throw new FilesError('NOT_DIRECTORY', `'${path}' is not a directory`)
+  return !stats || (await namesIn(path)).every((name) => name === stagingName || name === 'lost+found')
+}
+
+/** Also shares the latest changes there: after the move, a missing file is fetched. */
+async function hasItsFiles({ disk, options }: OpenFolder, { signal }: LongOptions): Promise<boolean> {
+  if ((await namesIn(options.path!).catch(() => [])).length === 0) return false
+  await disk
+    .scan({ signal })
+    .catch((error: unknown) => (codeOf(error) === 'FOLDER_PAUSED' ? undefined : Promise.reject(error)))
+  return await disk.hasRoot!()
+}
+
+async function move(
+  { needFolders, home }: Deps,
+  name: string,
+  { from, to }: { from: string; to: string },
+  { signal, onProgress }: LongOptions,
+): Promise<void> {
+  const inside = [home.path, ...(await readMounts()).keys()].find((path) => path.startsWith(from + sep))
+  if (inside !== undefined)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `'${inside}' in the folder is a mount point or this peer's home; pause the folder, move its files yourself, and run this again`,
+    )
+  if (await mayRename(from, to)) {
+    await needFolders().relocate(name, { from, to, way: 'rename' })
+    return
+  }
+  let bytes = 0
+  const copy = new TreeCopy(from, to, (more) => {
+    bytes += more
+    onProgress?.({ phase: 'writing', done: bytes, unit: 'bytes' })
+  })
+  try {
+    await copy.begin({ signal })
+    await needFolders().relocate(name, { from, to, way: 'copy' }, () => copy.complete({ signal }))
+  } catch (error) {
+    await copy.discard().catch(() => {})
+    throw error
+  }
+}
+
+/** Not from, to or across a mount point, which two paths on one device can have between them too. */
+async function mayRename(from: string, to: string): Promise<boolean> {
+  const mounts = await readMounts()
+  const mountOf = (path: string): string => (mounts.has(path) || dirname(path) === path ? path : mountOf(dirname(path)))
+  if (mountOf(from) !== mountOf(to) || mounts.has(from) || (await namesIn(to).catch(() => [])).length > 0) return false
+  let existing = to
+  while (!(await describe(existing))) existing = dirname(existing)
+  return (await describe(existing))?.dev === (await describe(from))?.dev
+}

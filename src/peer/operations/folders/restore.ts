@@ -1,0 +1,223 @@
+// Restoring a folder or a path in it: planning, checking that the content can be had, and then changing the folder or writing a copy.
+// src/folders/map/past.ts decides what each name had at the time.
+
+import { join } from 'node:path'
+import type { CID } from 'multiformats/cid'
+import type { RestoredFolder } from '../../../api/folder-restore.ts'
+import { withDeadline } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { codeOf } from '../../../base/errors.ts'
+import type { Random } from '../../../base/random.ts'
+import { limits } from '../../../core/limits.ts'
+import type { BlockReader } from '../../../core/ports.ts'
+import { FilesError } from '../../../content/files/errors.ts'
+import { incompleteFiles } from '../../../content/files/read/incomplete.ts'
+import { resolvePath } from '../../../content/files/read/resolve.ts'
+import { writeTo } from '../../../content/files/write/write.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import { FoldersError } from '../../../folders/errors.ts'
+import type { ChangeOptions } from '../../../folders/ignore/protection.ts'
+import { folderLimits } from '../../../folders/limits.ts'
+import { attributesBelow } from '../../../folders/map/attributes.ts'
+import type { Nodes } from '../../../folders/map/nodes.ts'
+import { destinationsOf } from '../../../folders/map/renames.ts'
+import type { RestoreOptions, RestoreStep } from '../../../folders/map/restore.ts'
+import type { Directory, Dot, Entry, Version } from '../../../folders/map/types.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { undoing } from '../../../folders/snapshots/extent.ts'
+import { writable } from './files.ts'
+import { countWritten } from './left-out.ts'
+
+export interface RestoreRequest extends ChangeOptions, Pick<RestoreOptions, 'deletedOnly' | 'undo'> {
+  names: string[]
+  /** Ignored with `snapshot`. */
+  atMs: number
+  snapshot?: string | undefined
+  affectedOnly?: boolean | undefined
+  dryRun?: boolean | undefined
+  skipUnavailable?: boolean | undefined
+  signal: AbortSignal
+}
+
+type Report = Omit<RestoredFolder, 'name' | 'path' | 'note'>
+
+export async function restoreInPlace(
+  { folders, clock }: { folders: AllFolders; clock: Clock },
+  typed: string,
+  request: RestoreRequest,
+): Promise<RestoredFolder> {
+  const { names, atMs, dryRun, skipUnavailable, signal } = request
+  if (dryRun) {
+    using handle = await folders.read(typed, signal)
+    const how = await optionsOf(folders, handle.folder, request)
+    const { report } = await plan(handle.folder, names, atMs, how)
+    return { ...placeOf(handle.folder, names), ...report, ...keptOf(how) }
+  }
+  const { folder, since, report } = await folders.write(typed, signal, async (folder) => {
+    const { state } = writable(folder)
+    const how = await optionsOf(folders, folder, request)
+    const { report, skipped } = await plan(folder, names, atMs, how)
+    if (skipped.size > 0 && !skipUnavailable) throw unavailable([...skipped])
+    const since = state.state.top
+    const files = await state.restore(names, atMs, {
+      ...how,
+      allows: (step) => !skipped.has(step.path) && (how.allows?.(step) ?? true),
+    })
+    await folder.kept.reports.current({ signal, isFresh: true })
+    return { folder, since, report: { ...report, ...keptOf(how), changes: undefined, files } }
+  })
+  const { changes: _, ...restored } = { ...placeOf(folder, names), ...report }
+  const untilWritten = async ({ disk }: OpenFolder): Promise<void> => {
+    const written = async (signal: AbortSignal): Promise<void> => await disk.untilWritten?.({ signal })
+    await withDeadline(clock, folderLimits.restoreWrittenMs, 'writing', written, { signal }).catch(() => {})
+  }
+  if (names.length === 0 && (await folder.disk.wasRemoved?.())) {
+    const { path, mode, only, lean } = folder.options
+    // Opened anew, it knows nothing of what lay there, and takes nothing for deleted. Nobody may interrupt it half-way.
+    await folders.close(typed)
+    const reopened = await folders.join({ name: typed, path, mode, only, lean })
+    await untilWritten(reopened)
+    const { size: _, ...written } = await countWritten(reopened, { clock, signal })
+    return { ...restored, ...written }
+  }
+  await untilWritten(folder)
+  const { why: paused, failure } = folder.disk.status()
+  const why = paused ?? failure
+  if (why !== undefined) return { ...restored, note: `nothing is written here for now: ${why}` }
+  const { leftOut } = await countWritten(folder, { clock, since, signal })
+  return { ...restored, ...(leftOut && { leftOut, files: Math.max(0, restored.files - leftOut.files) }) }
+}
+
+function keptOf({ kept = [] }: { kept?: string[] }): Pick<Report, 'kept'> {
+  return kept.length > 0 ? { kept: { files: kept.length, paths: kept.slice(0, limits.folderRestoredListed) } } : {}
+}
+
+/** A file whose history does not say what it had is left out, and reported. */
+export async function restoreTo(
+  { folders, random }: { folders: AllFolders; random: Random },
+  name: string,
+  request: RestoreRequest & { output: string },
+): Promise<RestoredFolder> {
+  const { names, atMs, signal } = request
+  using handle = await folders.read(name, signal)
+  const { state } = handle.folder
+  const steps: RestoreStep[] = []
+  const allows = (step: RestoreStep): boolean => !step.gap || steps.push(step) > 0
+  const source = { reader: state.reader, nodes: state.nodes, random, bring: (cid: CID) => state.bring(cid, { signal }) }
+  const write = (top: Directory): ReturnType<typeof writeDirectory> => writeDirectory(source, top, request)
+  const how = { ...(await optionsOf(folders, handle.folder, request)), deletedOnly: false, omitsUnknown: true, allows }
+  const { path, files } = await (how.source ? write(how.source) : state.picture(names, atMs, write, how))
+  return { name, path, files, ...gapsOf(steps) }
+}
+
+export async function writeDirectory(
+  {
+    reader,
+    nodes,
+    random,
+    bring,
+  }: { reader: BlockReader; nodes: Nodes; random: Random; bring?: (cid: CID) => Promise<void> },
+  top: Directory,
+  { names, output, signal }: Pick<RestoreRequest, 'names' | 'signal'> & { output: string },
+): Promise<{ path: string; files: number }> {
+  const { cid } = await resolvePath(reader, { root: top.picture, path: names }, { signal })
+  await bring?.(cid)
+  const asItWas = { preserveMode: true, preserveMtime: true, attributesAt: attributesBelow(nodes, top, names) }
+  return await writeTo({ reader, random }, cid, output, { ...asItWas, signal }).catch((error: unknown) => {
+    if (codeOf(error) !== 'TARGET_EXISTS') throw error
+    throw new FilesError('TARGET_EXISTS', `'${output}' has other content already; choose a new path for -o`)
+  })
+}
+
+async function optionsOf(
+  folders: AllFolders,
+  folder: OpenFolder,
+  { names, atMs, snapshot, affectedOnly, deletedOnly, undo, protectsRules, signal }: RestoreRequest,
+): Promise<RestoreOptions & ChangeOptions & { kept?: string[] }> {
+  if (snapshot !== undefined) {
+    const kept = await folder.kept.snapshots.open(snapshot, { signal })
+    const source = kept.top
+    if (names.length > 0 && !(await folder.state.nodes.shownAt(source, names)))
+      throw new FoldersError('FOLDER_PATH_UNKNOWN', `the snapshot '${snapshot}' has nothing at '${names.join('/')}'`)
+    if (!affectedOnly) return { source, deletedOnly, protectsRules, signal }
+    if (kept.kind !== 'massChange')
+      throw new FoldersError('SNAPSHOT_INVALID', `the snapshot '${snapshot}' does not belong to a mass change`)
+    const all = (await folder.kept.snapshots.list()).map((one) => one.snapshot)
+    const steps = await undoing({ nodes: folder.state.nodes, top: folder.state.state.top }, kept, all)
+    return { source, ...steps, deletedOnly, protectsRules, signal }
+  }
+  const evidence = await folders.history.evidence(folder, atMs, { signal })
+  const how = { deletedOnly, undo, protectsRules, evidence, keepMs: folder.retention.keepMs, signal }
+  if (!deletedOnly) return how
+  const renamed = await renamedSince(folder, names, atMs, how)
+  return { ...how, allows: ({ path }) => !renamed.has(path) }
+}
+
+/** The paths that seem deleted, but whose files are there under other names. */
+async function renamedSince(
+  { state }: OpenFolder,
+  names: readonly string[],
+  atMs: number,
+  how: RestoreOptions,
+): Promise<Set<string>> {
+  const departures: { path: string; by: Dot; atMs: number }[] = []
+  const allows = ({ path, coming }: RestoreStep): boolean => {
+    for (const { by, untilMs } of coming as Version[]) if (by) departures.push({ path, by, atMs: untilMs })
+    return true
+  }
+  await state.restore(names, atMs, { ...how, dryRun: true, allows })
+  const found = await destinationsOf(state.nodes, state.state.top, departures)
+  return new Set(found.keys().map(({ path }) => path))
+}
+
+/** `skipped`: the paths whose content no machine that is here has. */
+async function plan(
+  { state, replication }: OpenFolder,
+  names: readonly string[],
+  atMs: number,
+  how: RestoreOptions & ChangeOptions,
+): Promise<{ report: Report; skipped: Set<string> }> {
+  const steps: RestoreStep[] = []
+  const allows = (step: RestoreStep): boolean => (how.allows?.(step) ?? true) && steps.push(step) > 0
+  const files = await state.restore(names, atMs, { ...how, dryRun: true, allows })
+  async function* contents(): AsyncGenerator<{ path: string; cid: CID }> {
+    for (const { path, coming } of steps)
+      for (const { item } of coming) if (item.type !== 'folder') yield { path, cid: item.cid }
+  }
+  const absent = async (blocks: readonly CID[]): Promise<CID[]> => (await replication.set.probe(blocks, how)).absent
+  const skipped = new Set<string>()
+  for await (const { path } of incompleteFiles({ reader: state.reader, absent }, contents(), how)) skipped.add(path)
+  const changes = steps.flatMap(({ path, coming, going }): NonNullable<Report['changes']> => {
+    if (!hasFile(coming) && !hasFile(going)) return []
+    return [{ path, change: !hasFile(coming) ? 'deleted' : hasFile(going) ? 'changed' : 'added' }]
+  })
+  const lacking = skipped.size > 0 && { unavailable: { files: skipped.size, paths: listed([...skipped].sort()) } }
+  return { report: { files, changes: listed(changes), ...gapsOf(steps), ...lacking }, skipped }
+}
+
+export function gapsOf(steps: readonly RestoreStep[]): Pick<Report, 'gaps'> {
+  const gaps = steps.flatMap(({ path, gap, isKnown, isFile }) =>
+    gap && isFile ? [{ path, why: gap, restored: isKnown }] : [],
+  )
+  return gaps.length > 0 ? { gaps: { files: gaps.length, listed: listed(gaps) } } : {}
+}
+
+const hasFile = (entries: readonly Entry[]): boolean => entries.some(({ item }) => item.type !== 'folder')
+
+function listed<T>(all: readonly T[]): T[] {
+  return all.slice(0, limits.folderRestoredListed)
+}
+
+function placeOf({ options: { name, path } }: OpenFolder, names: readonly string[]): { name: string; path: string } {
+  return { name, path: path === undefined ? [name, ...names].join('/') : join(path, ...names) }
+}
+
+function unavailable(paths: string[]): FoldersError {
+  const named = paths.slice(0, 3).map((path) => JSON.stringify(path))
+  const more = paths.length > named.length ? ` and ${paths.length - named.length} more` : ''
+  return new FoldersError(
+    'VERSION_UNAVAILABLE',
+    `nothing was restored, because no machine that is here has that version of ${named.join(', ')}${more}; start the machines that are away, or restore the other files with --skip-unavailable`,
+    { retryable: true },
+  )
+}

@@ -1,0 +1,201 @@
+// The operations on the snapshots of a folder, and what status and doctor say about its mass changes.
+// src/folders/snapshots decides what they change, and who may run them.
+
+import type { CID } from 'multiformats/cid'
+import type { FindingInfo } from '../../../api/findings.ts'
+import type { MassChange, SnapshotInfo } from '../../../api/folder-snapshots.ts'
+import type { FolderInfo } from '../../../api/folders.ts'
+import type { PeerFolders } from '../../../api/operations.ts'
+import { type Abortable, withDeadline } from '../../../base/abort.ts'
+import { Breaks } from '../../../base/breaks.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { shellWord } from '../../../base/shell-word.ts'
+import { timeOf } from '../../../core/units.ts'
+import { incompleteFiles } from '../../../content/files/read/incomplete.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import { folderLimits } from '../../../folders/limits.ts'
+import { versionsIn } from '../../../folders/map/contents.ts'
+import { machineOf } from '../../../folders/map/entries.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { findListed, parseLabel } from '../../../folders/snapshots/labels.ts'
+import { snapshotLimits } from '../../../folders/snapshots/limits.ts'
+import type { Report } from '../../../folders/snapshots/reports.ts'
+import { isMassChange, type Kept } from '../../../folders/snapshots/snapshots.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { FolderFilesDeps } from './files.ts'
+
+type Schedule = Pick<FolderInfo, 'keepMonthly' | 'keepYearly'>
+
+export function folderSnapshots({
+  operations,
+  needFolders,
+  clock,
+}: Pick<FolderFilesDeps, 'clock' | 'operations' | 'needFolders'>): Pick<
+  PeerFolders,
+  'snapshot' | 'snapshots' | 'removeSnapshot' | 'dismiss'
+> {
+  const remove = async (name: string, choose: (all: Kept[]) => Kept[], signal: AbortSignal) => {
+    const work = async ({ kept: { snapshots }, options }: OpenFolder) => {
+      await snapshots.refresh({ signal })
+      const some = choose(await snapshots.list())
+      await snapshots.remove(some, { signal })
+      return { name: options.name, removed: some.map((one) => one.name) }
+    }
+    // A machine that can only read has reports of its own to dismiss.
+    const open = needFolders().get(name)
+    const isLocal = open?.access === 'read' && choose(await open.kept.snapshots.list()).every((one) => one.isLocal)
+    return isLocal ? await work(open) : await needFolders().write(name, signal, work)
+  }
+  return {
+    snapshot: (name, label, { lockMs, ...options } = {}) =>
+      operations.run(options, async (signal) => {
+        parseLabel(label)
+        const lockedUntilMs = lockMs === undefined ? undefined : Number(lockMs)
+        const unshared = await catchUp(needFolders(), name, signal)
+        const { folder, taken } = await needFolders().write(name, signal, async (folder) => {
+          return { folder, taken: await folder.kept.snapshots.take(label, { lockedUntilMs, signal }) }
+        })
+        const announced = (signal: AbortSignal): Promise<void> => folder.replication.untilGrouped(signal)
+        if (lockMs !== undefined)
+          await withDeadline(clock, folderLimits.lockAnnouncedMs, 'locking', announced, { signal }).catch(() => {})
+        // Another machine's lean files are on its disk alone until they are proven, and only it could keep them.
+        const hasLean = folder.others.some(({ keeps }) => keeps === 'files')
+        const mayLack = hasLean && (await folder.replication.status({ signal })).state !== 'safe'
+        const lostFiles = mayLack ? await lostFilesIn(folder, taken, { clock, signal }) : 0
+        return {
+          ...shownSnapshot(taken),
+          ...(unshared.length > 0 && { unshared }),
+          ...(lostFiles > 0 && { lostFiles }),
+        }
+      }),
+    snapshots: (name, options = {}) =>
+      operations.stream(options, async function* (signal) {
+        using handle = await needFolders().read(name, signal)
+        const { snapshots } = handle.folder.kept
+        if (handle.folder.options.isView) await snapshots.refresh({ signal })
+        const { lost } = handle.folder.options.isView ? {} : await handle.folder.replication.status({ signal })
+        for (const one of await snapshots.list()) {
+          const lostFiles = lost ? await lostFilesIn(handle.folder, one, { clock, signal }) : 0
+          yield { ...shownSnapshot(one), ...(lostFiles > 0 && { lostFiles }) }
+        }
+      }),
+    removeSnapshot: (name, label, options = {}) =>
+      operations.run(options, (signal) => remove(name, (all) => [findListed(all, label)], signal)),
+    dismiss: (name, { snapshot, ...options } = {}) =>
+      operations.run(options, (signal) => {
+        const choose = (all: Kept[]): Kept[] => {
+          const some = snapshot === undefined ? all.filter(isMassChange) : [findListed(all, snapshot)]
+          if (some.every(isMassChange)) return some
+          throw new NodeError('REQUEST_INVALID', `the snapshot '${snapshot}' does not belong to a mass change`)
+        }
+        return remove(name, choose, signal)
+      }),
+  }
+}
+
+async function lostFilesIn(
+  { state, replication }: OpenFolder,
+  { snapshot }: Kept,
+  { clock, signal }: Abortable & { clock: Clock },
+): Promise<number> {
+  const absent = async (blocks: readonly CID[]): Promise<readonly CID[]> =>
+    (await replication.set.probe(blocks, { signal })).absent
+  if ((await absent([snapshot.top.picture])).length > 0) return snapshot.top.files
+  const files = versionsIn(state.nodes, snapshot.top, new Breaks(clock), { signal })
+  let count = 0
+  for await (const { isCurrent } of incompleteFiles({ reader: state.reader, absent }, files, { signal }))
+    if (isCurrent) count++
+  return count
+}
+
+/** A snapshot includes what was saved just before, here and on the machines that can be reached. Returns what it would lack. */
+async function catchUp(folders: AllFolders, name: string, signal: AbortSignal): Promise<FindingInfo[]> {
+  const folder = await folders.attach(name, signal)
+  folder.requireRunning()
+  if (folder.options.path !== undefined) await folder.mergeHeads(signal)
+  return await folder.beforeSnapshot(signal)
+}
+
+/** Throws REQUEST_INVALID. */
+export function requireSchedule({ keepMonthly, keepYearly }: Schedule): void {
+  for (const [period, value, most] of [
+    ['monthly', keepMonthly, snapshotLimits.monthlyMax],
+    ['yearly', keepYearly, snapshotLimits.yearlyMax],
+  ] as const)
+    if (value !== undefined && !(Number.isInteger(value) && value >= 0 && value <= most))
+      throw new NodeError(
+        'REQUEST_INVALID',
+        `the number of ${period} snapshots must be a whole number from 0 to ${most}`,
+      )
+}
+
+/** Throws ROLE_REFUSED and UPGRADE_NEEDED. */
+export async function scheduleIfAsked(
+  folders: AllFolders,
+  name: string,
+  { keepMonthly, keepYearly, signal }: Schedule & { signal: AbortSignal },
+): Promise<Schedule> {
+  if ((keepMonthly ?? keepYearly) === undefined) return {}
+  await catchUp(folders, name, signal)
+  return await folders.write(name, signal, async (folder) => {
+    const { snapshots, upkeep } = folder.kept
+    await snapshots.setSchedule(
+      { monthly: keepMonthly, yearly: keepYearly },
+      { signal, publish: () => folder.publish() },
+    )
+    await snapshots.takeDue({ signal })
+    await upkeep.expire(signal)
+    return { keepMonthly: snapshots.schedule?.monthly ?? 0, keepYearly: snapshots.schedule?.yearly ?? 0 }
+  })
+}
+
+export async function snapshotsStatusOf(
+  folder: OpenFolder,
+  options: Abortable,
+): Promise<Schedule & Pick<FolderInfo, 'snapshots' | 'massChanges'>> {
+  const { snapshots } = folder.kept
+  if (folder.options.isView) await snapshots.refresh(options)
+  const [{ length }, massChanges, { schedule }] = [
+    await snapshots.list(),
+    await massChangesOf(folder, options),
+    snapshots,
+  ]
+  return {
+    ...(schedule && { keepMonthly: schedule.monthly, keepYearly: schedule.yearly }),
+    ...(length > 0 && { snapshots: length }),
+    ...(massChanges.length > 0 && { massChanges }),
+  }
+}
+
+export async function massChangesOf({ kept, options }: OpenFolder, { signal }: Abortable): Promise<MassChange[]> {
+  const shown = ({ kept: { name, snapshot, isLocal }, loss, isDeletion }: Report): MassChange => ({
+    snapshot: name,
+    at: timeOf(snapshot.atMs),
+    machine: loss.machine,
+    files: snapshot.top.files,
+    deleted: loss.deleted,
+    rewritten: loss.rewritten,
+    deletedOnly: isDeletion,
+    undo: `potluck folder restore ${shellWord(options.name)} --snapshot ${shellWord(name)} --affected-only${isDeletion ? ' --deleted-only' : ''}`,
+    ...(isLocal && { local: true }),
+  })
+  return (await kept.reports.current({ signal })).map(shown)
+}
+
+export function shownSnapshot({
+  name,
+  snapshot: { kind, atMs, dot, top, lockedUntilMs },
+  isLocal,
+}: Kept): SnapshotInfo {
+  const content = { files: top.files, size: top.bytes, cid: top.picture.toString() }
+  const lock = lockedUntilMs !== undefined && { lockedUntil: timeOf(lockedUntilMs) }
+  return {
+    label: name,
+    kind,
+    at: timeOf(atMs),
+    machine: machineOf(dot),
+    ...content,
+    ...lock,
+    ...(isLocal && { local: true }),
+  }
+}

@@ -1,0 +1,70 @@
+// What status and doctor say about the space that a folder's history takes, and about a home that has no room for a folder.
+import type { FolderInfo } from '../../../api/folders.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import { shellWord } from '../../../base/shell-word.ts'
+import type { Trouble } from '../../../core/member.ts'
+import { formatSize } from '../../../core/units.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { historyOfFolder } from '../../../folders/space/history-size.ts'
+import { isHistoryToBlame } from '../../../folders/space/watch.ts'
+import { NodeError } from '../../home/errors.ts'
+
+const filesNamed = 5
+const budgetLeastBytes = 1_000_000
+
+type Space = Pick<FolderInfo, 'historyMax' | 'history' | 'shortage'>
+
+/** The history is measured only on request, or if it may be the cause of a shortage. */
+export async function spaceOf(folder: OpenFolder, options: Abortable & { measures?: boolean }): Promise<Space> {
+  const { historyMaxBytes } = folder.retention
+  const budget = historyMaxBytes === undefined ? {} : { historyMax: historyMaxBytes }
+  const isLean = folder.options.isShort === true
+  if (!isLean && !isWaiting(folder) && !options.measures) return budget
+  const measured = await historyOfFolder(folder, options).catch(() => void options.signal?.throwIfAborted())
+  const largest = (measured?.files ?? []).slice(0, filesNamed).filter(({ bytes }) => bytes > 0)
+  const history = {
+    size: measured?.bytes ?? 0,
+    largest: largest.map(({ path, bytes, versions }) => ({ path, size: bytes, versions: versions.length })),
+  }
+  if (!isLean && !isWaiting(folder)) return { ...budget, ...(measured && { history }) }
+  const sizes = { currentBytes: folder.state.state.top?.bytes ?? 0, historyBytes: history.size }
+  const isHistory = isLean || isHistoryToBlame(sizes, await folder.headroom!.space())
+  const trouble = troubleOf(folder.options.name, { isLean, isHistory, ...history })
+  return { ...budget, history, shortage: { state: isLean ? 'lean' : 'waiting', why: trouble.what, mend: trouble.mend } }
+}
+
+/** Throws REQUEST_INVALID. */
+export function requireBudget(historyMax: unknown): void {
+  if (historyMax === undefined || historyMax === 0) return
+  // A forgotten unit must not delete the whole history.
+  if (Number.isSafeInteger(historyMax) && Number(historyMax) >= budgetLeastBytes) return
+  throw new NodeError('REQUEST_INVALID', 'the budget for versions must be at least 1 MB, such as 20GB, or 0 for none')
+}
+
+function isWaiting({ headroom, options, disk }: OpenFolder): boolean {
+  const { failure, missing } = disk.status()
+  return headroom?.refused.has(options.id) === true && (failure !== undefined || missing.files > 0)
+}
+
+function troubleOf(
+  name: string,
+  facts: { isLean: boolean; isHistory: boolean } & NonNullable<FolderInfo['history']>,
+): Trouble {
+  const word = shellWord(name)
+  const [first] = facts.largest
+  const full = "the disk of this machine's store is full"
+  if (!facts.isHistory || !first)
+    return {
+      what: facts.isLean ? `${full}, so the folder ${name} is lean here` : `${full}, so the folder ${name} waits`,
+      mend: facts.isLean
+        ? 'free space on that disk; the folder then stores its copy again by itself'
+        : `free space on that disk, add another with 'potluck disk add PATH', or store no second copy of the files with 'potluck folder set ${word} --lean'`,
+    }
+  const history = `${formatSize(facts.size)} of earlier versions, most of them of ${JSON.stringify(first.path)}`
+  return {
+    what: facts.isLean
+      ? `${full}, so the folder ${name} is lean here until there is room: it has ${history}, which are left to machines that have proven them`
+      : `${full}, and the folder ${name} waits: no other machine that is here has proven its ${history}`,
+    mend: `free space on that disk${facts.isLean ? '' : ', start or add a machine with room'}, or delete versions on all machines with 'potluck folder set ${word} --history-max SIZE' or 'potluck folder purge ${word} ${shellWord(first.path)}'`,
+  }
+}

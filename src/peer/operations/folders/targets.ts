@@ -1,0 +1,42 @@
+// The directories into which one change puts new entries. A path leads to the directory that exists in another case or Unicode
+// form, so that no change makes two entries that one disk cannot hold.
+import { FilesError } from '../../../content/files/errors.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import type { Listings } from './listings.ts'
+import { Contents } from './naming.ts'
+
+export class Targets {
+  readonly #folder: OpenFolder
+  readonly #listings: Listings
+  readonly #known = new Map<string, Contents>()
+
+  constructor(folder: OpenFolder, listings: Listings) {
+    this.#folder = folder
+    this.#listings = listings
+  }
+
+  /** `above` is the directory's path as it is stored. Throws TARGET_EXISTS if a file is in its way. */
+  async directory(path: readonly string[]): Promise<{ above: string[]; contents: Contents }> {
+    const above: string[] = []
+    let contents = await this.#contentsOf(above)
+    for (const name of path) {
+      const found = contents.find(name)
+      above.push(found?.name ?? name)
+      if (!found) contents.add(name, { type: 'folder', cid: null })
+      else if (found.type !== 'folder') throw new FilesError('TARGET_EXISTS', `'${above.join('/')}' is a file already`)
+      contents = await this.#contentsOf(above)
+    }
+    return { above, contents }
+  }
+
+  async #contentsOf(names: readonly string[]): Promise<Contents> {
+    const path = names.join('/')
+    const contents = this.#known.get(path) ?? new Contents((await this.#listings.at(this.#folder, names)).entries)
+    this.#known.set(path, contents)
+    return contents
+  }
+}
+
+export function existsAlready(names: readonly string[]): FilesError {
+  return new FilesError('TARGET_EXISTS', `'${names.join('/')}' exists already`)
+}

@@ -1,0 +1,180 @@
+// Receives the content of a resumable upload. It is stored like the parts of an S3 upload, outside the folder. An upload is
+// identified by its folder, directory, CID and size, so a client finds it again without remembering anything.
+import { abortable, withDeadline } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { TurnsByKey } from '../../../base/turns.ts'
+import { CoreError } from '../../../core/block.ts'
+import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { Ingested, ServedFolders } from '../../buckets/folders.ts'
+import type { Upload, UploadPart, Uploads } from '../../buckets/uploads.ts'
+import { joinParts } from '../../buckets/uploads-join.ts'
+import { fileLimits } from './limits.ts'
+
+export interface UploadPartsDeps {
+  clock: Clock
+  served: Pick<ServedFolders, 'ingest' | 'read' | 'isOnStoreDisk'>
+  uploads: Uploads
+}
+
+/** The file that a client says it will send. */
+export interface Claim {
+  names: readonly string[]
+  cid: string
+  size: number
+}
+
+const { chunkBytes } = defaultProfile
+const identityOf = ({ names, cid, size }: Claim): string => JSON.stringify([names.slice(0, -1), cid, size])
+const bytesIn = (parts: readonly UploadPart[]): number => parts.reduce((sum, part) => sum + part.sizeBytes, 0)
+
+export class UploadParts {
+  readonly #deps: UploadPartsDeps
+  readonly #turns = new TurnsByKey<string>()
+
+  constructor(deps: UploadPartsDeps) {
+    this.#deps = deps
+  }
+
+  offset(folder: OpenFolder, claim: Claim): number {
+    return bytesIn(this.#parts(folder, claim))
+  }
+
+  /** Throws UPLOADS_FULL unless the home's disk can take the rest of the file, and what a directory on that disk will still get. */
+  async requireRoom(folder: OpenFolder, { size }: Claim, offset: number): Promise<void> {
+    const { path } = folder.options
+    const isShared = path !== undefined && (await this.#deps.served.isOnStoreDisk(path))
+    const directoryBytes = isShared ? size + folder.disk.status().missing.bytes : 0
+    await this.#deps.uploads.requireRoom(size - offset + directoryBytes)
+  }
+
+  /** Returns the new offset. If the content breaks off, its complete chunks are stored before the error is thrown. */
+  async write(
+    folder: OpenFolder,
+    claim: Claim,
+    { offset: start, content, signal }: { offset: number; content: AsyncIterable<Uint8Array>; signal: AbortSignal },
+  ): Promise<number> {
+    const { clock, served, uploads } = this.#deps
+    if (start !== this.offset(folder, claim)) return this.offset(folder, claim)
+    await this.requireRoom(folder, claim, start)
+    await using reader = new ChunkReader(clock, content, claim.size - start, signal)
+    for (let offset = start; await reader.hasMore(); ) {
+      // Without the signal: what has arrived is stored even if the client has gone.
+      await using part = await served.ingest(folder, reader.take(fileLimits.partBytes), {})
+      const isStored = await this.#turns.run(identityOf(claim), async () => {
+        // The request of a broken connection can still be running beside its successor.
+        if (offset !== this.offset(folder, claim)) return false
+        const upload = await uploads.resumable(folder, identityOf(claim))
+        const { cid, sizeBytes } = part
+        await uploads.putPart(folder, upload, { number: offset / chunkBytes, cid, sizeBytes, note: new Uint8Array() })
+        return true
+      })
+      if (!isStored) break
+      offset += part.sizeBytes
+      if (offset < claim.size) await uploads.requireRoom(0)
+    }
+    if (reader.failure) throw reader.failure
+    return this.offset(folder, claim)
+  }
+
+  /** The whole file, if all of it has been sent. Throws MISMATCH, and then discards the upload. */
+  async join(folder: OpenFolder, claim: Claim, signal: AbortSignal): Promise<Ingested | undefined> {
+    const parts = this.#parts(folder, claim)
+    if (bytesIn(parts) !== claim.size) return undefined
+    const joined = await joinParts(this.#deps.served, folder, parts, { signal })
+    if (joined.cid.toString() === claim.cid) return joined
+    await joined[Symbol.asyncDispose]()
+    await this.discard(folder, claim)
+    throw new CoreError('MISMATCH', 'the content does not match its CID; the file may have changed during the upload')
+  }
+
+  /** `isUsed`: the folder keeps the content now, so there is no garbage to collect. */
+  discard(folder: OpenFolder, claim: Claim, { isUsed = false } = {}): Promise<void> {
+    const { uploads } = this.#deps
+    return this.#turns.run(identityOf(claim), async () => {
+      const upload = this.#find(folder, claim)
+      if (upload) await (isUsed ? uploads.complete(upload, async () => {}) : uploads.abort(upload))
+    })
+  }
+
+  #find(folder: OpenFolder, claim: Claim): Upload | undefined {
+    return this.#deps.uploads.findResumable(folder, identityOf(claim))
+  }
+
+  #parts(folder: OpenFolder, claim: Claim): UploadPart[] {
+    const upload = this.#find(folder, claim)
+    return upload ? this.#deps.uploads.parts(upload).sort((a, b) => a.number - b.number) : []
+  }
+}
+
+/** Cuts content into the file's chunks. An incomplete chunk is dropped, and an error ends the content and is kept in `failure`. */
+class ChunkReader implements AsyncDisposable {
+  failure: unknown
+  readonly #chunks: AsyncGenerator<Uint8Array>
+  #next: Uint8Array | undefined
+
+  constructor(clock: Clock, content: AsyncIterable<Uint8Array>, sizeBytes: number, signal: AbortSignal) {
+    this.#chunks = chunksOf(withoutSilence(clock, content, signal), sizeBytes)
+  }
+
+  async hasMore(): Promise<boolean> {
+    try {
+      this.#next ??= (await this.#chunks.next()).value
+    } catch (error) {
+      this.failure = error
+    }
+    return this.#next !== undefined
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#chunks.return(undefined)
+  }
+
+  async *take(bytesMax: number): AsyncGenerator<Uint8Array> {
+    for (let taken = 0; taken < bytesMax && (await this.hasMore()); taken += chunkBytes) {
+      const chunk = this.#next!
+      this.#next = undefined
+      yield chunk
+    }
+  }
+}
+
+async function* chunksOf(content: AsyncIterable<Uint8Array>, sizeBytes: number): AsyncGenerator<Uint8Array> {
+  let left = sizeBytes
+  let chunk = Buffer.allocUnsafe(Math.min(chunkBytes, left))
+  let used = 0
+  for await (const piece of content) {
+    if (used + piece.byteLength > left) throw new NodeError('REQUEST_INVALID', 'the content is longer than its size')
+    for (let at = 0; at < piece.byteLength; ) {
+      const part = piece.subarray(at, at + chunk.byteLength - used)
+      chunk.set(part, used)
+      at += part.byteLength
+      used += part.byteLength
+      if (used < chunk.byteLength) continue
+      yield chunk
+      left -= used
+      used = 0
+      chunk = Buffer.allocUnsafe(Math.min(chunkBytes, left))
+    }
+  }
+}
+
+async function* withoutSilence(
+  clock: Clock,
+  content: AsyncIterable<Uint8Array>,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  const pieces = content[Symbol.asyncIterator]()
+  const read = (signal: AbortSignal) => abortable(pieces.next(), signal)
+  try {
+    for (;;) {
+      const next = await withDeadline(clock, fileLimits.uploadSilenceMs, 'the upload', read, { signal })
+      if (next.done) return
+      yield next.value
+    }
+  } finally {
+    // Not awaited: it does not return while a read is pending.
+    pieces.return?.().catch(() => {})
+  }
+}

@@ -1,0 +1,52 @@
+// Which private folders an invite grants. They are fixed by ID when the ticket is issued, so it never grants a later folder of the
+// same name.
+import type { InviteOptions } from '../../api/cluster.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { CoreError } from '../../core/block.ts'
+import { folderName } from '../../core/input/names.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import { unknownFolder } from '../../folders/errors.ts'
+import { ambiguousName } from '../../folders/registry/namesakes.ts'
+import type { PrivateFolder } from '../../folders/private/private-folder.ts'
+import { NodeError } from '../home/errors.ts'
+import { grantsMax } from '../../network/p2p/secrets/invite.ts'
+
+const invalid = (why: string): NodeError => new NodeError('REQUEST_INVALID', why)
+
+/** Throws REQUEST_INVALID. */
+export function requireMayGrant({ folders, hub, role, friend, once }: InviteOptions): void {
+  if (folders === undefined) return
+  if (hub || role === 'storage' || friend !== undefined)
+    throw invalid('an invite for a storage machine or a hub cannot grant folders, because those must not read them')
+  if (once === false) throw invalid('an invite that grants folders admits only one machine')
+  const isList = Array.isArray(folders) && folders.every((name) => typeof name === 'string' && name !== '')
+  if (folders !== 'all' && !isList) throw invalid("folders must be 'all' or a list of private folders")
+}
+
+/** Throws REQUEST_INVALID, ROLE_REFUSED, FOLDER_UNKNOWN, and FOLDER_EXISTS for an ambiguous name. */
+export async function foldersToGrant(
+  folders: AllFolders,
+  chosen: NonNullable<InviteOptions['folders']>,
+  options: Abortable,
+): Promise<PrivateFolder[]> {
+  const known = await Array.fromAsync(folders.known(options))
+  const readable = folders.private.all().filter(({ id }) => known.some(({ ids }) => ids.includes(id)))
+  const find = (typed: string): PrivateFolder => {
+    const name = folderName(typed).normalize('NFC')
+    const [folder, ...others] = readable.filter((one) => one.id === name || one.name === name)
+    if (!folder && known.some((one) => one.name === name))
+      throw invalid(`the folder '${name}' is not private, so every member can read it; leave it out`)
+    if (!folder) throw unknownFolder(name)
+    if (others.length > 0)
+      throw ambiguousName(
+        name,
+        [folder, ...others].map(({ id }) => ({ id, path: folders.get(id)?.options.path })),
+      )
+    if (folder.access === 'write') return folder
+    throw new CoreError('ROLE_REFUSED', `this machine can only read the folder '${name}'; invite on one that writes it`)
+  }
+  const found = new Set(chosen === 'all' ? readable.filter(({ access }) => access === 'write') : chosen.map(find))
+  if (found.size > grantsMax)
+    throw invalid(`an invite grants at most ${grantsMax} folders; 'potluck folder grant' adds more`)
+  return [...found]
+}

@@ -1,0 +1,522 @@
+// A peer in this process. It holds the store, and the online part while there is one; each method is a short script over
+// the components. Content operations hold a lease, so that gc never takes what they are working on.
+
+import type { CID } from 'multiformats/cid'
+import type { Joined, Left, MemberInfo, PeerConnection, Rotated, RotateOptions } from '../../api/cluster.ts'
+import type {
+  Added,
+  AddOptions,
+  CatOptions,
+  Entry,
+  Found,
+  GetOptions,
+  Got,
+  Imported,
+  ImportOptions,
+} from '../../api/content.ts'
+import type { LongOptions } from '../../api/operation.ts'
+import type { Peer, PeerFolders, PeerNames } from '../../api/operations.ts'
+import type { CheckResult, PreviewOptions, Status } from '../../api/peer.ts'
+import type { Collected, PinInfo, PinOptions, PreviewInfo, Verified } from '../../api/pins.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { sleep } from '../../base/clock.ts'
+import { Scope } from '../../base/scope.ts'
+import { Turns } from '../../base/turns.ts'
+import { runWorkers } from '../../base/worker.ts'
+import { Activities } from '../../core/activities.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { LinksOf } from '../../core/ports.ts'
+import { fetchingAndWriting } from '../../core/progress.ts'
+import { lastName } from '../../core/ref.ts'
+import { times } from '../../core/times.ts'
+import { exportCar } from '../../content/files/read/car.ts'
+import { listDirectory } from '../../content/files/read/list.ts'
+import { readFile } from '../../content/files/read/read.ts'
+import { resolvePath } from '../../content/files/read/resolve.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import type { Config } from '../home/config.ts'
+import { NodeError } from '../home/errors.ts'
+import { giveRole } from '../node/access/give-role.ts'
+import type { Components } from '../node/assemble.ts'
+import { Belonging } from '../node/online-lifecycle.ts'
+import { learnMachines } from '../node/catch-up.ts'
+import type { MachineNames } from '../node/machines.ts'
+import { forgetMember, memberInfos, requireMember } from '../node/membership.ts'
+import { registerKeys } from '../node/objects.ts'
+import type { Online, OnlineDeps } from '../node/online.ts'
+import { add } from './adding.ts'
+import { peerService } from '../autostart/autostart.ts'
+import { beforeSnapshot, passOn } from './barrier.ts'
+import { importContent, rootOf, type Source, writeContent } from './content.ts'
+import { Dag } from './dag.ts'
+import { Devices, wantsPairing } from '../devices/devices.ts'
+import { peerDisks } from './disks.ts'
+import { findingInfos } from '../health/findings/verdict.ts'
+import { attributesOfRef, peerFolders, withPlaces } from './folders/folders.ts'
+import { invitation } from './invited.ts'
+import { AccessKeys } from '../access-keys/access-keys.ts'
+import { peerKits } from '../kits/kits.ts'
+import { Links } from '../links/links.ts'
+import { type Opening, openingOf } from '../links/reachability.ts'
+import { Live, looksAt } from './live.ts'
+import { Mounts } from '../mounts/mounts.ts'
+import { requireNoMount } from '../mounts/places.ts'
+import { peerNames } from './names.ts'
+import { Operations } from './in-flight.ts'
+import { manageOrphans } from './orphans.ts'
+import { Overview } from './overview/overview.ts'
+import { PageLinks } from './page-links.ts'
+import { calledBy, listPins, type PinningDeps, pinContent, pinStatus, requireWish, waitForCopies } from './pins.ts'
+import { previewChange } from './preview.ts'
+import { Monitor } from '../health/problems/monitor.ts'
+import { Reading } from './reading.ts'
+import { guardOperations } from './role-guard.ts'
+import { type RoutingIndex, routingIndex } from './routing-index.ts'
+import { Rpc } from '../kubo/rpc.ts'
+import { ServedFolders } from '../buckets/folders.ts'
+import { Lifecycle } from '../buckets/lifecycle.ts'
+import { Uploads } from '../buckets/uploads.ts'
+import { inviteFriend, previewFriend } from './setup/friend.ts'
+import { peerSetup, type SetupDeps } from './setup/setup.ts'
+import { stat } from './stat.ts'
+import { checkup, connectionsOf, type OwnFacts, wholeStatus } from './status.ts'
+import { Thumbnails, type ThumbnailsDeps } from '../thumbnails/thumbnails.ts'
+import { peerTrash } from './trash.ts'
+import { verifyStore } from './verify.ts'
+import { peerWait } from './wait/wait.ts'
+
+export class LocalPeer implements Peer {
+  readonly #deps: OnlineDeps
+  readonly #scope = new Scope()
+  readonly #operations = new Operations()
+  readonly #rulings = new Turns()
+  readonly #startedMs: number
+  readonly routing: RoutingIndex
+  readonly reading: Reading
+  readonly thumbnails: Thumbnails
+  readonly names: PeerNames
+  readonly dag: Dag
+  readonly folders: PeerFolders
+  readonly kits: Peer['kits']
+  readonly keys: AccessKeys
+  readonly devices: Devices
+  /** For the adapters of other protocols. */
+  readonly served: ServedFolders
+  readonly uploads: Uploads
+  readonly rpc: Rpc
+  readonly links: Links
+  readonly overview: Overview
+  readonly service: Peer['service']
+  readonly setup: Peer['setup']
+  readonly disks: Peer['disks']
+  readonly mounts: Mounts
+  readonly wait: Peer['wait']
+  readonly alerts: Peer['alerts']
+  readonly #monitor: Monitor
+  /** Who can open links. */
+  readonly opening: Opening
+  /** Resolves when the peer has ended by itself, with the reason. */
+  readonly ended: Promise<Error>
+  readonly #belonging: Belonging
+  /** Whoever serves the page says here where it is. */
+  readonly page: PageLinks
+  readonly #live: Live
+  readonly #trash: ReturnType<typeof peerTrash>
+
+  /** `opened` is what must be closed after this peer: the store and the lock. */
+  constructor(
+    ports: OnlineDeps & Pick<ThumbnailsDeps, 'thumbnailCache'> & Pick<SetupDeps, 'openOther'>,
+    config: Config,
+    opened: Scope,
+  ) {
+    const activities = new Activities(ports.clock)
+    const deps = { ...ports, activities, activity: activities.cluster }
+    this.#deps = deps
+    this.reading = new Reading({ ...deps, operations: this.#operations, peer: this }, () => this.#online)
+    this.routing = routingIndex({ ...deps, operations: this.#operations }, () => this.#needOnline())
+    const parts = {
+      ...deps,
+      operations: this.#operations,
+      needFolders: () => this.#needFolders(),
+      needMember: () => this.#needMember(),
+      needOnline: () => this.#needOnline(),
+      mounts: () => this.mounts,
+      collectSoon: () => this.#online?.collectSoon(),
+    }
+    const settings = { config: () => this.#config, online: () => this.#online }
+    const ofMounts = { ...parts, ...settings, reading: this.reading, onNews: () => this.#monitor.folderChanged() }
+    this.names = peerNames({ ...parts, follow: this.follow, needOnline: () => this.#needOnline().components })
+    this.dag = new Dag({ ...parts, reading: this.reading, pinning: () => this.#pinning })
+    this.mounts = new Mounts(ofMounts)
+    this.thumbnails = new Thumbnails({ ...deps, reading: this.reading })
+    const uploading = () => ({ served: this.served, uploads: this.uploads })
+    this.keys = new AccessKeys(parts)
+    const ofFolders = { ...parts, reading: this.reading, thumbnails: this.thumbnails, uploading }
+    this.folders = peerFolders(ofFolders, this.keys)
+    const safety = (options: Abortable) => this.#monitor.safety(this.#needOnline(), options)
+    const findings = (options: Abortable) => safety(options).then(findingInfos)
+    this.kits = peerKits({ ...withPlaces(ofFolders), findings, config: () => this.#config })
+    this.devices = new Devices({ ...deps, keys: this.keys, config: () => this.#config })
+    this.served = new ServedFolders({ ...parts, reading: this.reading, folders: this.folders })
+    this.uploads = new Uploads({ ...parts, space: () => this.served.diskSpace() })
+    this.rpc = new Rpc({ ...parts, peer: this, pinning: () => this.#pinning })
+    const endedKeys = (options: Abortable) => this.keys.ended(options)
+    this.#monitor = new Monitor({ ...parts, ...settings, endedKeys, spaceSamples: () => this.overview.spaceSamples })
+    const dismiss: Peer['alerts']['dismiss'] = (id, options = {}) =>
+      this.#operations.run(options, (signal) =>
+        this.#monitor.dismiss(this.#needOnline(), id, { signal }).then(() => ({ id })),
+      )
+    this.alerts = { test: this.#monitor.alerts.test, dismiss }
+    const isExposed = (zone: string, options: Abortable): Promise<boolean> => this.overview.isExposed(zone, options)
+    const hooks = { observer: this.#monitor, beforeSnapshot: beforeSnapshot.bind(undefined, parts), isExposed }
+    this.#belonging = new Belonging({ ...deps, ...hooks }, config)
+    this.opening = openingOf(deps, this.#belonging)
+    const linked = { reading: this.reading, opening: this.opening, peer: this.#belonging }
+    this.links = new Links({ ...parts, ...linked, requireRoom: (sizeBytes) => this.uploads.requireRoom(sizeBytes) })
+    const pins = (options: Abortable) => listPins(this.#pinning, options)
+    this.overview = new Overview({ ...parts, ...settings, pins, safety })
+    this.service = peerService(parts)
+    this.setup = peerSetup(this, parts)
+    this.disks = peerDisks({ ...parts, followDisks: () => this.#belonging.followDisks() })
+    const trash = { pinning: () => this.#pinning, online: () => this.#online }
+    this.#trash = peerTrash({ ...trash, operations: this.#operations, reading: this.reading })
+    this.wait = peerWait({ ...parts, ...settings, ...trash, findings })
+    this.#startedMs = deps.clock.monotonicMs()
+    this.page = new PageLinks(deps)
+    this.#live = new Live(deps, looksAt(this, deps.clock, settings.online))
+    guardOperations(this, { home: deps.home, online: () => this.#online })
+    this.#scope.use(opened)
+    this.#scope.use(this.#belonging)
+    this.#scope.use(this.#monitor)
+    this.#scope.use(this.thumbnails)
+    this.#scope.defer(() => this.#operations.stop())
+    this.#scope.use(this.devices)
+    this.#scope.use(this.mounts)
+    this.ended = deps.store.homeGone.then((error) => this.#end(error))
+  }
+
+  readonly follow: Belonging['follow'] = (attach) => this.#belonging.follow(attach)
+
+  /** The settings in force. */
+  get settings(): Config {
+    return this.#belonging.config
+  }
+
+  async goOnline(): Promise<void> {
+    await this.#belonging.open()
+    await this.#belonging.finishJoin()
+    const lifecycle = new Lifecycle({ ...this.#deps, uploads: this.uploads, objects: () => this.#online?.objects })
+    const workers = [this.#deps.activities!, this.links, this.overview, this.uploads, this.thumbnails, lifecycle]
+    runWorkers(this.#scope, this.#deps, [...workers, ...this.#monitor.workers])
+    await this.#scope.use(this.rpc).resume()
+    this.mounts.resume()
+  }
+
+  /** What machines are called; changes as others tell. */
+  get machineNames(): MachineNames {
+    return this.#needOnline().machines.names
+  }
+
+  /** Throws NO_PEER when this peer is offline. */
+  identity(): { peerId: PeerId; addresses: string[] } {
+    const { network } = this.#needOnline().host
+    return { peerId: network.self, addresses: network.addresses() }
+  }
+
+  add(source: Source, options: AddOptions = {}): Promise<Added> {
+    return this.#operations.run(options, async (signal) => {
+      if (typeof source === 'string') await requireNoMount(this.#deps, source, 'add a copy that is outside it')
+      const collect = () => this.#collect({ signal })
+      const profile = options.profile ?? this.#config.profile
+      return add({ ...this.#deps, pinning: this.#pinning, config: this.#config, collect }, source, {
+        ...options,
+        profile,
+        signal,
+      })
+    })
+  }
+
+  pinAdd(ref: string, options: PinOptions = {}): Promise<PinInfo> {
+    return this.#operations.run(options, async (signal) => {
+      const kept = { ...options, signal }
+      requireWish(this.#pinning, options)
+      const { cid, info } = await this.reading.run(ref, 'pin add', kept, async (content, resolved, signal) => {
+        const { cid } = await resolvePath(content, resolved, { signal })
+        // Content from elsewhere may include a file that a private folder has too; a block that was put here must not reveal one.
+        const { loose } = this.#deps.store
+        const linksOf: LinksOf = (block) =>
+          loose.keeps(block.cid.multihash.bytes) ? this.reading.plainLinks(block) : this.#deps.linksOf(block)
+        await content.bring(cid, { signal, ...(this.#online && loose.keeps(cid.multihash.bytes) && { linksOf }) })
+        const label = calledBy(ref)
+        return { cid, info: await pinContent(this.#pinning, cid, { ...options, label }, { signal }) }
+      })
+      return (await waitForCopies(this.#pinning, cid, options, kept)) ?? info
+    })
+  }
+
+  readonly pinRemove: Peer['pinRemove'] = (ref, options) => this.#trash.pinRemove(ref, options)
+  readonly pinRestore: Peer['pinRestore'] = (ref, options) => this.#trash.pinRestore(ref, options)
+  readonly pinList: Peer['pinList'] = (options) => this.#trash.pinList(options)
+  readonly pinOrphans: Peer['pinOrphans'] = (options = {}) =>
+    this.#operations.run(options, async (signal) => ({
+      orphans: await this.#rulings.run(() =>
+        manageOrphans(this.#needMember(), () => this.#needFolders(), { ...options, signal }),
+      ),
+    }))
+
+  gc(options: LongOptions = {}): Promise<Collected> {
+    return this.#operations.run(options, (signal) => this.#collect({ ...options, signal, isOrdered: true }))
+  }
+
+  verify(options: LongOptions = {}): Promise<Verified> {
+    return this.#operations.run(options, (signal) => verifyStore(this.#own, { ...options, signal }))
+  }
+
+  get(ref: string, given: GetOptions = {}): Promise<Got> {
+    const options = { ...given, onProgress: fetchingAndWriting(given.onProgress) }
+    const deps = { ...this.#deps, table: this.#deps.store.table('written') }
+    return this.reading.run(ref, 'get', options, async (content, resolved, signal) => {
+      const folders = options.preserveMode || options.preserveMtime ? this.#online?.folders : undefined
+      const attributesAt = await attributesOfRef(folders, content, { ref, path: resolved.path, signal })
+      // Recorded pieces are served to other machines.
+      const writing = resolved.space ? { ...deps, pieces: undefined } : deps
+      const requirePlace = (path: string): Promise<void> =>
+        requireNoMount(deps, path, 'write it elsewhere and copy it in')
+      return await writeContent(content, resolved, writing, {
+        ...options,
+        name: lastName(ref),
+        requirePlace,
+        attributesAt,
+        signal,
+      })
+    })
+  }
+
+  async *cat(ref: string, options: CatOptions = {}): AsyncGenerator<Uint8Array> {
+    const { offset, length } = options
+    yield* this.reading.stream(ref, 'cat', options, async function* (content, resolved, signal) {
+      const target = await resolvePath(content, resolved, { signal })
+      yield* readFile(content, target.cid, { offset, length, signal })
+    })
+  }
+
+  async *ls(ref: string, options: LongOptions & { recursive?: boolean | undefined } = {}): AsyncGenerator<Entry> {
+    const { recursive = false } = options
+    yield* this.reading.stream(ref, 'ls', options, async function* (content, resolved, signal) {
+      const target = await resolvePath(content, resolved, { signal })
+      for await (const { name, cid, sizeBytes, type } of listDirectory(content, target.cid, { recursive, signal }))
+        yield { name, cid: cid.toString(), size: sizeBytes ?? null, type }
+    })
+  }
+
+  readonly stat: Peer['stat'] = (ref, options = {}) => stat(this.reading, this.#deps.readable, ref, options)
+
+  async *find(ref: string, options: LongOptions = {}): AsyncGenerator<Found> {
+    const { findProviders } = this.#needOnline().components
+    const resolve = (signal: AbortSignal) => this.reading.resolve(ref, { signal })
+    yield* this.#operations.stream(options, async function* (signal) {
+      const { root, space } = await resolve(signal)
+      if (space) return
+      for await (const { peer, addresses, via } of findProviders(root, { signal }))
+        yield { peerId: peer, addresses, via }
+    })
+  }
+
+  async *exportCar(ref: string, options: LongOptions = {}): AsyncGenerator<Uint8Array> {
+    yield* this.reading.stream(ref, 'export', options, async function* (content, resolved, signal) {
+      const target = await resolvePath(content, resolved, { signal })
+      await content.bring(target.cid, { signal })
+      yield* exportCar(content, [target.cid], { signal })
+    })
+  }
+
+  importCar(car: AsyncIterable<Uint8Array>, { pin = true, ...options }: ImportOptions = {}): Promise<Imported[]> {
+    return this.#operations.run(options, (signal) => {
+      const pinRoot = pin ? (root: CID) => pinContent(this.#pinning, root, {}, { signal }) : undefined
+      return importContent({ ...this.#deps, online: this.#online }, car, { ...options, signal, pin: pinRoot })
+    })
+  }
+
+  async *peers(options: Abortable = {}): AsyncGenerator<PeerConnection> {
+    const online = this.#needOnline()
+    yield* this.#operations.stream(options, () => connectionsOf(online))
+  }
+
+  async *members(options: Abortable = {}): AsyncGenerator<MemberInfo> {
+    const [components, names, { clock, monitor }] = [this.#needMember(), this.machineNames, this.#own]
+    yield* this.#operations.stream(options, async function* (signal) {
+      yield* await memberInfos(components, names, { clock, signal, lastSeen: monitor.lastSeen() })
+    })
+  }
+
+  async machines(): Promise<Record<string, string>> {
+    return Object.fromEntries(this.machineNames)
+  }
+
+  leave(options: LongOptions = {}): Promise<Left> {
+    return this.#operations.run(options, async (signal) => {
+      this.mounts.requireNone()
+      let unshared: NonNullable<Left['unshared']> = []
+      const prepare = async (signal: AbortSignal): Promise<void> => {
+        const deps = { ...this.#deps, mounts: () => this.mounts }
+        unshared = await passOn(deps, this.#online?.folders, { ...options, insists: true, signal })
+      }
+      const left = await this.#belonging.leave({ ...options, prepare, signal })
+      return { ...left, ...(unshared.length > 0 && { unshared }) }
+    })
+  }
+
+  forget(peer: string, options: Parameters<Peer['forget']>[1] = {}): Promise<{ peerId: PeerId }> {
+    this.#needMember()
+    return this.#naming([peer], options, (signal) => forgetMember(this.#needOnline(), peer, { ...options, signal }))
+  }
+
+  readonly recover: Peer['recover'] = (options = {}) =>
+    this.#operations.run(options, (signal) => {
+      const votedKeys = (): Promise<string[]> => registerKeys(this.#needOnline(), { signal })
+      return this.#needMember().records.recover({ ...options, votedKeys, signal })
+    })
+
+  connect(address: string, options: Abortable = {}): Promise<{ peerId: PeerId }> {
+    const { network } = this.#needOnline().host
+    return this.#operations.run(options, async (signal) => ({ peerId: await network.connect(address, { signal }) }))
+  }
+
+  readonly invite: Peer['invite'] = (options = {}) =>
+    this.#operations.run(options, (signal) =>
+      (options.friend ?? options.convert ?? options.rendezvous) === undefined
+        ? invitation(this.#needOnline(), { ...options, signal }, this.#deps.clock)
+        : inviteFriend(this, { ...options, signal }),
+    )
+
+  readonly friendPreview: Peer['friendPreview'] = (options = {}) =>
+    this.#operations.run(options, (signal) => previewFriend(this, { signal }))
+
+  readonly role: Peer['role'] = (machine, role, options = {}) =>
+    this.#naming([machine], options, (signal) =>
+      giveRole(this.#needOnline(), { machine, role, copies: this.#config.copies }, { signal }),
+    )
+
+  join(line: string, options: Abortable = {}): Promise<Joined> {
+    return this.#operations.run(options, (signal) => {
+      this.mounts.requireNone()
+      return this.#belonging.join(line, { signal })
+    })
+  }
+
+  readonly joinPreview: Peer['joinPreview'] = ({ line } = {}) => this.#belonging.preview(line)
+
+  rotate({ exclude = [], ...options }: RotateOptions = {}): Promise<Rotated> {
+    return this.#naming(exclude, options, (signal) => this.#belonging.rotate(exclude, { signal }))
+  }
+
+  status(): Promise<Status>
+  status(ref: string, options?: Abortable): Promise<PinInfo>
+  status(options: PreviewOptions): Promise<PreviewInfo>
+  status(ref: string | undefined, options?: Abortable): Promise<Status | PinInfo>
+  status(options: Abortable): Promise<Status>
+  async status(
+    asked?: string | Partial<PreviewOptions>,
+    given: Partial<PreviewOptions> = {},
+  ): Promise<Status | PinInfo | PreviewInfo> {
+    const ref = typeof asked === 'object' ? undefined : asked
+    const { preview, ...options } = typeof asked === 'object' ? asked : given
+    if (preview !== undefined) {
+      if (ref !== undefined) throw new NodeError('REQUEST_INVALID', 'a preview is of all pins, not of one')
+      const { clock } = this.#deps
+      const online = this.#needOnline()
+      const components = requireMember(online.components)
+      return await this.#operations.run(options, async (signal) => {
+        await learnMachines(online, /^forget=(.+)$/su.exec(preview)?.slice(1) ?? [], { clock, signal })
+        return await previewChange(components, online.machines.names, preview, { signal })
+      })
+    }
+    if (ref === undefined) return await this.#operations.run(options, (signal) => wholeStatus(this.#own, { signal }))
+    const pinning = this.#pinning
+    return await this.reading.run(ref, 'status', options, async (content, resolved, signal) =>
+      pinStatus(pinning, await rootOf(content, resolved, signal), { signal }),
+    )
+  }
+
+  async *doctor(options: Abortable = {}): AsyncGenerator<CheckResult> {
+    yield* this.#operations.stream(options, (signal) => checkup(this.#own, { signal }))
+    yield await this.#operations.run(options, (signal) => this.thumbnails.check({ signal }))
+    const service = await this.#deps.environment.checkService?.()
+    if (service) yield service
+  }
+
+  readonly events: Peer['events'] = ({ since, ...options } = {}) =>
+    this.#operations.stream(options, (signal) => this.#live.watch({ since, signal }))
+
+  readonly ui: Peer['ui'] = async (options = {}) =>
+    wantsPairing(options) ? await this.devices.pair(options) : { url: this.page.link() }
+  readonly stop: Peer['stop'] = () => this.shutDown().then(() => ({ pid: process.pid }))
+  /** What `stop` does. A host that must close its own servers first replaces it. */
+  shutDown = (): Promise<void> => this.#scope.close()
+
+  config(key?: string, value?: string): Promise<Partial<Config>> {
+    return this.#belonging.configure(key, value)
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#scope.close()
+  }
+
+  /** Nothing can be kept any more, so nobody may count on this peer. What still wants to be written on the way out fails. */
+  async #end(why: Error): Promise<Error> {
+    this.#deps.log.warn(why.message)
+    await this.#operations.stop(why)
+    // Meanwhile whoever asked for something hears why it failed.
+    await Promise.race([this.#scope.close().catch(() => {}), sleep(this.#deps.clock, times.stopMs)])
+    return why
+  }
+
+  /** Runs an operation that looks up these machines. */
+  #naming<T>(machines: readonly string[], options: Abortable, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return this.#operations.run(options, async (signal) => {
+      await learnMachines(this.#needOnline(), machines, { clock: this.#deps.clock, signal })
+      return await work(signal)
+    })
+  }
+
+  #needMember(): Components {
+    return requireMember(this.#needOnline().components)
+  }
+
+  #needFolders(): AllFolders {
+    const { components, folders } = this.#needOnline()
+    requireMember(components)
+    if (!folders) throw new NodeError('NO_MEMBER', 'this peer has become a member since it began: start it anew')
+    return folders
+  }
+
+  #needOnline(): Online {
+    return this.#belonging.need()
+  }
+
+  get #online(): Online | undefined {
+    return this.#belonging.online
+  }
+
+  get #config(): Config {
+    return this.#belonging.config
+  }
+
+  get #own(): OwnFacts {
+    const parts = { page: this.page, mounts: this.mounts, monitor: this.#monitor, startedMs: this.#startedMs }
+    return { ...this.#deps, ...parts, online: this.#online, config: this.#config }
+  }
+
+  get #pinning(): PinningDeps {
+    const { store, clock } = this.#deps
+    return { store, clock, components: this.#online?.components, copies: this.#config.copies }
+  }
+
+  async #collect(options: LongOptions & { isOrdered?: boolean }): Promise<Collected> {
+    const { environment, store } = this.#deps
+    const { blocks, bytes, kept, incomplete } = await environment.withReserve(() => store.gc(options))
+    await this.thumbnails.prune()
+    await environment.makeReserve()
+    return { blocks, bytes, kept, incomplete: incomplete.map(String) }
+  }
+}

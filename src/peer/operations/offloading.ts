@@ -1,0 +1,118 @@
+// A block writer for `add --offload` that hands content to other members while it is still being read, so that the content
+// may be larger than this machine. Each full group is published, and its blocks are deleted here once others have proven
+// their copies. Content that fits into one group is written as usual.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
+import { Turns } from '../../base/turns.ts'
+import { type Block, codecs, impliedBytes } from '../../core/block.ts'
+import type { BlockStore, BlockWriter, Lease } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import { kindOf } from '../../core/walk.ts'
+import { linksOf } from '../../content/files/unixfs/links.ts'
+import type { Pool } from '../../content/pins/pool.ts'
+import { isMoving } from '../../content/pins/safety/verdict.ts'
+
+export interface OffloadingDeps {
+  store: BlockStore
+  builder: ReturnType<Pool['builder']>
+  /** Deletes the blocks that nothing keeps. */
+  collect: () => Promise<unknown>
+  clock: Clock
+}
+
+export class OffloadingWriter implements BlockWriter {
+  readonly #deps: OffloadingDeps
+  readonly #turns = new Turns()
+  #lease: Lease
+  #writer: BlockWriter
+  /** The blocks of the open index group, which each new lease has to cover. */
+  #nodes: CID[] = []
+  /** The others take no more, so the rest stays here. */
+  #isStalled = false
+
+  constructor(deps: OffloadingDeps) {
+    this.#deps = deps
+    this.#lease = deps.store.lease('offload')
+    this.#writer = deps.store.writer(this.#lease)
+  }
+
+  get lease(): Lease {
+    return this.#lease
+  }
+
+  /** True once a group has been published. */
+  get isStreaming(): boolean {
+    return this.#deps.builder.set.groups > 0
+  }
+
+  put(block: Block, options: Abortable = {}): Promise<void> {
+    const { builder } = this.#deps
+    const { cid, bytes } = block
+    return this.#turns.run(async () => {
+      if (impliedBytes(cid) || builder.has(cid)) return
+      const kind = kindOf(cid, cid.code === codecs.raw ? [] : linksOf(block))
+      if (!builder.fits(kind, bytes.byteLength)) await this.#handOver(kind, options)
+      await this.#writer.put(block, options)
+      builder.add(cid, kind, bytes.byteLength)
+      if (kind === 'index') this.#nodes.push(cid)
+    })
+  }
+
+  putReference(block: Block, _reference: unknown, options: Abortable = {}): Promise<void> {
+    return this.put(block, options)
+  }
+
+  touch(): boolean {
+    return false
+  }
+
+  flush(options: Abortable = {}): Promise<void> {
+    return this.#turns.run(() => this.#writer.flush(options))
+  }
+
+  /** Publishes the last groups, if there were others. */
+  async finish(): Promise<void> {
+    if (!this.isStreaming) return
+    await this.#deps.builder.seal('data')
+    await this.#deps.builder.seal('index')
+  }
+
+  /** Ends the lease, so the content must be pinned by then. */
+  async close(): Promise<void> {
+    await this.#writer[Symbol.asyncDispose]()
+    this.#lease[Symbol.dispose]()
+  }
+
+  /** The lease outlasts the add itself; see `close`. */
+  async [Symbol.asyncDispose](): Promise<void> {}
+
+  async #handOver(kind: 'data' | 'index', options: Abortable): Promise<void> {
+    const { store, builder, collect } = this.#deps
+    await this.#writer.flush(options)
+    await builder.seal(kind)
+    if (kind === 'index') this.#nodes = []
+    if (kind === 'index' || this.#isStalled) return
+    const [lease, writer] = [this.#lease, this.#writer]
+    this.#lease = store.lease('offload')
+    this.#writer = store.writer(this.#lease)
+    for (const cid of this.#nodes) this.#writer.touch(cid)
+    await this.#writer.flush(options)
+    await writer[Symbol.asyncDispose]()
+    lease[Symbol.dispose]()
+    await this.#waitForOthers(options)
+    await collect()
+  }
+
+  /** One group may travel while the next is read. */
+  async #waitForOthers({ signal }: Abortable): Promise<void> {
+    const { builder, clock } = this.#deps
+    for (let movingAtMs = clock.monotonicMs(); !this.#isStalled; ) {
+      const unproven = await builder.unproven()
+      if (unproven.length <= 1) return
+      if (unproven.some(isMoving)) movingAtMs = clock.monotonicMs()
+      this.#isStalled = clock.monotonicMs() - movingAtMs >= times.roomWaitMs / 4
+      await sleep(clock, times.pinWaitMs / 10, signal)
+    }
+  }
+}

@@ -1,0 +1,46 @@
+// What the barrier could not include, as results report it: each with its paths and its reason. Files that nobody expects in a
+// folder, such as ignored ones and sockets, are not reported. Pure.
+import type { FindingInfo } from '../../api/findings.ts'
+import { counted } from '../../core/units.ts'
+import { type Finding, levelOf } from '../health/findings/causes.ts'
+import { namesText } from './folders/recovered-text.ts'
+import { stagedText } from '../mounts/text.ts'
+
+export function omissionsOf(findings: readonly Finding[]): FindingInfo[] {
+  return findings.flatMap((finding): FindingInfo[] => {
+    const [{ cause, folder }, text] = [finding, textOf(finding)]
+    if (text === undefined || folder === undefined) return []
+    return [
+      { cause, level: levelOf(finding), subject: 'changes', loss: 'machine', folder, message: `${folder}: ${text}` },
+    ]
+  })
+}
+
+const files = (paths: readonly string[], count = paths.length): string =>
+  counted(count, 'file') + namesText(paths, count)
+
+function textOf(finding: Finding): string | undefined {
+  switch (finding.cause) {
+    case 'staged':
+    case 'stuck': {
+      const { mount } = finding
+      return `in the mount at ${mount.path}, ${stagedText(mount)}${mount.open > 0 ? '; close the programs that write there' : ''}`
+    }
+    case 'stranded':
+      return `${files(finding.mount.stranded!)} in the mount at ${finding.mount.path} cannot be shared`
+    case 'unopened':
+    case 'failing':
+    case 'paused':
+      return `its latest changes may not be shared: ${finding.why}`
+    case 'held':
+      return `${files(finding.paths, finding.files)} must wait for 'potluck folder accept' or 'revert'`
+    case 'unshareable':
+      return finding.isStranded ? `${files(finding.paths, finding.files)} cannot be shared: ${finding.why}` : undefined
+    case 'localChanges':
+      return `${files(finding.changes.map(({ path }) => path))} changed in a receive-only directory`
+    case 'recent':
+      return `${counted(finding.files, 'file')} kept changing during the scan`
+    default:
+      return undefined
+  }
+}

@@ -1,0 +1,77 @@
+// `pin orphans`: the copies without a record on all machines that answer, of plain and of private content, and an admin's decision
+// about one of them. src/content/pins/reconcile/orphans.ts explains how they arise.
+
+import { CID } from 'multiformats/cid'
+import type { OrphanInfo } from '../../api/pins.ts'
+import type { Abortable } from '../../base/abort.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import { NodeError } from '../home/errors.ts'
+import type { Components } from '../node/assemble.ts'
+import { PinsError } from '../../content/pins/errors.ts'
+import { pinSetPrefix } from '../../content/pins/group-keys.ts'
+import type { Orphan, Ruled } from '../../content/pins/messages.ts'
+import type { Pins } from '../../content/pins/pins.ts'
+
+type Pools = Pick<Components, 'pins' | 'vault'>
+
+export function orphansHere(components: Pools): Orphan[] {
+  return allPins(components).flatMap((pins) => pins.orphansHere())
+}
+
+/** Returns the orphans that remain. Throws REF_NOT_FOUND for an unknown ID, and PINS_UNREACHED if the decision did not take effect. */
+export async function manageOrphans(
+  components: Pools,
+  folders: () => AllFolders,
+  { restore, release, signal }: Abortable & { restore?: string | undefined; release?: string | undefined },
+): Promise<OrphanInfo[]> {
+  if (restore !== undefined && release !== undefined)
+    throw new NodeError('REQUEST_INVALID', 'an orphan is either restored or released; give one of the two')
+  const before = infosOf(await ask(components, undefined, { signal }))
+  const id = restore ?? release
+  if (id === undefined) return before
+  if (!before.some((orphan) => orphan.id === id))
+    throw new NodeError(
+      'REF_NOT_FOUND',
+      "no machine that answers has an orphan with this ID; 'potluck pin orphans' lists them",
+    )
+  // Only some of its records may have been lost.
+  const cid =
+    before.find((one) => one.id === release && one.cid)?.cid ??
+    (release?.startsWith(pinSetPrefix) ? await components.pins.pinOfSet(release, { signal }) : undefined)
+  const known = release === undefined ? [] : await Array.fromAsync(folders().known({ signal }))
+  const user = cid
+    ? (await components.pins.status(CID.parse(cid), { signal }))?.cid
+    : known.find(({ ids }) => ids.includes(id))?.name
+  if (user !== undefined)
+    throw new NodeError('REQUEST_INVALID', `'${user}' still exists and may need this orphan; use --restore instead`)
+  const name = before.find((one) => one.id === restore && !one.cid && !id.startsWith(pinSetPrefix) && one.label)?.label
+  if (name !== undefined) await folders().plain.names.restore({ id, name }, { signal })
+  const answers = await ask(components, { id, action: restore === undefined ? 'release' : 'restore' }, { signal })
+  const after = infosOf(answers)
+  const hasAnswered = ({ peerId }: OrphanInfo): boolean => answers.some((byPeer) => byPeer.has(peerId))
+  if (after.some((orphan) => orphan.id === id) || before.some((orphan) => orphan.id === id && !hasAnswered(orphan)))
+    throw new PinsError(
+      'PINS_UNREACHED',
+      `${id} is still an orphan, because too few members answer; try again when they are back`,
+      { retryable: true },
+    )
+  return after
+}
+
+function allPins({ pins, vault }: Pools): Pins[] {
+  return [pins, vault()?.pins].filter((one) => one !== undefined)
+}
+
+type Answers = Awaited<ReturnType<Pins['orphans']>>[]
+
+function ask(components: Pools, ruling: Ruled | undefined, options: Abortable): Promise<Answers> {
+  return Promise.all(allPins(components).map((pins) => pins.orphans(ruling, options)))
+}
+
+function infosOf(answers: Answers): OrphanInfo[] {
+  return answers
+    .flatMap((byPeer) => [...byPeer])
+    .flatMap(([peerId, orphans]) =>
+      orphans.map(({ id, cid, label, sizeBytes }) => ({ id, cid, label, peerId, size: sizeBytes })),
+    )
+}

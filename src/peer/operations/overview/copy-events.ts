@@ -1,0 +1,85 @@
+// The log of copies as sentences. Names are added here, from what this machine may read now. Pure.
+import type { Happening } from '../../../api/overview.ts'
+import type { AdditionReason, CopyKind, CopyLogEntry, ReleaseReason, RemovalReason } from '../../../core/copy-log.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { times } from '../../../core/times.ts'
+
+export type Subject = Pick<Happening, 'about' | 'folder' | 'cid'> & { title: string }
+
+interface Names {
+  self: PeerId | undefined
+  nameOf: (peer: PeerId) => string
+  subjectOf: (id: string) => Subject
+}
+
+const copies: Record<CopyKind, string> = {
+  copy: 'its copy of',
+  state: 'its last state of',
+  custody: 'what it had in custody of',
+  lock: 'locked content of',
+  written: 'its temporary copy of new content in',
+}
+
+const releases: Record<ReleaseReason, string> = {
+  proven: 'other machines are its holders',
+  excluded: 'it is lean, partial or offloaded here',
+  grouped: 'its holders keep that from now on',
+  ended: 'it was removed or replaced',
+  expired: 'its period has ended',
+  released: 'an admin released it',
+  withdrawn: 'it was withdrawn on this machine',
+  unfinished: 'it could not be completed here',
+  damaged: 'it could not be read',
+  leftover: 'it was left over from an earlier cluster or a crash',
+}
+
+const changes: Record<AdditionReason | RemovalReason, string> = {
+  new: 'that needed its first copies',
+  open: 'it has the folder open',
+  server: 'it stays on, and passes changes between the others',
+  needed: 'a copy is missing or is being moved',
+  left: 'it is no longer a member',
+  gone: 'it has been away for too long',
+  full: 'it has no room',
+  excluded: 'it is lean or partial, or has offloaded that',
+  unfit: 'it could not fetch or prove its copy',
+  displaced: 'enough machines come before it in the placement',
+  ended: 'that was removed or replaced',
+  grouped: 'that is stored as groups now',
+}
+
+/** `entries` are newest first. A folder has many groups, so equal entries that follow each other closely become one event. */
+export function copyHappenings(entries: readonly CopyLogEntry[], names: Names): Happening[] {
+  const runs: CopyLogEntry[][] = []
+  const open = new Map<string, CopyLogEntry[]>()
+  // The author of new content keeps it if it is one of the holders.
+  const isKept = ({ event, provers }: CopyLogEntry): boolean => event === 'written' && provers.includes(names.self!)
+  for (const entry of entries.filter((one) => !isKept(one))) {
+    const key = [entry.event, entry.subject, entry.holder, entry.reason, entry.provers.toSorted()].join()
+    const run = open.get(key)
+    if (run && run.at(-1)!.atMs - entry.atMs <= times.activityPauseMs) run.push(entry)
+    else {
+      runs.push([entry])
+      open.set(key, runs.at(-1)!)
+    }
+  }
+  return runs.map((run) => happeningOf(run[0]!, run.length, names))
+}
+
+function happeningOf(entry: CopyLogEntry, count: number, { self, nameOf, subjectOf }: Names): Happening {
+  const { atMs, event, reason, provers, holder: peerId = self } = entry
+  const { title, ...subject } = subjectOf(entry.subject)
+  const whole = reason === 'new' ? `new content in ${title}` : title
+  const what = count > 1 ? `${whole} (${count} parts)` : whole
+  const sentence =
+    entry.holder === undefined
+      ? `this machine released ${copies[entry.event]} ${what}: ${releases[entry.reason]}`
+      : `${nameOf(entry.holder)} ${event === 'added' ? 'became' : 'is no longer'} a holder of ${what}: ${changes[entry.reason]}`
+  return {
+    at: new Date(atMs).toISOString(),
+    ...subject,
+    text: provers.length > 0 ? `${sentence}; copies were proven by ${provers.map(nameOf).join(', ')}` : sentence,
+    ...(peerId && { peerId, machine: nameOf(peerId) }),
+    copy: { change: entry.holder === undefined ? 'released' : entry.event, reason, provers: [...provers] },
+  }
+}

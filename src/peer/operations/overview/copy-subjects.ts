@@ -1,0 +1,45 @@
+// Finds the names for the IDs in the log of copies, among the folders and pins that this machine may read.
+import { CID } from 'multiformats/cid'
+import type { PinInfo } from '../../../api/pins.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import { pinSetPrefix } from '../../../content/pins/group-keys.ts'
+import { isPrivateId } from '../../../network/rights/statement.ts'
+import type { Subject } from './copy-events.ts'
+
+/** Both versions of a CID name the same pin. Undefined for any other ID. */
+function versionOneOf(id: string): string | undefined {
+  try {
+    return CID.parse(id).toV1().toString()
+  } catch {
+    return undefined
+  }
+}
+
+/** A storage machine may have been a member once, and shows no CID of that time. */
+export function unnamedSubject(id: string): Subject {
+  if (versionOneOf(id) || id.startsWith(pinSetPrefix)) return { about: 'content', title: 'a pin' }
+  return { about: 'folder', title: `the ${isPrivateId(id) ? 'private ' : ''}folder with the ID ${id}` }
+}
+
+export async function namedSubjects(
+  folders: AllFolders | undefined,
+  pins: readonly Pick<PinInfo, 'cid' | 'label'>[],
+  { signal }: Abortable,
+): Promise<(id: string) => Subject> {
+  // The log must be readable while other machines are away.
+  const lists = folders ? [folders.ended.list({ signal }), Array.fromAsync(folders.known({ signal }))] : []
+  const listed = (await Promise.allSettled(lists)).flatMap((one) => (one.status === 'fulfilled' ? [...one.value] : []))
+  const open = folders?.all().map(({ ids, options }) => ({ ids, name: options.name })) ?? []
+  const names = new Map([...listed, ...open].flatMap(({ ids, name }) => ids.map((id) => [id, name] as const)))
+  const converted = new Set(await folders?.conversions.replaced({ signal }).catch(() => []))
+  const byCid = new Map(pins.map((pin) => [versionOneOf(pin.cid), pin]))
+  return (id) => {
+    const [folder, key] = [names.get(id), versionOneOf(id)]
+    if (converted.has(id)) return { about: 'folder', title: 'the unencrypted form of a folder that was made private' }
+    if (folder !== undefined) return { about: 'folder', folder, title: `the folder ${folder}` }
+    if (key === undefined) return unnamedSubject(id)
+    const { cid = id, label = cid } = byCid.get(key) ?? {}
+    return { about: 'content', cid, title: `the pin ${label}` }
+  }
+}

@@ -1,0 +1,229 @@
+// For people who look around: what has happened, how space was used, and where something is. Most of it is read from what is
+// kept anyway; a worker notes what nobody else remembers.
+
+import type { PeerOverview } from '../../../api/operations.ts'
+import type { Happening, Match, SpaceSample } from '../../../api/overview.ts'
+import type { PinInfo } from '../../../api/pins.ts'
+import type { RiskReport } from '../../../api/risk.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { codeOf } from '../../../base/errors.ts'
+import { type StepResult, type Worker, whileActive } from '../../../base/worker.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { times } from '../../../core/times.ts'
+import { changesIn } from '../../../folders/map/history.ts'
+import { type Config, readSettings } from '../../home/config.ts'
+import { withDiskDefaults } from '../../home/config-disks.ts'
+import type { Home } from '../../home/home.ts'
+import { learnMachines } from '../../node/catch-up.ts'
+import type { Online } from '../../node/online.ts'
+import { blockSpace } from '../../../content/store/disk-space.ts'
+import type { Store } from '../../../content/store/open.ts'
+import type { Mounts } from '../../mounts/mounts.ts'
+import type { Operations } from '../in-flight.ts'
+import { type RiskQuestion, riskReport } from '../../health/risk/risk.ts'
+import { zoneNamed } from '../../health/risk/subject.ts'
+import { isStorageHome } from '../role-guard.ts'
+import { copyHappenings, type Subject } from './copy-events.ts'
+import { namedSubjects, unnamedSubject } from './copy-subjects.ts'
+import { FirstRun } from './first-run.ts'
+import { inFolder, type Kept, keptOf, ofMachine, whenKept, whenRemoved } from './happenings.ts'
+import { MachineLog } from './machine-log.ts'
+import { finder, matchesInFolder } from './search.ts'
+import { describeSettings } from './settings.ts'
+import { type Sample, SpaceLog } from './space-log.ts'
+
+export interface OverviewDeps extends Pick<RiskQuestion, 'safety'> {
+  home: Home
+  mounts: () => Mounts
+  store: Pick<Store, 'table' | 'stats' | 'get' | 'lease' | 'hasLostCatalog' | 'disks' | 'pins'>
+  clock: Clock
+  operations: Operations
+  /** The settings in force. */
+  config: () => Config
+  /** Undefined while the peer is offline. */
+  online: () => Online | undefined
+  /** Throws NO_PEER. */
+  needOnline: () => Online
+  pins: (options: Abortable & { removed?: boolean }) => AsyncIterable<PinInfo>
+}
+
+export class Overview implements PeerOverview, Worker {
+  readonly name = 'overview'
+  readonly #deps: OverviewDeps
+  readonly #machines: MachineLog
+  readonly #space: SpaceLog
+  readonly #firstRun: FirstRun
+
+  constructor(deps: OverviewDeps) {
+    this.#deps = deps
+    const table = deps.store.table('overview')
+    this.#machines = new MachineLog(table, deps.clock)
+    this.#space = new SpaceLog(table)
+    this.#firstRun = new FirstRun(deps.store.table('setup'), () => this.#isInUse())
+  }
+
+  risk: PeerOverview['risk'] = (machine, options = {}) => {
+    const { operations, clock, needOnline } = this.#deps
+    return operations.run(options, async (signal) => {
+      if (machine !== undefined && !zoneNamed(needOnline(), machine))
+        await learnMachines(needOnline(), [machine], { clock, signal })
+      return await this.#risk({ machine, zone: options.zone, signal })
+    })
+  }
+
+  /** For another machine that checks a zone. */
+  isExposed(zone: string, options: Abortable): Promise<boolean> {
+    return this.#deps.operations.run(options, async (signal) => {
+      const { findings, self } = await this.#risk({ machine: undefined, zone, isOwnPart: true, signal })
+      // If it takes itself to be elsewhere, it has not looked at its disks. The machine that asks knows the readers itself.
+      return !self || findings.some(({ kind, severity }) => severity !== 'access' && kind !== 'soleReader')
+    })
+  }
+
+  #risk(
+    question: Omit<RiskQuestion, 'copies' | 'hasLostCatalog' | 'clock' | 'mounts' | 'safety'>,
+  ): Promise<RiskReport> {
+    const { clock, config, needOnline, store } = this.#deps
+    return riskReport(needOnline(), {
+      ...question,
+      mounts: this.#deps.mounts(),
+      safety: this.#deps.safety,
+      copies: config().copies,
+      hasLostCatalog: store.hasLostCatalog,
+      clock,
+    })
+  }
+
+  setup: PeerOverview['setup'] = ({ step, ...options } = {}) =>
+    this.#deps.operations.run(options, async () => {
+      if (step !== undefined) await this.#firstRun.set(step)
+      return { step: this.#firstRun.step }
+    })
+
+  activity: PeerOverview['activity'] = ({ most = 100, verbose = false, ...options } = {}) =>
+    this.#deps.operations.stream(options, (signal) => this.#happened(most, verbose, signal))
+
+  search: PeerOverview['search'] = (words, { most = 200, ...options } = {}) =>
+    this.#deps.operations.stream(options, (signal) => first(most, this.#matches(finder(words), signal)))
+
+  space: PeerOverview['space'] = (options = {}) => {
+    const [log, sample] = [this.#space, () => this.#sample()]
+    const { config } = this.#deps
+    return this.#deps.operations.stream(options, async function* () {
+      const now = await sample()
+      const quotaBytes = Math.max(0, config().capacity - now.usedBytes)
+      yield* log.samples.map(shownSample)
+      yield { ...shownSample(now), available: Math.min(quotaBytes, now.freeBytes) }
+    })
+  }
+
+  settings: PeerOverview['settings'] = (options = {}) => {
+    const { home, store, config, operations } = this.#deps
+    return operations.stream(options, async function* () {
+      yield* describeSettings(config(), withDiskDefaults(await readSettings(home), store.disks))
+    })
+  }
+
+  /** Of the disk of the home, oldest first. */
+  get spaceSamples(): readonly Sample[] {
+    return this.#space.samples
+  }
+
+  status(): string {
+    return 'notes when machines come and go, and how full this peer is'
+  }
+
+  async step(): Promise<StepResult> {
+    const members = this.#deps.online()?.components.members
+    if (members?.standing === 'member') await this.#machines.look(members.members())
+    if (this.#space.isDue(this.#deps.clock.nowMs())) await this.#space.note(await this.#sample())
+    await this.#firstRun.noteUse()
+    return whileActive(times.overviewLookMs)
+  }
+
+  /** True if the home has content or other members, or is set up for something that the guide does not cover. */
+  #isInUse(): boolean {
+    const { config, store, online } = this.#deps
+    const { components, folders } = online() ?? {}
+    const hasPeers = config().bootstrap.length > 0 || (components?.members.members().length ?? 0) > 1
+    const hasNames = Iterator.from(components?.records.local() ?? []).some(({ key }) => key.startsWith('name/'))
+    const hasContent = store.stats().pins > 0 || Boolean(folders?.all().length) || hasNames || store.hasLostCatalog
+    return hasPeers || hasContent || (components !== undefined && components.members.standing !== 'member')
+  }
+
+  async #sample() {
+    const { clock, home, store } = this.#deps
+    const { freeBytes } = await blockSpace({ home, store })
+    return { atMs: Math.max(0, Math.round(clock.nowMs())), usedBytes: store.stats().bytes, freeBytes }
+  }
+
+  async *#happened(most: number, isVerbose: boolean, signal: AbortSignal): AsyncGenerator<Happening> {
+    const online = this.#deps.online()
+    const nameOf = (peer: PeerId) => online?.machines.names.get(peer) ?? peer
+    const ofCopies = (subjectOf: (id: string) => Subject): Happening[] =>
+      copyHappenings(this.#deps.store.pins.log.entries(), { self: online?.components.members.self, nameOf, subjectOf })
+    if (await isStorageHome(this.#deps)) return yield* isVerbose ? ofCopies(unnamedSubject).slice(0, most) : []
+    const all = this.#machines.events.map((event) => ofMachine(event, nameOf))
+    for (const { options, state } of online?.folders?.all() ?? []) {
+      const changes = await changesIn(state.nodes, state.state.top, { most: limits.activityChangesRead })
+      all.push(...inFolder(options.name, changes, { isAll: changes.length < limits.activityChangesRead }))
+    }
+    const folders = new Set(online?.folders?.all().map(({ options }) => options.name))
+    // A folder says itself what happened in it.
+    const isOther = ({ label }: PinInfo) => !folders.has(label ?? '')
+    const kept: Kept[] = []
+    const labeled: Pick<PinInfo, 'cid' | 'label'>[] = []
+    for await (const pin of this.#pins({ signal })) {
+      const one = isOther(pin) && keptOf(pin)
+      if (one) kept.push(one)
+      if (isVerbose) labeled.push({ cid: pin.cid, label: pin.label })
+    }
+    all.push(...whenKept(kept, nameOf))
+    for await (const pin of this.#pins({ signal, removed: true })) {
+      const one = isOther(pin) && whenRemoved(pin)
+      if (one) all.push(one)
+      if (isVerbose) labeled.push({ cid: pin.cid, label: pin.label })
+    }
+    if (isVerbose) all.push(...ofCopies(await namedSubjects(online?.folders, labeled, { signal })))
+    yield* all.sort((a, b) => (a.at < b.at ? 1 : a.at > b.at ? -1 : 0)).slice(0, most)
+  }
+
+  async *#matches(matches: (text: string) => boolean, signal: AbortSignal): AsyncGenerator<Match> {
+    const online = this.#deps.online()
+    for (const { options, state } of online?.folders?.all() ?? []) {
+      const { name } = options
+      const root = state.state.top?.picture
+      const size = state.state.top?.bytes ?? null
+      if (matches(name)) yield { kind: 'folder', name, ref: name, folder: name, path: '', size }
+      if (root) yield* matchesInFolder(state.reader, { name, root }, matches, { signal })
+    }
+    if (online?.components.members.standing === 'member')
+      for await (const { name } of online.components.names.list('', { r: 'one', signal }))
+        if (matches(name)) yield { kind: 'name', name, ref: name, size: null }
+    for await (const { cid, label, size } of this.#pins({ signal }))
+      if (label !== undefined && matches(label)) yield { kind: 'content', name: label, ref: cid, size }
+  }
+
+  /** Those that are known: who looks around need not hear which machine did not answer. */
+  async *#pins(options: Abortable & { removed?: boolean }): AsyncGenerator<PinInfo> {
+    try {
+      yield* this.#deps.pins(options)
+    } catch (error) {
+      if (codeOf(error) !== 'PINS_UNREACHED') throw error
+    }
+  }
+}
+
+function shownSample({ atMs, usedBytes, freeBytes }: Sample): SpaceSample {
+  return { at: new Date(atMs).toISOString(), used: usedBytes, free: freeBytes }
+}
+
+async function* first<T>(most: number, all: AsyncIterable<T>): AsyncGenerator<T> {
+  let count = 0
+  for await (const one of all) {
+    yield one
+    if (++count >= most) return
+  }
+}

@@ -1,0 +1,37 @@
+// Finding things by their names: in the folders that are open here, among the cluster's names, and in what is kept.
+import type { CID } from 'multiformats/cid'
+import type { Match } from '../../../api/overview.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import type { BlockReader } from '../../../core/ports.ts'
+import { listDirectory } from '../../../content/files/read/list.ts'
+
+/** Whether a text has all the words. People type neither capitals nor accents as they are written: `cafe` finds `Café`. */
+export function finder(words: string): (text: string) => boolean {
+  const wanted = plain(words).split(/\s+/).filter(Boolean)
+  return (text) => {
+    const given = plain(text)
+    return wanted.length > 0 && wanted.every((word) => given.includes(word))
+  }
+}
+
+function plain(text: string): string {
+  return text
+    .normalize('NFKD')
+    .replace(/\p{Mark}/gu, '')
+    .toLowerCase()
+}
+
+/** What matches in a shared folder: by its path, but not everything below a folder that matches. */
+export async function* matchesInFolder(
+  reader: BlockReader,
+  { name: folder, root }: { name: string; root: CID },
+  matches: (text: string) => boolean,
+  options: Abortable,
+): AsyncGenerator<Match> {
+  for await (const { name: path, type, sizeBytes } of listDirectory(reader, root, { recursive: true, ...options })) {
+    const [above, name] = [path.slice(0, path.lastIndexOf('/') + 1), path.slice(path.lastIndexOf('/') + 1)]
+    if (!matches(path) || matches(above)) continue
+    const kind = type === 'directory' ? 'folder' : 'file'
+    yield { kind, name, ref: `${folder}/${path}`, folder, path, size: sizeBytes ?? null }
+  }
+}

@@ -1,0 +1,32 @@
+// The settings for a form: what each is now, what it may be, and when a change counts. Pure.
+import type { SettingInfo } from '../../../api/overview.ts'
+import { exactSize, exactTime } from '../../../core/units.ts'
+import { type Config, type ConfigKey, configKeys, mergeConfig, showSetting } from '../../home/config.ts'
+
+/** `file` is what config.json holds. */
+export function* describeSettings(inForce: Config, file: Partial<Config>): Generator<SettingInfo> {
+  const next = mergeConfig({}, file)
+  for (const key of Object.keys(configKeys) as ConfigKey[]) {
+    const { explain, atOnce = false, choices } = configKeys[key]
+    const [now, later] = [plain(key, inForce[key]), plain(key, next[key])]
+    yield {
+      ...{ key, value: now, explain, atOnce, kind: kindOf(key), isDefault: !Object.hasOwn(file, key) },
+      ...(later !== now && { next: later }),
+      ...(choices && { choices: [...choices] }),
+    }
+  }
+}
+
+/** As `config` takes it: an empty list is an empty text. */
+function plain(key: ConfigKey, value: Config[ConfigKey]): string {
+  return Array.isArray(value) && value.length === 0 ? '' : showSetting(key, value)
+}
+
+function kindOf(key: ConfigKey): SettingInfo['kind'] {
+  const { choices, fallback, show } = configKeys[key]
+  if (choices) return 'choice'
+  if (Array.isArray(fallback)) return 'list'
+  if (typeof fallback === 'boolean') return 'flag'
+  if (typeof fallback !== 'number') return 'text'
+  return show === exactSize ? 'size' : show === exactTime ? 'time' : 'number'
+}

@@ -1,0 +1,338 @@
+// What is kept, and by whom. On a member a pin is a wish of the whole cluster, which src/pins fulfils; on a hub, in an open
+// network and without a running peer it is a root of the own store. This file turns the wishes of a caller into either, and
+// tells both in the same shape. It copies nothing itself.
+
+import { CID } from 'multiformats/cid'
+import type { Added, KeepOptions } from '../../api/content.ts'
+import type { LongOptions } from '../../api/operation.ts'
+import type { PinInfo } from '../../api/pins.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Progress } from '../../core/progress.ts'
+import { lastName, parseRef } from '../../core/ref.ts'
+import { superseded } from '../../core/roots.ts'
+import { times } from '../../core/times.ts'
+import { formatSize, lastDateMs } from '../../core/units.ts'
+import { measureDag } from '../../content/files/read/dag.ts'
+import { NodeError } from '../home/errors.ts'
+import { sentenceOfTrouble } from '../../network/members/problems.ts'
+import type { Components } from '../node/assemble.ts'
+import { requireMember } from '../node/membership.ts'
+import { rootsOf } from '../node/roots.ts'
+import { PinsError } from '../../content/pins/errors.ts'
+import type { Pins } from '../../content/pins/pins.ts'
+import type { Roots } from '../../content/pins/ports.ts'
+import type { PinOptions, WaitOptions } from '../../content/pins/types.ts'
+import { upgradeText } from '../../content/pins/upgrades.ts'
+
+import type { Store } from '../../content/store/open.ts'
+import { lostText } from '../health/findings/sentences.ts'
+import { lostFilesOfPin } from '../health/lost.ts'
+
+export interface PinningDeps {
+  store: Pick<Store, 'get' | 'has' | 'sizeOf' | 'pins'>
+  components: Pick<Components, 'members' | 'pins' | 'roots' | 'exchange'> | undefined
+  clock: Clock
+  /** Copies of a pin that says nothing else. */
+  copies: number
+}
+
+export interface PinWish extends KeepOptions {
+  offload?: boolean | undefined
+  /** What people call it. */
+  label?: string | undefined
+}
+
+/** True if it says more than that something shall be kept. */
+export function wishes({ copies, wait, expiresMs, offload = false }: PinWish): boolean {
+  return copies !== undefined || wait !== undefined || expiresMs !== undefined || offload
+}
+
+/** Throws COPIES_INVALID, REQUEST_INVALID, NO_PEER and NO_MEMBER before any work is done. */
+export function requireWish(pinning: PinningDeps, wish: PinWish): void {
+  if (!wishes(wish)) return
+  const { copies, wait, expiresMs } = wish
+  requireCount('copies', copies)
+  requireCount('wait', wait)
+  const wanted = copies ?? pinning.copies
+  if (wait !== undefined && wait > wanted)
+    throw new PinsError(
+      'COPIES_INVALID',
+      `waiting for ${wait} of ${wanted} copies would never end; ask for --copies ${wait} too`,
+    )
+  if (expiresMs !== undefined && !(expiresMs > pinning.clock.nowMs() && expiresMs <= lastDateMs))
+    throw new NodeError('REQUEST_INVALID', 'a pin must end after it begins, and before the year 275760')
+  if (!pinning.components) throw new NodeError('NO_PEER', "copies need a running peer: start one with 'potluck start'")
+  requireMember(pinning.components)
+}
+
+function requireCount(name: string, count: number | undefined): void {
+  if (count === undefined || (Number.isInteger(count) && count >= 1 && count <= limits.copiesMax)) return
+  throw new PinsError('COPIES_INVALID', `${name} must be a number from 1 to ${limits.copiesMax}, not ${count}`)
+}
+
+/**
+ * Keeps a DAG, all of whose blocks are here and in a lease. Durable here, and asked of the others, when it resolves. What
+ * `dagBytes` does not say, bytes of all blocks, each counted once, is measured.
+ */
+export async function pinContent(
+  pinning: PinningDeps,
+  cid: CID,
+  wish: PinWish,
+  {
+    dagBytes,
+    ...options
+  }: Abortable & { dagBytes?: number } & Pick<PinOptions, 'blocks' | 'streamed' | 'tag' | 'writer'>,
+): Promise<PinInfo> {
+  const { signal } = options
+  const pins = clusterPins(pinning)
+  if (!pins) {
+    await rootsIn(pinning).add(cid, { edits: [], reason: superseded, writer: options.writer })
+    const isForgotten = pinning.components?.members.standing === 'forgotten'
+    const note = isForgotten && `only this machine keeps it: ${pinning.components!.members.status()}`
+    return { ...localInfo(pinning, cid), ...(note && { note }) }
+  }
+  const sizeBytes = dagBytes ?? (await measureDag(pinning.store, cid, { signal })).dagBytes
+  const { copies, expiresMs, offload } = wish
+  const label = wish.label === undefined ? undefined : labelOf(wish.label)
+  const given = { copies, sizeBytes, expiresMs, offload, ...(label !== undefined && { label }) }
+  const pinned = await pins.pin(cid, { ...given, ...options })
+  // Who waits for copies hears later why there are none.
+  const status = (isWaiting(wish) ? undefined : await pins.outlook(cid, { signal })) ?? pinned
+  return { ...status, ...noteOf(pinning, wish, status) }
+}
+
+/** The pins of a member, if enough others can take content while it is still being added. */
+export async function streamingPins(
+  pinning: PinningDeps,
+  { copies, signal }: PinWish & Abortable,
+): Promise<Pins | undefined> {
+  const pins = clusterPins(pinning)
+  const others = pinning.components?.members.members().filter(({ peer, state, capacity, liveness }) => {
+    return peer !== pinning.components?.members.self && state === 'joined' && capacity > 0 && liveness !== 'dead'
+  })
+  if (!pins || (others?.length ?? 0) < (copies ?? usualCopies(pinning))) return undefined
+  return (await pins.pool.upgrades.check({ signal })).length === 0 ? pins : undefined
+}
+
+/** What lists call the content of a REF: its last name, and nothing where that is a CID. */
+export function calledBy(ref: string): string | undefined {
+  const name = lastName(ref)
+  try {
+    return parseRef(name) && undefined
+  } catch {
+    return name
+  }
+}
+
+/** As much of a name as a pin may have. */
+function labelOf(name: string): string | undefined {
+  return name.toWellFormed().slice(0, limits.pinLabelCharactersMax).toWellFormed() || undefined
+}
+
+function isWaiting({ wait, offload }: PinWish): boolean {
+  return wait !== undefined || offload === true
+}
+
+/**
+ * Waits for as many holders as the wish says, and with `offload` for all that are wanted; then no copy need stay here. Throws
+ * COPIES_UNAVAILABLE.
+ */
+export async function waitForCopies(
+  pinning: PinningDeps,
+  cid: CID,
+  wish: PinWish,
+  { signal, onProgress: tell }: LongOptions,
+): Promise<PinInfo | undefined> {
+  const pins = clusterPins(pinning)
+  // Whoever gives up waiting has seen by then what is pinned already.
+  const onProgress = tell && ((progress: Progress) => tell({ ...progress, note: noted(cid, progress) }))
+  const count = Math.max(wish.wait ?? 0, wish.offload ? (wish.copies ?? usualCopies(pinning)) : 0)
+  if (!pins || count === 0) return undefined
+  const onStalled = async (info: PinInfo): Promise<void> => {
+    const lost = await lostFilesOfPin(pinning.components!, info, { isStalled: true, signal })
+    // A machine that is away may bring the blocks back.
+    if (lost?.away.length !== 0) return
+    throw new PinsError('COPIES_UNAVAILABLE', `no copy of ${cid} can be made: ${lostText(lost)}; add it again`)
+  }
+  const options = { signal, onProgress, onStalled }
+  const status = wish.offload
+    ? await handOver(pinning, pins, { ...options, cid, count })
+    : await pins.wait(cid, count, options)
+  return { ...status, ...noteOf(pinning, wish, status) }
+}
+
+// A copy that this peer holds for the cluster, from an earlier pin, goes once another holder is found; its own, once all others
+// have proven that they have theirs.
+async function handOver(
+  pinning: PinningDeps,
+  pins: Pins,
+  { cid, count, ...options }: WaitOptions & { cid: CID; count: number },
+): Promise<PinInfo> {
+  const { signal } = options
+  try {
+    for (;;) {
+      const possible = holdersPossible(pinning, pinning.components?.members.self)
+      if (possible < count)
+        throw new PinsError('COPIES_UNAVAILABLE', `${count} others shall hold it, and there are ${possible}`, {
+          retryable: true,
+        })
+      const status = await pins.wait(cid, count, options)
+      if (heldByOthers(pinning, status) >= count && (await pins.letGo(cid, { signal }))) return status
+      await sleep(pinning.clock, times.pinWaitMs, signal)
+    }
+  } catch (error) {
+    if (codeOf(error) !== 'COPIES_UNAVAILABLE') throw error
+    const why = `${cid} stays here: ${sentenceOf(error)}`
+    throw new PinsError('COPIES_UNAVAILABLE', why, { retryable: true, cause: error })
+  }
+}
+
+function heldByOthers({ components }: PinningDeps, { places, held, groups }: PinInfo): number {
+  const isSelf = ({ peerId }: { peerId: PeerId }) => peerId === components?.members.self
+  if (groups !== undefined) return places.some((place) => isSelf(place) && place.state === 'held') ? 0 : held
+  return places.filter((place) => place.state === 'held' && !isSelf(place)).length
+}
+
+/** Throws NOT_PINNED. */
+export async function unpinContent(
+  pinning: PinningDeps,
+  cid: CID,
+  { now = false, isAutomatic, signal }: Abortable & { now?: boolean | undefined; isAutomatic?: boolean },
+): Promise<PinInfo> {
+  const pins = clusterPins(pinning)
+  const wished = (await pins?.unpin(cid, { isFinal: now, isAutomatic, signal })) ?? false
+  // What the cluster has kept, src/pins lets go of, on this peer too.
+  const change = { edits: [], reason: { kind: 'withdrawn', isVoluntary: true } } as const
+  if (!wished && ((await pins?.isRemoved(cid, { signal })) || !(await rootsIn(pinning).remove(cid, change))))
+    throw notPinned(cid)
+  return keptByNobody(cid.toString())
+}
+
+export function keptByNobody(cid: string): PinInfo {
+  return { ...nowhere, cid, copies: 0, held: 0, holders: [], state: 'held' }
+}
+
+/** Throws NOT_REMOVED. */
+export async function restorePin(pinning: PinningDeps, cid: CID, options: Abortable): Promise<PinInfo> {
+  if (!(await clusterPins(pinning)?.restore(cid, options)))
+    throw new NodeError('NOT_REMOVED', `${cid} cannot be restored; 'potluck pin ls --removed' shows what can`)
+  return await pinStatus(pinning, cid, options)
+}
+
+/** Throws NOT_PINNED. */
+export async function pinStatus(pinning: PinningDeps, cid: CID, options: Abortable): Promise<PinInfo> {
+  const pins = clusterPins(pinning)
+  const status = await pins?.status(cid, options)
+  const lost = status?.held === 0 ? await lostFilesOfPin(pinning.components!, status, options) : undefined
+  if (status) return { ...status, ...(lost && { state: 'waiting', lost }) }
+  if (!rootsIn(pinning).has(cid) || (await pins?.isRemoved(cid, options))) throw notPinned(cid)
+  return localInfo(pinning, cid)
+}
+
+/** What an answer to `add` says of the pin. */
+export function copiesAdded(info: PinInfo | undefined): Pick<Added, 'copies' | 'held' | 'note'> {
+  if (!info) return {}
+  const note = info.note === undefined ? {} : { note: info.note }
+  // What this peer keeps alone is no copy of anybody's.
+  return info.size === null ? note : { copies: info.copies, held: info.held, ...note }
+}
+
+/** All pins of the cluster, then what this peer keeps and the cluster does not; or all that was removed and can be restored. */
+export async function* listPins(
+  pinning: PinningDeps,
+  options: Abortable & { removed?: boolean | undefined },
+): AsyncGenerator<PinInfo> {
+  if (options.removed) return yield* clusterPins(pinning)?.list(options) ?? []
+  const alone = new Map(Array.from(rootsIn(pinning).list(), (cid) => [cid.toV1().toString(), cid]))
+  for await (const status of clusterPins(pinning)?.list(options) ?? []) {
+    alone.delete(CID.parse(status.cid).toV1().toString())
+    yield status
+  }
+  for (const cid of alone.values())
+    if (!(await clusterPins(pinning)?.isRemoved(cid, options))) yield localInfo(pinning, cid)
+}
+
+/** The pins of a member; undefined on a peer that has only itself. */
+export function clusterPins({ components }: PinningDeps): Pins | undefined {
+  return components?.members.standing === 'member' ? components.pins : undefined
+}
+
+function rootsIn({ components, store }: PinningDeps): Roots {
+  return components?.roots ?? rootsOf(store.pins)
+}
+
+function localInfo(pinning: PinningDeps, cid: CID): PinInfo {
+  const here = pinning.store.has(cid)
+  const holders = here && pinning.components ? [pinning.components.members.self] : []
+  const orphans = clusterPins(pinning)?.orphansHere()
+  const alone = orphans?.some((orphan) => orphan.cid === cid.toString())
+    ? "the cluster has no record of it; 'potluck pin orphans' restores or releases it"
+    : orphans && 'kept on this peer alone: the others have not been told of it yet'
+  return {
+    ...nowhere,
+    cid: cid.toString(),
+    copies: 1,
+    held: here ? 1 : 0,
+    holders,
+    state: here ? 'held' : 'incomplete',
+    ...(alone !== undefined && { why: alone }),
+  }
+}
+
+const nowhere = { size: null, places: [], bytesToGo: 0, bytesPerSecond: 0 }
+
+/** Members that may hold something, without those in `except`. */
+export function holdersPossible({ components }: PinningDeps, except: PeerId | undefined): number {
+  const members = components?.members.members() ?? []
+  return members.filter(({ peer, state, capacity }) => state === 'joined' && capacity > 0 && peer !== except).length
+}
+
+/** The most that any member gives. */
+function largestRoom({ components }: PinningDeps): number {
+  const members = components?.members.members().filter(({ state }) => state === 'joined') ?? []
+  return members.reduce((most, { capacity }) => Math.max(most, capacity), 0)
+}
+
+/** What others shall hold of a pin that says nothing else before this peer lets go of it. */
+function usualCopies(pinning: PinningDeps): number {
+  return Math.max(1, Math.min(pinning.copies, holdersPossible(pinning, pinning.components?.members.self)))
+}
+
+function noted(cid: CID, { note }: Progress): string {
+  return note === undefined ? `${cid}` : `${cid}: ${note}`
+}
+
+const ordinals = ['first', 'second', 'third']
+
+// Only whoever asked for a number hears that there are too few members; the usual one means as many as there are.
+function noteOf(pinning: PinningDeps, { copies, offload }: PinWish, status: PinInfo): { note?: string } {
+  const { held, places, why } = status
+  const sizeBytes = status.size ?? 0
+  const { self, trouble } = pinning.components?.members ?? {}
+  if (trouble) return { note: `${held === 1 ? 'only this machine keeps it: ' : ''}${sentenceOfTrouble(trouble)}` }
+  const most = largestRoom(pinning)
+  if (sizeBytes > most && status.groups === undefined) {
+    const pending = clusterPins(pinning)?.pool.upgrades.pending() ?? []
+    const mend = pending.length > 0 ? upgradeText('spreading it', pending) : "raise 'capacity' on some machines"
+    return {
+      note: `only this machine keeps it: it has ${formatSize(sizeBytes)}, and no member offers more than ${formatSize(most)}; ${mend}`,
+    }
+  }
+  const possible = holdersPossible(pinning, offload ? self : undefined)
+  const isHindered = places.some(({ state }) => state === 'full' || state === 'away' || state === 'failing')
+  if (why !== undefined && isHindered && held < Math.min(status.copies, possible))
+    return { note: `${held} of ${status.copies} copies are made, and no more for now: ${why}` }
+  if (copies === undefined || copies <= possible) return {}
+  const there = `${possible === 1 ? 'there is 1' : `there are ${possible}`}${offload ? ' other' : ''}`
+  const members = possible === 1 ? 'member' : 'members'
+  const next = ordinals[possible] ?? `${possible + 1}th`
+  return { note: `${there} ${members} that can hold it; it gets a ${next} copy when another joins` }
+}
+
+function notPinned(cid: CID): NodeError {
+  return new NodeError('NOT_PINNED', `${cid} is not pinned; 'potluck pin ls' shows what is`)
+}

@@ -1,0 +1,34 @@
+// What a change of members would move, before anybody makes it. The change comes as people write it (`leave`, `forget=PEER`,
+// `zone=NAME`); nothing is changed here.
+import type { PreviewInfo } from '../../api/pins.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { type Config, parseSetting } from '../home/config.ts'
+import { NodeError } from '../home/errors.ts'
+import type { Components } from '../node/assemble.ts'
+import type { MachineNames } from '../node/machines.ts'
+import { memberNamed } from '../node/membership.ts'
+import type { Change } from '../../content/pins/ports.ts'
+
+type Cluster = Pick<Components, 'members' | 'pins'>
+
+/** Throws REQUEST_INVALID, CONFIG_INVALID. Reads all pins of the cluster. */
+export async function previewChange(
+  cluster: Cluster,
+  names: MachineNames,
+  asked: string,
+  options: Abortable,
+): Promise<PreviewInfo> {
+  const { kind, ...change } = changeOf(cluster, names, asked)
+  const preview = await cluster.pins.preview({ kind, ...change } as Change, options)
+  const { peer: peerId, ...zone } = change
+  return { change: kind, peerId, ...zone, ...preview }
+}
+
+function changeOf({ members }: Cluster, names: MachineNames, asked: string): Change {
+  const [, kind, value = ''] = /^(leave|forget|zone)(?:=(.*))?$/su.exec(asked) ?? []
+  if (kind === 'leave' && value === '') return { kind, peer: members.self }
+  if (kind === 'forget' && value) return { kind, peer: memberNamed(members, names, value).peer }
+  if (kind === 'zone')
+    return { kind, peer: members.self, zone: parseSetting('zone', value, '--preview') as Config['zone'] }
+  throw new NodeError('REQUEST_INVALID', `'${asked}' is no change; write leave, forget=PEER or zone=NAME`)
+}

@@ -1,0 +1,166 @@
+// Reading content by REF, each time as one operation of the peer: what the REF means is found out, a lease keeps what is read from a
+// collection, and blocks that are not here are fetched. It ends with the caller's signal, and when the peer stops.
+
+import type { CID } from 'multiformats/cid'
+import type { LongOptions } from '../../api/operation.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { type Block, isPrivateBlock } from '../../core/block.ts'
+import type { BlockStore, FetchOptions } from '../../core/ports.ts'
+import type { Ref } from '../../core/ref.ts'
+import { linksOf } from '../../content/files/unixfs/links.ts'
+import type { Space } from '../../folders/private/private-folder.ts'
+import type { Config } from '../home/config.ts'
+import { dnslinksIn } from '../home/dnslinks.ts'
+import { NodeError } from '../home/errors.ts'
+import type { Online } from '../node/online.ts'
+import { type Content, contentOf } from './content.ts'
+import { localNamers, namersOf } from './names.ts'
+import type { Operations } from './in-flight.ts'
+import { resolveRef } from './refs.ts'
+
+export interface ReadingDeps {
+  readable: BlockStore
+  operations: Operations
+  peer: { readonly settings: Pick<Config, 'dnslinks'> }
+}
+
+/** Operations that use each block as it arrives, so that what they fetch is only cached. The others rely on the store keeping it. */
+const passingReads = new Set(['cat', 'ls', 'gateway', 'link download'])
+
+/** Operations that would make content known to other machines. */
+const publishing = new Set(['pin add', 'pin rm', 'pin restore', 'status'])
+
+export interface Resolved extends Ref {
+  /** Set if the content is that of a private folder. */
+  space?: Space | undefined
+}
+
+export interface ReadOptions extends LongOptions, Pick<FetchOptions, 'patienceMs'> {
+  /** Whoever asks has not shown that it may use this peer, so a CID does not lead into a private folder. */
+  isAnonymous?: boolean | undefined
+  /** No other machine is asked. */
+  offline?: boolean | undefined
+  /** What the REF means, if the caller knows that already. */
+  resolved?: Resolved
+}
+
+export class Reading {
+  readonly #store: BlockStore
+  readonly #operations: Operations
+  readonly #online: () => Online | undefined
+  readonly #peer: ReadingDeps['peer']
+  #dnslinks: { from: readonly string[]; links: ReadonlyMap<string, string> } = { from: [], links: new Map() }
+
+  constructor({ readable, operations, peer }: ReadingDeps, online: () => Online | undefined) {
+    this.#store = readable
+    this.#operations = operations
+    this.#online = online
+    this.#peer = peer
+  }
+
+  /** What DNS names stand for. */
+  get dnslinks(): ReadonlyMap<string, string> {
+    const { dnslinks } = this.#peer.settings
+    if (this.#dnslinks.from !== dnslinks) this.#dnslinks = { from: dnslinks, links: dnslinksIn(dnslinks) ?? new Map() }
+    return this.#dnslinks.links
+  }
+
+  /** Throws as `resolveRef` does. */
+  async resolve(
+    ref: string,
+    { isAnonymous = false, offline, signal }: Abortable & Pick<ReadOptions, 'isAnonymous' | 'offline'>,
+  ): Promise<Resolved> {
+    const online = this.#online()
+    const folders = online?.folders
+    let named: Resolved | undefined
+    const picture = async (name: string, options: Abortable = {}): Promise<CID | undefined> => {
+      const root = await folders?.picture(name, options)
+      if (root) named = { root, path: [], space: await folders?.privateOf(name, options) }
+      return root
+    }
+    const localPicture = async (name: string): Promise<CID | undefined> => {
+      const here = folders?.pictureHere(name)
+      if (here) named = { ...here, path: [] }
+      return here?.root
+    }
+    const namers =
+      online &&
+      (offline ? localNamers(online.components, localPicture) : namersOf(online.components, folders && { picture }))
+    const resolved = await resolveRef(ref, namers, { signal, dnslinks: this.dnslinks })
+    if (named?.root === resolved.root) return { ...resolved, space: named.space }
+    // Looking for it among the plain content would tell other machines its CID.
+    const space = isAnonymous || this.#store.has(resolved.root) ? undefined : folders?.privateWith(resolved.root)
+    return space ? { ...resolved, space } : resolved
+  }
+
+  /** The links of a block that is to be pinned. Looking for a private folder's block would tell other machines its CID. */
+  readonly plainLinks = (block: Block): CID[] => {
+    const [links, folders] = [linksOf(block), this.#online()?.folders]
+    const hidden = links.find((cid) => isPrivateBlock(cid) || (!this.#store.has(cid) && folders?.privateWith(cid)))
+    if (!hidden) return links
+    const why = `${hidden} is in a private folder, so a pin cannot link to it; adding the file publishes it unencrypted`
+    throw new NodeError('REQUEST_INVALID', why)
+  }
+
+  /** Whether a block can be read without asking anybody. */
+  isHere(cid: CID): boolean {
+    return this.#store.has(cid)
+  }
+
+  /** Does some work with the content of a REF. `reason` is what the work is called. */
+  run<T>(
+    ref: string,
+    reason: string,
+    options: ReadOptions,
+    work: (content: Content, resolved: Resolved, signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    return this.#operations.run(options, async (signal) => {
+      await using opened = await this.#open(ref, reason, { ...options, signal })
+      return await work(opened.content, opened.resolved, signal)
+    })
+  }
+
+  /** The same for work that gives its results one by one. */
+  async *stream<T>(
+    ref: string,
+    reason: string,
+    options: ReadOptions,
+    work: (content: Content, resolved: Ref, signal: AbortSignal) => AsyncIterable<T>,
+  ): AsyncGenerator<T> {
+    const open = (signal: AbortSignal) => this.#open(ref, reason, { ...options, signal })
+    yield* this.#operations.stream(options, async function* (signal) {
+      await using opened = await open(signal)
+      yield* work(opened.content, opened.resolved, signal)
+    })
+  }
+
+  async #open(
+    ref: string,
+    reason: string,
+    { signal, onProgress, patienceMs, isAnonymous, offline, resolved: given }: ReadOptions,
+  ): Promise<{ content: Content; resolved: Resolved } & AsyncDisposable> {
+    const isPublishing = publishing.has(reason)
+    // The CID of an existing pin means that pin, even if a private folder has the same file.
+    const isAboutPin = isPublishing && reason !== 'pin add'
+    const resolved = given ?? (await this.resolve(ref, { signal, offline, isAnonymous: isAnonymous || isAboutPin }))
+    const { root, space } = resolved
+    if (space && isPublishing)
+      throw new NodeError(
+        'REQUEST_INVALID',
+        `'${ref}' is in a private folder, which has no pins; 'potluck folder status' shows its copies, and 'potluck add' publishes a file unencrypted`,
+      )
+    const store = space?.store.readable ?? this.#store
+    const isPassing = passingReads.has(reason)
+    const lease = store.lease(`${reason} ${ref}`, { isCache: isPassing })
+    const deps = { store, online: this.#online(), offline, isPassing, fetcher: space?.fetcher }
+    const content = contentOf(deps, { root, lease, signal, onProgress, patienceMs })
+    return {
+      content,
+      resolved,
+      async [Symbol.asyncDispose]() {
+        using _lease = lease
+        await content[Symbol.asyncDispose]()
+      },
+    }
+  }
+}

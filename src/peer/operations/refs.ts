@@ -1,0 +1,160 @@
+// What a REF means: a CID with a path, a folder that members share, a name whose value is one, an IPNS name that leads to
+// one, or what a list of pins calls content. A name may have slashes, so of `team/list/intro` the longest part that is a name counts, and the rest is a path in its content.
+
+import type { CID } from 'multiformats/cid'
+import type { PinInfo } from '../../api/pins.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { codeOf } from '../../base/errors.ts'
+import { CoreError } from '../../core/block.ts'
+import { normalizeRef } from '../../core/input/pasted-ref.ts'
+import { formatIpnsName, parseIpnsRef } from '../../core/ipns-name.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { formatRef, parseRef, type Ref } from '../../core/ref.ts'
+import { throughDnslink } from '../home/dnslinks.ts'
+import { NodeError } from '../home/errors.ts'
+import { isName, type Names } from '../../content/records/names.ts'
+import type { Ipns } from '../../network/routing/ipns.ts'
+
+/** Those who know what names mean. */
+export interface Namers {
+  names: Pick<Names, 'get'>
+  ipns: Pick<Ipns, 'resolve'>
+  /** The content of a folder that members share, as it is now. */
+  folder?: (name: string, options: Abortable) => Promise<CID | undefined>
+  /** Pins that lists call like this. */
+  called?: (label: string, options: Abortable) => Promise<Pick<PinInfo, 'cid' | 'since'>[]>
+}
+
+/** What no name looks like, but a CID that was mistyped or cut does. */
+export const almostCid = /^(Qm|baf|\/ipfs\/|ipfs:)/
+
+/** Throws REF_INVALID, REF_NOT_FOUND, NO_PEER, and what reading a name throws. `namers` is undefined while no peer runs. */
+export async function resolveRef(
+  text: string,
+  namers: Namers | undefined,
+  options: Abortable & { dnslinks?: ReadonlyMap<string, string> } = {},
+): Promise<Ref> {
+  const plain = normalizeRef(text)
+  if (plain !== text && namers && isName(text)) {
+    // `example.org/ipfs/CID` is a valid name too, and a name that exists comes first.
+    const named = await namedRef(text, namers, options)
+    if (named) return named
+  }
+  let path = plain
+  for (let hops = 0; hops <= limits.ipnsDepthMax; hops++) {
+    path = throughDnslink(path, options.dnslinks)
+    const ipns = parseIpnsRef(path)
+    // What a stranger's record says is never a name of this cluster.
+    if (!ipns) return hops === 0 ? await refOrName(path, namers, options) : contentRef(path, text)
+    if (!namers) throw new NodeError('NO_PEER', "an IPNS name needs a running peer: start one with 'potluck start'")
+    const { value } = await namers.ipns.resolve(ipns.peer, options)
+    path = [value.replace(/\/+$/, ''), ...ipns.path].join('/')
+  }
+  throw new NodeError(
+    'REF_NOT_FOUND',
+    `'${text}' leads through more than ${limits.ipnsDepthMax} names, perhaps in a circle`,
+  )
+}
+
+/** A REF as the value of an IPNS record of `self`. An IPNS name stays one, so that it is followed; others stand for what they are now. */
+export async function publishable(ref: string, namers: Namers, self: PeerId, options: Abortable = {}): Promise<string> {
+  const ipns = parseIpnsRef(isName(ref) ? ref : normalizeRef(ref))
+  if (!ipns) return `/ipfs/${formatRef(await resolveRef(ref, namers, options))}`
+  if (ipns.peer === self) throw new NodeError('REQUEST_INVALID', 'a name cannot point at itself')
+  return [`/ipns/${formatIpnsName(ipns.peer)}`, ...ipns.path].join('/')
+}
+
+async function refOrName(text: string, namers: Namers | undefined, options: Abortable): Promise<Ref> {
+  let notCid: unknown
+  try {
+    return parseRef(text)
+  } catch (error) {
+    notCid = error
+  }
+  const bare = text.replace(/\/+$/, '')
+  if (/^https?:\/\//i.test(bare))
+    throw new CoreError(
+      'REF_INVALID',
+      'this URL has no /ipfs/CID, /ipns/NAME or /name/NAME in it; open it in a browser instead',
+    )
+  if (almostCid.test(bare)) {
+    // A folder may be called `baffin`.
+    const named = namers && isName(bare) && (await namedRef(bare, namers, options).catch(() => undefined))
+    if (named) return named
+    throw notCid
+  }
+  if (!isName(bare)) {
+    const pinned = await pinCalled(bare, namers, options)
+    if (pinned) return pinned
+    throw notCid
+  }
+  if (!namers) {
+    const why = `'${text}' is not a CID, and names need a running peer: start one with 'potluck start'`
+    throw new NodeError('NO_PEER', why, { cause: notCid })
+  }
+  const named = await namedRef(bare, namers, options)
+  if (named) return named
+  throw new NodeError(
+    'REF_NOT_FOUND',
+    `'${text}' is neither a CID nor a name; 'potluck pin ls' and 'potluck name ls' show what there is`,
+  )
+}
+
+/** The folder, name or pin that the text starts with, if there is one. */
+async function namedRef(bare: string, namers: Namers, options: Abortable): Promise<Ref | undefined> {
+  const parts = bare.split('/')
+  let unconfirmed: unknown
+  for (let length = parts.length; length > 0; length--) {
+    const name = parts.slice(0, length).join('/')
+    const folder = await namers.folder?.(name, options)
+    if (folder) return { root: folder, path: parts.slice(length) }
+    const { value } = await namers.names.get(name, options).catch((error: unknown) => {
+      if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
+      // Paths in folders stay available under a strict policy, unless a known name takes precedence.
+      unconfirmed = error
+      return namers.names.get(name, { ...options, r: 'one' })
+    })
+    if (value === null) continue
+    if (unconfirmed) throw unconfirmed
+    const below = [value.trim(), ...parts.slice(length)].join('/')
+    if (parseIpnsValue(below)) return await resolveRef(below, namers, options)
+    try {
+      return parseRef(below)
+    } catch (error) {
+      const why = `the name '${name}' holds text that is not a CID; 'potluck name get' shows it`
+      throw new NodeError('REF_NOT_FOUND', why, { cause: error })
+    }
+  }
+  if (unconfirmed) throw unconfirmed
+  return await pinCalled(bare, namers, options)
+}
+
+/** What a list of pins calls like this, or what is below it. Throws REQUEST_INVALID if that may be several things. */
+async function pinCalled(text: string, namers: Namers | undefined, options: Abortable): Promise<Ref | undefined> {
+  const [label = '', ...path] = text.split('/')
+  const pins = (await namers?.called?.(label, options)) ?? []
+  const [pin] = pins
+  if (!pin) return undefined
+  if (pins.length === 1) return { ...parseRef([pin.cid, ...path].join('/')), isPinned: true }
+  const which = pins.map(({ cid, since }) => `${cid} (${since?.slice(0, 16).replace('T', ' ')})`).join(', ')
+  throw new NodeError('REQUEST_INVALID', `'${label}' may be any of ${pins.length}: say which by its CID, ${which}`)
+}
+
+function parseIpnsValue(text: string): boolean {
+  try {
+    return parseIpnsRef(text) !== undefined
+  } catch (error) {
+    if (codeOf(error) === 'REF_INVALID') return false
+    throw error
+  }
+}
+
+function contentRef(path: string, text: string): Ref {
+  try {
+    return parseRef(path)
+  } catch (error) {
+    const shown = path.length > 80 ? `${path.slice(0, 80)}…` : path
+    throw new NodeError('REF_NOT_FOUND', `'${text}' leads to '${shown}', which is no content path`, { cause: error })
+  }
+}

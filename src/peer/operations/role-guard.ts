@@ -1,0 +1,103 @@
+// Which role may call which operation on its own machine, applied to every row of the operations table. The other machines
+// enforce the same rights themselves; this gives the user a clear error. An operation that is not listed here is refused on a
+// storage machine.
+import { type Gives, named } from '../../api/operation.ts'
+import { operations } from '../../api/operations.ts'
+import { CoreError } from '../../core/block.ts'
+import { actions, permissions, requireRight } from '../../core/rights.ts'
+import type { Home } from '../home/home.ts'
+import { secretsIn } from '../node/join.ts'
+import type { Online } from '../node/online.ts'
+import type { Reading } from './reading.ts'
+
+/** They work on a storage machine. Those that take a REF, as `status` may, are refused when they resolve it. */
+const storageOperations = new Set([
+  ...['status', 'doctor', 'config', 'stop', 'ui', 'events', 'gc', 'verify', 'overview.space', 'overview.settings'],
+  ...['overview.risk', 'overview.setup', 'alerts.test', 'service.status', 'service.install', 'service.remove'],
+  ...['disks.add', 'disks.list', 'disks.remove', 'folders.locks', 'overview.activity'],
+  // A machine may have had mounts before it became a storage machine.
+  ...['mounts.list', 'mounts.remove'],
+  ...['peers', 'connect', 'members', 'machines', 'join', 'joinPreview', 'leave', 'wait', 'setup'],
+])
+
+/** Status displays ask for these lists, which are empty on a storage machine. */
+const emptyOnStorage = new Set(['folders.list', 'folders.hidden', 'folders.status', 'links.list'])
+
+interface GuardDeps {
+  home: Home
+  online: () => Online | undefined
+}
+
+type Method = (...given: never[]) => unknown
+
+/** Replaces the methods of a peer with ones that check this machine's role first. */
+export function guardOperations(peer: { reading: Reading }, deps: GuardDeps): void {
+  for (const { name, operation } of named(operations)) {
+    const owner = name.slice(0, -1).reduce((object, key) => Reflect.get(object, key), peer as object)
+    guard(owner, name, operation.gives, deps)
+  }
+  // The gateway and links read content without an operation.
+  guard(peer.reading, ['reading', 'resolve'], 'one', deps)
+}
+
+function guard(owner: object, path: readonly string[], gives: Gives, { home, online }: GuardDeps): void {
+  const [name, key] = [path.join('.'), path.at(-1)!]
+  const restricted = actions.filter(
+    (action) => permissions[action].operation === (name === 'friendPreview' ? 'invite' : name),
+  )
+  if (storageOperations.has(name) && restricted.length === 0) return
+  const method = (Reflect.get(owner, key) as Method).bind(owner)
+  const call = (isStorage: boolean, given: never[]): unknown => {
+    const { ledger, members } = online()?.components ?? {}
+    for (const action of restricted) {
+      const { option } = permissions[action]
+      const applies = option === undefined || given[0]?.[option]
+      if (applies && ledger && members?.standing === 'member') requireRight(ledger, members.self, action)
+    }
+    if (!isStorage || storageOperations.has(name)) return method(...given)
+    // An admin must not be able to hide locked data by making its holder a storage machine.
+    if (name === 'folders.restore' && (given[2] as { locked?: unknown } | undefined)?.locked) return method(...given)
+    if (emptyOnStorage.has(name)) return []
+    throw storageRefusal()
+  }
+  const guarded = (...given: never[]): unknown => {
+    const running = online()
+    if (running && !isStorageMachine(running) && restricted.length === 0) return method(...given)
+    const answer = async (): Promise<unknown> =>
+      call(running ? isStorageMachine(running) : await hasStorageKey(home), given)
+    return gives === 'one' ? answer() : streamOf(answer)
+  }
+  Reflect.set(owner, key, guarded)
+}
+
+/** For operations on content that are not in the table. Throws ROLE_REFUSED. */
+export function refuseOnStorage(online: Online): void {
+  if (isStorageMachine(online)) throw storageRefusal()
+}
+
+function storageRefusal(): CoreError {
+  return new CoreError(
+    'ROLE_REFUSED',
+    'this is a storage machine: it keeps encrypted data for others, and has no content, pins, names, folders or links',
+  )
+}
+
+async function* streamOf(answer: () => Promise<unknown>): AsyncGenerator<unknown> {
+  yield* (await answer()) as AsyncIterable<unknown>
+}
+
+/** Also without a running peer. */
+export async function isStorageHome({ home, online }: GuardDeps): Promise<boolean> {
+  const running = online()
+  return running ? isStorageMachine(running) : await hasStorageKey(home)
+}
+
+function isStorageMachine({ components: { ledger, members }, host }: Online): boolean {
+  const role = ledger.hasRoles ? ledger.roleOf(members.self) : undefined
+  return (role ?? host.secrets()?.current.kind) === 'storage'
+}
+
+/** Without a running peer, content must stay readable whatever has happened to the key. */
+async function hasStorageKey(home: Home): Promise<boolean> {
+  return (await secretsIn(home).catch(() => undefined))?.current.kind === 'storage'
+}

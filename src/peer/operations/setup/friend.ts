@@ -1,0 +1,78 @@
+// Inviting a friend's machine: a ticket for a storage machine in a zone of its own, and, only if asked for, the two changes that
+// usually go with it. It composes `invite`, `folder/set` and `config`.
+
+import type { FriendPreview, Invited, InviteOptions } from '../../../api/cluster.ts'
+import type { Peer } from '../../../api/operations.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import { defaultZone } from '../../../core/member.ts'
+import { disclosureOf, isRendezvous } from '../../../core/rendezvous.ts'
+import { parseSetting } from '../../home/config.ts'
+import { NodeError } from '../../home/errors.ts'
+import { requireMayGrant } from '../invited-folders.ts'
+
+export async function previewFriend(peer: Peer, { signal }: Abortable): Promise<FriendPreview> {
+  const folders: FriendPreview['folders'] = []
+  for (const name of await plainFolders(peer, { signal })) {
+    const found = await peer.folders.set(name, { private: true, dryRun: true, signal }).then(
+      ({ conversion }) => ({ conversion }),
+      (error: unknown) => ({ why: sentenceOf(error) }),
+    )
+    signal?.throwIfAborted()
+    folders.push({ name, ...found })
+  }
+  const isOff = (await peer.config('rendezvous')).rendezvous === 'off'
+  return { folders, ...(isOff && { disclosure: disclosureOf('public') }) }
+}
+
+async function plainFolders(peer: Peer, options: Abortable): Promise<string[]> {
+  return (await Array.fromAsync(peer.folders.list(options))).flatMap((one) => (one.private ? [] : (one.id ?? one.name)))
+}
+
+/** Returns the zone. Throws REQUEST_INVALID and CONFIG_INVALID. */
+export async function checkFriend(
+  peer: Peer,
+  { friend, rendezvous, hub, role = 'storage', zone, folders }: InviteOptions,
+): Promise<string> {
+  requireMayGrant({ friend, folders })
+  if (friend === undefined) throw new NodeError('REQUEST_INVALID', "'convert' and 'rendezvous' go with 'friend'")
+  if (hub || role !== 'storage' || zone !== undefined)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      "a friend's invite is for a storage machine in the zone of that name: give no role, zone or hub",
+    )
+  if (rendezvous !== undefined) parseSetting('rendezvous', rendezvous, 'invite')
+  const place = parseSetting('zone', friend, "the friend's name") as string
+  if ([defaultZone, String((await peer.config('zone')).zone).toLowerCase()].includes(place.toLowerCase()))
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `copies in the zone ${place} would not count as off-site; choose another name`,
+    )
+  return place
+}
+
+/** The ticket comes before the conversions, which cannot be undone. It is returned even if one of them fails. */
+export async function inviteFriend(peer: Peer, options: InviteOptions): Promise<Invited> {
+  const { convert = false, rendezvous, expiresMs, signal, onProgress } = options
+  const zone = await checkFriend(peer, options)
+  const plain = await plainFolders(peer, { signal })
+  const chosen = convert === true ? plain : convert || []
+  if (!Array.isArray(chosen)) throw new NodeError('REQUEST_INVALID', 'convert must be true, false or a list of folders')
+  const isOn = (await peer.config('rendezvous', rendezvous)).rendezvous !== 'off'
+  const invited = await peer.invite({ role: 'storage', zone, once: true, expiresMs, signal })
+  const folders: NonNullable<Invited['folders']> = []
+  for (const name of new Set([...plain, ...chosen])) {
+    const isChosen = chosen.includes(name)
+    const converting = isChosen ? peer.folders.set(name, { private: true, yes: true, signal, onProgress }) : undefined
+    const why = await converting?.then(() => undefined, sentenceOf)
+    signal?.throwIfAborted()
+    folders.push({ name, private: isChosen && why === undefined, ...(why !== undefined && { why }) })
+  }
+  const withoutRendezvous = (isOn ? await Array.fromAsync(peer.members({ signal })) : [])
+    .filter(
+      ({ self, state, role, addresses }) =>
+        !self && state === 'joined' && role !== 'storage' && !addresses.some(isRendezvous),
+    )
+    .map(({ peerId }) => peerId)
+  return { ...invited, folders, withoutRendezvous }
+}

@@ -1,0 +1,77 @@
+// A home belongs to one cluster, so a friend who uses potluck keeps another household's copies in a second one.
+import { lstat, realpath } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import type { Peer } from '../../../api/operations.ts'
+import type { SetupOptions } from '../../../api/setup.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import { type Config, mergeConfig, readSettings, writeSettings } from '../../home/config.ts'
+import { NodeError } from '../../home/errors.ts'
+import { chooseFreePorts } from '../../home/free-ports.ts'
+import { Home } from '../../home/home.ts'
+import { secretsIn } from '../../node/join.ts'
+import { isInside } from '../../../content/store/disks/adding.ts'
+import { isOwnCluster, isStorageTicket, machinesIn } from './answers.ts'
+
+export type OpenHome = (home: Home, options: Abortable & { online: boolean }) => Promise<Peer>
+
+/** Finds or makes it, beside `first`, which is the home of `peer`. Undefined if the invite is for that one. */
+export async function secondHome(
+  peer: Peer,
+  first: Home,
+  { invite: line, disk, signal }: SetupOptions,
+  open: OpenHome,
+): Promise<Home | undefined> {
+  if (line === undefined || !isStorageTicket(line) || (await isOwnCluster(peer, line))) return undefined
+  if (!(await isInUse(peer))) return undefined
+  await requireRoomBeside(peer, first, disk)
+  const beside: Config[] = [mergeConfig({}, await readSettings(first))]
+  const { name, presence, mdns, upnp } = beside[0]!
+  for (let number = 1; ; number++) {
+    const home = new Home(`${first.path}-friend${number > 1 ? number : ''}`)
+    if (await home.isMissing()) {
+      // Off by default is not the same as switched off, which also refuses the rendezvous of an invite.
+      const declined = (await readSettings(first)).rendezvous === 'off' && { rendezvous: 'off' }
+      await writeSettings(home, { name, presence, mdns, upnp, ...declined })
+      await chooseFreePorts(home, beside)
+      return home
+    }
+    const config = mergeConfig({}, await readSettings(home))
+    if (await isFor(line, home, config, () => open(home, { online: false, signal }))) return home
+    signal?.throwIfAborted()
+    beside.push(config)
+  }
+}
+
+async function isFor(line: string, home: Home, { bootstrap }: Config, open: () => Promise<Peer>): Promise<boolean> {
+  if (machinesIn(line).some((id) => bootstrap.some((address) => address.endsWith(id)))) return true
+  try {
+    // One without a cluster is left from a failed attempt. The join refuses it if it has content.
+    if (bootstrap.length === 0 && (await secretsIn(home))?.current.kind !== 'storage') return true
+    await using peer = await open()
+    return await isOwnCluster(peer, line)
+  } catch {
+    // A damaged home must not keep another household out.
+    return false
+  }
+}
+
+/** In a shared folder its keys would be replicated, and beside a container's volume its copies would not last. */
+async function requireRoomBeside(peer: Peer, first: Home, disk: string | undefined): Promise<void> {
+  const parent = await realpath(dirname(first.path))
+  const refuse = (why: string): never => {
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `a friend's copies need a second home, but ${why}; run 'potluck --home DIRECTORY setup' with a new directory elsewhere`,
+    )
+  }
+  if ((await lstat(parent)).dev !== (await lstat(first.path)).dev) refuse(`${first.path} is a mount point`)
+  const places = disk === undefined ? [parent] : [parent, await realpath(disk)]
+  for await (const { name, path } of peer.folders.list())
+    for (const place of places)
+      if (path && (place === path || isInside(place, path))) refuse(`${place} is in the shared folder ${name}`)
+}
+
+async function isInUse(peer: Peer): Promise<boolean> {
+  const [{ step }, { members = 0, store }] = [await peer.overview.setup(), await peer.status()]
+  return step === 'done' || members > 1 || store.pins > 0 || (await peer.joinPreview()).folders.length > 0
+}

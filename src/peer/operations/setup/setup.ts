@@ -1,0 +1,46 @@
+// The operation `setup`, for the page, HTTP and the library. The command uses the same steps, and can also start the first peer.
+import type { Peer } from '../../../api/operations.ts'
+import type { SetupOptions, SetupResult } from '../../../api/setup.ts'
+import { Turns } from '../../../base/turns.ts'
+import { isTaken } from '../../home/lock.ts'
+import type { OnlineDeps } from '../../node/online.ts'
+import { Autostart } from '../../autostart/autostart.ts'
+import { requireFlag } from '../folders/arguments.ts'
+import type { Operations } from '../in-flight.ts'
+import { applyAnswers, checkAnswers } from './answers.ts'
+import { type OpenHome, secondHome } from './second-home.ts'
+
+export interface SetupDeps extends Pick<OnlineDeps, 'home' | 'clock' | 'random'> {
+  operations: Operations
+  /** A simulated machine has no other home. */
+  openOther?: OpenHome
+}
+
+export function peerSetup(peer: Peer, deps: SetupDeps): Peer['setup'] {
+  const turns = new Turns()
+  return (options = {}) =>
+    deps.operations.run(options, (signal) => turns.run(() => setUp(peer, deps, { ...options, signal })))
+}
+
+async function setUp(
+  peer: Peer,
+  { openOther, clock, random, home: first }: SetupDeps,
+  answers: SetupOptions,
+): Promise<SetupResult> {
+  requireFlag('service', answers.service)
+  await checkAnswers(answers, { mayReceive: true })
+  const second = openOther && (await secondHome(peer, first, answers, openOther))
+  const isRunning = second && (await isTaken(second))
+  const apply = async (): ReturnType<typeof applyAnswers> => {
+    await using other = second && (await openOther(second, { online: true, signal: answers.signal }))
+    return await applyAnswers(other ?? peer, answers, clock)
+  }
+  const home = second ?? first
+  const result = { home: home.path, second: second !== undefined, ...(await apply()) }
+  const autostart = new Autostart({ home, random })
+  const status = answers.service === false ? undefined : await autostart.status()
+  if (!status?.available) return result
+  const service = (second || !status.enabled) && (await autostart.install())
+  if (second && !isRunning) await autostart.start()
+  return { ...result, ...(service && { service }) }
+}

@@ -1,0 +1,17 @@
+// `stat`: the type and size of content, and whether this machine has all of it. It fetches only the blocks on the path.
+import type { CID } from 'multiformats/cid'
+import type { Stat, StatOptions } from '../../api/content.ts'
+import type { BlockStore } from '../../core/ports.ts'
+import { incompleteFiles } from '../../content/files/read/incomplete.ts'
+import { resolvePath } from '../../content/files/read/resolve.ts'
+import type { Reading } from './reading.ts'
+
+export function stat(reading: Reading, readable: BlockStore, ref: string, options: StatOptions): Promise<Stat> {
+  return reading.run(ref, 'ls', options, async (content, resolved, signal) => {
+    const { cid, type, sizeBytes } = await resolvePath(content, resolved, { signal })
+    const reader = resolved.space?.store.readable ?? readable
+    const absent = async (blocks: readonly CID[]): Promise<CID[]> => blocks.filter((block) => !reader.has(block))
+    const incomplete = await Array.fromAsync(incompleteFiles({ reader, absent }, [{ cid }], { signal }))
+    return { cid: cid.toString(), type, size: sizeBytes ?? null, local: incomplete.length === 0 }
+  })
+}

@@ -1,0 +1,198 @@
+// What `status` and `doctor` report: where a peer is reached, whom it knows, what it has moved, and what its
+// background work is doing.
+
+import type { PeerConnection } from '../../api/cluster.ts'
+import type { CheckResult, Status } from '../../api/peer.ts'
+import type { Abortable } from '../../base/abort.ts'
+import type { Config } from '../home/config.ts'
+import { version } from '../home/version.ts'
+import { sentenceOfTrouble } from '../../network/members/problems.ts'
+import { missingAdmission } from '../node/access/give-role.ts'
+import type { Online, OnlineDeps } from '../node/online.ts'
+import { certificateCheck } from '../health/doctor/certificate-check.ts'
+import { diagnose, type OnlineFacts } from '../health/doctor/doctor.ts'
+import { findingInfos, problemOfVerdict, safetyOf } from '../health/findings/verdict.ts'
+import { lockedHere } from './folders/locked.ts'
+import type { Mounts } from '../mounts/mounts.ts'
+import { mountLine } from '../mounts/text.ts'
+import type { PageLinks } from './page-links.ts'
+import { presenceCheck } from '../health/presence/advice.ts'
+import { presenceFacts } from '../health/presence/facts.ts'
+import { exclusionOf } from '../health/problems/evidence.ts'
+import type { Monitor } from '../health/problems/monitor.ts'
+import { infoOf } from '../health/problems/problem.ts'
+import { type RendezvousFacts, rendezvousCheck } from '../health/doctor/rendezvous-check.ts'
+import { well } from '../health/safety.ts'
+
+export interface OwnFacts extends Pick<OnlineDeps, 'store' | 'home' | 'clock'> {
+  online: Online | undefined
+  config: Config
+  page: PageLinks
+  startedMs: number
+  monitor: Monitor
+  mounts: Mounts
+}
+
+export async function wholeStatus(own: OwnFacts, options: Abortable): Promise<Status> {
+  const { store, home, clock, online, page } = own
+  const mounts = await own.mounts.infos()
+  const offline = {
+    version,
+    home: home.path,
+    running: false,
+    store: store.stats(),
+    ...(mounts.length > 0 && { mounts }),
+  }
+  if (!online) return offline
+  return {
+    ...offline,
+    ...(await statusOf(online, { ...own, uptimeMs: clock.monotonicMs() - own.startedMs }, options)),
+    network: own.config.network,
+    gateway: page.gateway,
+    ...page.protocols,
+  }
+}
+
+async function statusOf(
+  online: Online,
+  { monitor, uptimeMs }: Pick<OwnFacts, 'monitor'> & { uptimeMs: number },
+  options: Abortable,
+): Promise<Omit<Status, 'version' | 'home' | 'store'>> {
+  const { host, components, machines, loops } = online
+  const { bytesSent, bytesReceived } = components.exchange.status()
+  const { keys, hints, partitionsToHandOver } = components.records.status()
+  const members = components.members.members().filter(({ state }) => state !== 'left')
+  const { state, voters, absent } = components.records.votes.status()
+  const connected = host.network.connected()
+  const safety = await monitor.safety(online, options)
+  const problems = await monitor.list(options)
+  const notices = monitor.notices().map(sentenceOfTrouble)
+  const exclusion = exclusionOf(online)
+  const { replicas, offSite } = safety
+  const { isCopying: _, doubt: __, ...waiting } = safety.waiting ?? { pins: 0, reasons: [], unreached: [] }
+  const verdict = (exclusion ?? replicas) && safetyOf({ ...safety, exclusion })
+  const stated = verdict && problemOfVerdict({ ...safety, exclusion }, problems)
+  const lost = [
+    ...safety.folders.flatMap(({ name, lost }) => (lost ? [{ name, ...lost }] : [])),
+    ...(safety.lost ?? []),
+  ]
+  const locked = lockedHere(components)
+  return {
+    running: true,
+    peerId: host.network.self,
+    name: machines.names.get(host.network.self),
+    safety: verdict,
+    ...(verdict && { findings: findingInfos({ ...safety, exclusion }) }),
+    ...(offSite && { offSite: { ...offSite, missing: offSite.missing.map(({ isPrivate: _, ...lack }) => lack) } }),
+    addresses: host.network.addresses(),
+    reachability: host.reach(),
+    connections: connected.length,
+    connectionsRelayed: connected.filter(({ relayed }) => relayed).length,
+    relaying: host.status().relaying,
+    dhtServers: host.dht.size(),
+    membership: missingAdmission(components)?.what ?? components.members.status(),
+    problems: problems.map(infoOf),
+    troubles: problems.filter((one) => one !== stated).map(sentenceOfTrouble),
+    ...(notices.length > 0 && { notices }),
+    ...(components.members.standing === 'member' && { voting: { state, voters, absent } }),
+    ...(components.members.member(host.network.self)?.state === 'leaving' && { leaving: true }),
+    members: members.length,
+    membersAlive: members.filter(({ liveness }) => liveness === 'alive').length,
+    membersAway: members.flatMap(({ peer, liveness }) => (liveness === 'alive' ? [] : peer)),
+    records: keys,
+    hints,
+    partitionsToHandOver,
+    ...(replicas && { replicas: { ...replicas, bytesToHandOver: components.pins.bytesToHandOver() }, waiting }),
+    ...(lost.length > 0 && { lost }),
+    ...(locked.length > 0 && { locked }),
+    bytesSent,
+    bytesReceived,
+    workers: [...loops, ...(components.vault()?.loops ?? [])].map((loop) => loop.status()),
+    uptimeSeconds: Math.round(uptimeMs / 1000),
+  }
+}
+
+/** What `doctor` says. */
+export async function* checkup(own: OwnFacts, options: Abortable): AsyncGenerator<CheckResult> {
+  const { home, store, clock, config, online, monitor } = own
+  const facts = online && (await factsOf(online, monitor, options))
+  yield* diagnose({
+    home: home.path,
+    disk: await home.space(),
+    added: await store.disks.space(),
+    storeBytes: store.stats().inlineBytes + store.stats().fileBytes,
+    capacity: config.capacity,
+    online: facts,
+    problems: await monitor.list(options),
+  })
+  // The others are in the list of problems.
+  for (const mount of await own.mounts.infos())
+    if (mount.state !== 'failed' && !mount.stagedWhy) yield well('mount', mountLine(mount))
+  if (!facts?.isOffline) yield* monitor.alerts.checks()
+  const certificate = await certificateCheck(config, clock.nowMs())
+  if (certificate?.ok) yield certificate
+  const rendezvous =
+    online &&
+    rendezvousCheck({ ...rendezvousFacts(online), setting: config.rendezvous, isOffline: facts?.isOffline === true })
+  if (rendezvous) yield rendezvous
+  const members = online?.components.members
+  if (members?.standing !== 'member') return
+  const isIgnored =
+    config.presence === 'sometimes' &&
+    members.view().members.some(({ peer, sleeps }) => peer === members.self && !sleeps)
+  yield presenceCheck(config.presence, { ...(await presenceFacts(store)), isIgnored })
+}
+
+function rendezvousFacts({
+  host,
+  components: { members },
+  machines,
+}: Online): Omit<RendezvousFacts, 'setting' | 'isOffline'> {
+  const connected = new Set(host.network.connected().map(({ peer }) => peer))
+  const ownZone = members.member(members.self)?.zone
+  const unconnected = members
+    .members()
+    .filter(({ peer, state }) => peer !== members.self && state !== 'left' && !connected.has(peer))
+    .map(({ peer, addresses, liveness, zone }) => {
+      const isElsewhere = liveness === 'alive' || zone !== ownZone
+      return { peer, name: machines.names.get(peer) ?? peer, addresses, isElsewhere }
+    })
+  return {
+    status: host.status().rendezvous,
+    addresses: host.network.addresses(),
+    hasConnections: connected.size > 0,
+    unconnected,
+  }
+}
+
+async function factsOf(online: Online, monitor: Monitor, options: Abortable): Promise<OnlineFacts> {
+  const { host, components, loops, hubs } = online
+  const { unreached, refusing, clocksAheadMs, connections } = host.status()
+  const { members } = components
+  const former = [
+    ...members.formerPeers(),
+    ...members.members().flatMap(({ peer, state }) => (state === 'left' ? peer : [])),
+  ]
+  const isExpected = (address: string): boolean => !former.some((peer) => address.endsWith(`/p2p/${peer}`))
+  return {
+    ...(await monitor.safety(online, options)),
+    reach: host.reach(),
+    clocksAheadMs,
+    members: members.members(),
+    self: host.network.self,
+    membership: members.status(),
+    isOpen: host.secrets() === undefined,
+    connections,
+    unreached: unreached.filter(isExpected),
+    refusing: refusing.filter(isExpected),
+    workers: [...loops, ...(components.vault()?.loops ?? [])].map((loop) => loop.status()),
+    announcedLateMs: host.dht.size() === 0 ? 0 : components.announcer.lateMs(),
+    hubs: await hubs.check(options),
+  }
+}
+
+/** Who is connected, and how. */
+export async function* connectionsOf({ host }: Online): AsyncGenerator<PeerConnection> {
+  for (const { peer, remote, direction, relayed, latencyMs } of host.network.connected())
+    yield { peerId: peer, addresses: [remote], direction, relayed, latencyMs }
+}

@@ -1,0 +1,73 @@
+// The trash as people see it: pins that were removed and folders that were ended, in one list, and brought back by one command. What
+// members keep for such a folder is a part of it, and is not listed by itself.
+
+import type { Peer } from '../../api/operations.ts'
+import type { PinInfo } from '../../api/pins.ts'
+import { shellWord } from '../../base/shell-word.ts'
+import { timeOf } from '../../core/units.ts'
+import { restorableMs } from '../../folders/registry/trash.ts'
+import { ambiguousName, typedIdOf } from '../../folders/registry/namesakes.ts'
+import type { Ended } from '../../folders/registry/records.ts'
+import type { Online } from '../node/online.ts'
+import { isPrivateId } from '../../network/rights/statement.ts'
+import { rootOf } from './content.ts'
+import { requireUnnamed } from './names.ts'
+import type { Operations } from './in-flight.ts'
+import { keptByNobody, listPins, type PinningDeps, restorePin, unpinContent } from './pins.ts'
+import type { Reading } from './reading.ts'
+
+export interface TrashDeps {
+  operations: Operations
+  reading: Reading
+  pinning: () => PinningDeps
+  online: () => Online | undefined
+}
+
+export function peerTrash({
+  operations,
+  reading,
+  pinning,
+  online,
+}: TrashDeps): Pick<Peer, 'pinRemove' | 'pinList' | 'pinRestore'> {
+  const folders = () => (online()?.components.members.standing === 'member' ? online()?.folders?.ended : undefined)
+  return {
+    pinRemove: (ref, { now, force, ...options } = {}) =>
+      reading.run(ref, 'pin rm', options, async (content, resolved, signal) => {
+        const cid = await rootOf(content, resolved, signal)
+        const components = online()?.components
+        if (!force && components) await requireUnnamed(components, cid, { signal })
+        return await unpinContent(pinning(), cid, { now, signal })
+      }),
+    pinList: ({ removed, ...options } = {}) =>
+      operations.stream(options, async function* (signal) {
+        const ended = (removed && (await folders()?.list({ signal }))) || []
+        for (const one of ended) yield { ...asPin(one), expires: timeOf(one.atMs + restorableMs(one)) }
+        const states = new Set(ended.flatMap(({ states }) => states))
+        for await (const pin of listPins(pinning(), { removed, signal })) if (!states.has(pin.cid)) yield pin
+      }),
+    pinRestore: (ref, options = {}) =>
+      operations.run(options, async (signal) => {
+        const trash = folders()
+        const ended = folderMeant((await trash?.list({ signal })) ?? [], ref)
+        if (!trash || !ended)
+          return await reading.run(ref, 'pin restore', { ...options, signal }, async (content, resolved) =>
+            restorePin(pinning(), await rootOf(content, resolved, signal), { signal }),
+          )
+        await trash.restore(ended, { signal })
+        const note = `the folder is back with its versions; open it on each machine: potluck folder open ${shellWord(ended.name)} PATH`
+        return { ...asPin(ended), note }
+      }),
+  }
+}
+
+/** A name that was used again means the last folder, unless a plain and a private one have had it. Throws FOLDER_EXISTS. */
+function folderMeant(all: readonly Ended[], ref: string): Ended | undefined {
+  const named = all.filter(({ name }) => name === ref.normalize('NFC'))
+  const namesakes = named.map(({ ids }) => ({ id: ids[0]! }))
+  if (new Set(namesakes.map(({ id }) => isPrivateId(id))).size > 1) throw ambiguousName(ref, namesakes)
+  return named[0] ?? all.find(({ ids, states }) => [...ids.map(typedIdOf), ...states].includes(ref))
+}
+
+function asPin({ name, states }: Ended): PinInfo {
+  return { ...keptByNobody(states[0]!), label: name }
+}

@@ -1,0 +1,12 @@
+// `potluck verify`: reads every block of the store, and has the damaged ones fetched again.
+// A run that finds nothing ends the report of rot.
+import type { LongOptions } from '../../api/operation.ts'
+import type { Verified } from '../../api/pins.ts'
+import type { OwnFacts } from './status.ts'
+
+export async function verifyStore({ store, online, monitor }: OwnFacts, options: LongOptions): Promise<Verified> {
+  const { blocks, bytes, problems } = await store.verify({ signal: options.signal, onProgress: options.onProgress })
+  if (problems.length === 0) monitor.verified()
+  else await Promise.all([online?.components.pins.mend(), online?.components.vault()?.pins.mend()])
+  return { blocks, bytes, problems: problems.map(({ cid, problem }) => ({ cid: cid.toString(), problem })) }
+}

@@ -1,0 +1,82 @@
+// Decides from a series of observations whether work is done, goes on, or is blocked. Pure.
+// Only an observation without reasons means done; time never does. Time only turns a lasting obstacle into a failure.
+import type { PinInfo, Replication } from '../../../api/pins.ts'
+import type { WaitReason } from '../../../api/wait.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import type { Membership } from '../../../core/ports.ts'
+import { hasPossibleCopies } from '../../../content/pins/safety/verdict.ts'
+import { patienceMs, waitLimits } from './limits.ts'
+
+/** When each of the current reasons was first observed, by its JSON. A reason whose figures change is a new one. */
+export type FirstSeen = ReadonlyMap<string, number>
+
+export interface Decision {
+  outcome: 'done' | 'working' | 'blocked'
+  firstSeen: FirstSeen
+}
+
+export function decide(reasons: readonly WaitReason[], before: FirstSeen, nowMs: number): Decision {
+  const firstSeen = new Map<string, number>()
+  let isWorking = false
+  for (const reason of reasons) {
+    // Error messages contain counters and remaining times, which are not progress.
+    const key = JSON.stringify({ ...reason, why: undefined })
+    const sinceMs = before.get(key) ?? nowMs
+    firstSeen.set(key, sinceMs)
+    isWorking ||= nowMs - sinceMs < patienceOf(reason)
+  }
+  return { outcome: reasons.length === 0 ? 'done' : isWorking ? 'working' : 'blocked', firstSeen }
+}
+
+function patienceOf({ kind, copies, pin }: WaitReason): number {
+  // A new change of a folder shows the obstacle of the previous one until it is grouped, and can still get its first copies.
+  return copies === 0 && pin === undefined ? Math.max(patienceMs[kind], waitLimits.firstCopyMs) : patienceMs[kind]
+}
+
+/** `hasHolder`: some member is able to keep a copy that counts. */
+export function replicationReasons(
+  { state, cause, copies, wanted, why, lost }: Replication,
+  { hasHolder }: { hasHolder: boolean },
+): WaitReason[] {
+  if (state === 'safe') return []
+  if (state === 'unavailable')
+    return [{ kind: 'lost', files: lost?.files, paths: lost?.paths.slice(0, waitLimits.pathsNamed), peers: lost?.away }]
+  if (state === 'copying') return [{ kind: 'copying', copies, wanted }]
+  if (state === 'waiting' && cause === 'members' && (copies > 0 || !hasHolder)) return []
+  return [{ kind: state === 'unknown' ? 'untracked' : obstacleOf(cause), copies, wanted, why }]
+}
+
+export function pinReasons(info: PinInfo): WaitReason[] {
+  const { cid: pin, state, cause, held, open = 0, copies: wanted, size, places, why } = info
+  if (state === 'incomplete') return [{ kind: 'lost', pin }]
+  // A local pin has no size until it has a record.
+  if (size === null) return [{ kind: 'untracked', pin, why }]
+  if (state === 'held' || (state === 'waiting' && cause === 'members' && held + open > 0)) return []
+  // A member that was only asked may never begin, as in a minority.
+  const isUnhindered = state === 'copying' && (why === undefined || cause === 'members')
+  const isCopying = isUnhindered || places.some((place) => place.state === 'fetching')
+  return [{ kind: isCopying ? 'copying' : obstacleOf(cause), pin, copies: held, wanted, why }]
+}
+
+/** True if only sleepers are away, and with the copies that they had proven there are as many as are wanted and possible. */
+export function sufficeWithSleepers(membership: Membership, copiesWithAway: number, wanted: number): boolean {
+  const givers = membership.view().members.filter(({ capacity }) => capacity > 0)
+  const away = givers.filter(({ peer }) => membership.member(peer)?.liveness === 'dead')
+  return (
+    away.length > 0 && away.every(({ sleeps }) => sleeps) && hasPossibleCopies(copiesWithAway, wanted, givers.length)
+  )
+}
+
+export function obstacleOf(cause: Replication['cause']): WaitReason['kind'] {
+  return cause === undefined || cause === 'members' ? 'untracked' : cause
+}
+
+export function failureOf(error: unknown): WaitReason {
+  const kinds: Record<string, WaitReason['kind']> = {
+    DISK_FULL: 'full',
+    STORE_FULL: 'full',
+    PINS_UNREACHED: 'away',
+    FOLDER_PAUSED: 'arriving',
+  }
+  return { kind: kinds[codeOf(error) ?? ''] ?? 'failed', why: sentenceOf(error) }
+}

@@ -1,0 +1,141 @@
+// The work of one folder, in the order in which `wait` needs it: merge the heads of the others, scan the directory, write the
+// result, prove its copies and publish it. The first two are barriers, which run once; the rest is observed until it is done.
+
+import type { SettledFolder, WaitReason } from '../../../api/wait.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import type { Membership } from '../../../core/ports.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import type { DiskStatus } from '../../../folders/types.ts'
+import { type BarrierDeps, takeIn } from '../barrier.ts'
+import { diskFindings } from '../../health/findings/unshared.ts'
+import { waitReasonsOf } from '../../health/findings/views.ts'
+import { failureOf, replicationReasons, sufficeWithSleepers } from './decide.ts'
+
+export class FolderWork {
+  readonly folder: OpenFolder
+  /** Set by a check that found no reason. */
+  settled: SettledFolder | undefined
+  readonly #deps: BarrierDeps
+  readonly #folders: Pick<AllFolders, 'requireCurrent'>
+  readonly #membership: Membership
+  #isMerged = false
+  #isScanned = false
+  #filesToWrite = 0
+
+  /** `membership`: the members that can hold this folder. */
+  constructor(
+    deps: BarrierDeps,
+    folder: OpenFolder,
+    folders: Pick<AllFolders, 'requireCurrent'>,
+    membership: Membership,
+  ) {
+    this.#deps = deps
+    this.folder = folder
+    this.#folders = folders
+    this.#membership = membership
+  }
+
+  /** `onStep` gets the reason for a step that may take long. */
+  async check(signal: AbortSignal, onStep: (reason: WaitReason) => void): Promise<WaitReason[]> {
+    const { folder } = this
+    const { name, isPaused, isView } = folder.options
+    if (folder.access === 'none') return waitReasonsOf([{ cause: 'revoked', folder: name }])
+    if (isPaused) return [{ kind: 'paused' }]
+    this.#isMerged &&= !this.#isReadElsewhere
+    const merging = this.#isMerged ? [] : await this.#merge(signal, onStep)
+    if (!isView && !folder.isKnown) return [{ kind: 'foreign' }]
+    if (!isView && !folder.arrival.isComplete) return merging.length > 0 ? merging : [{ kind: 'arriving' }]
+    const scanning = this.#isScanned ? [] : await this.#scan(signal, onStep)
+    if (!isView && this.#isScanned) await folder.kept.watch.check(signal, { isComplete: true })
+    const { root } = folder.state
+    const { top } = folder.state.state
+    const onDisk = scanning.length > 0 ? scanning : diskReasons(folder.disk.status(), name)
+    if (onDisk[0]?.kind === 'scanning') return [...merging, ...onDisk]
+    if (onDisk[0]?.kind === 'writing') return [...merging, ...(await this.#whileWriting(onDisk[0], signal))]
+    const replication = await folder.replication.status({ signal })
+    const copying = replicationReasons(replication, { hasHolder: this.#hasHolder }).filter(
+      ({ kind }) =>
+        kind !== 'away' || !sufficeWithSleepers(this.#membership, replication.copiesWithAway, replication.wanted),
+    )
+    const reasons = [...merging, ...onDisk, ...copying]
+    if (!isView) await folder.publishNow(signal)
+    if (reasons.length > 0) return reasons
+    // The disk and the copies must have been checked for the same state.
+    if (folder.state.root !== root || this.#isReadElsewhere) return [{ kind: 'merging' }]
+    const path = folder.options.path ?? null
+    this.settled = {
+      name,
+      path,
+      cid: top?.picture.toString() ?? null,
+      files: top?.files ?? 0,
+      copies: replication.copies,
+    }
+    return []
+  }
+
+  async #merge(signal: AbortSignal, onStep: (reason: WaitReason) => void): Promise<WaitReason[]> {
+    onStep({ kind: 'merging' })
+    await this.#folders.requireCurrent(this.folder, signal)
+    const { unreached, unmerged, scanning: heard } = await this.folder.mergeHeads(signal)
+    const scanning = heard.length > 0 ? heard : await this.folder.unheard(signal)
+    await this.folder.kept.snapshots.refresh({ signal })
+    this.#isMerged = unreached.length + unmerged.length + scanning.length === 0
+    // Merged ignore rules may uncover local files.
+    if (this.#isMerged) this.#isScanned = false
+    if (unreached.length > 0) return [{ kind: 'unreached', peers: unreached }]
+    if (unmerged.length > 0) return [{ kind: 'unmerged', peers: unmerged }]
+    return scanning.length > 0 ? [{ kind: 'scanning', peers: scanning }] : []
+  }
+
+  async #scan(signal: AbortSignal, onStep: (reason: WaitReason) => void): Promise<WaitReason[]> {
+    const { disk } = this.folder
+    onStep({ kind: 'scanning' })
+    const { unscanned } = await takeIn(this.#deps, { folders: [this.folder], mounts: 'none', signal })
+    const [failed] = unscanned
+    if (failed && codeOf(failed.error) !== 'FOLDER_PAUSED') throw failed.error
+    if (failed) return [{ kind: 'directory', why: sentenceOf(failed.error) }]
+    this.#isScanned = !disk.status().pending
+    return this.#isScanned ? [] : [{ kind: 'changing' }]
+  }
+
+  /** A search for missing blocks takes half a minute. The copies show sooner that only lost files are left. */
+  async #whileWriting(writing: WaitReason, signal: AbortSignal): Promise<WaitReason[]> {
+    const { files = 0 } = writing
+    const hasAdvanced = files !== this.#filesToWrite
+    this.#filesToWrite = files
+    if (hasAdvanced || files === 0) return [writing]
+    const replication = await this.folder.replication.status({ signal })
+    const isHopeless = replication.state === 'unavailable' && files <= (replication.lost?.files ?? 0)
+    return isHopeless ? replicationReasons(replication, { hasHolder: true }) : [writing]
+  }
+
+  /** The first head of a machine that has just shared the folder may arrive after the merge. */
+  get #isReadElsewhere(): boolean {
+    return this.folder.others.some(
+      ({ peer, isScanning }) => isScanning && this.#membership.member(peer)?.liveness === 'alive',
+    )
+  }
+
+  /** A lean or partial directory is no copy, and its machine is not asked to hold one. */
+  get #hasHolder(): boolean {
+    const { others, state, self } = this.folder
+    const machines = [...others, { peer: self, keeps: state.roots.keeps }]
+    const keepsOf = new Map(machines.map(({ peer, keeps }) => [peer, keeps]))
+    return this.#membership.view().members.some(({ peer, capacity }) => capacity > 0 && keepsOf.get(peer) !== 'files')
+  }
+}
+
+/** The work in progress, or else the findings. Pure. */
+export function diskReasons(disk: DiskStatus, folder: string): WaitReason[] {
+  const { missing, deselecting } = disk
+  const { files, bytes, cause, why } = missing
+  const reasons = waitReasonsOf(diskFindings(folder, disk))
+  if (disk.state === 'paused' || disk.failure !== undefined) return reasons.slice(0, 1)
+  if (disk.state === 'scanning') return [{ kind: 'scanning' }]
+  if (disk.isWriting && disk.writeError !== undefined) return [failureOf(disk.writeError)]
+  if (disk.isWriting) return [{ kind: 'writing', files, bytes }]
+  if (cause) reasons.splice(disk.held ? 1 : 0, 0, { kind: cause === 'full' ? 'full' : 'unwritten', files, bytes, why })
+  if (deselecting) reasons.push({ kind: 'deselecting', files: deselecting.files, bytes: deselecting.bytes })
+  return reasons
+}

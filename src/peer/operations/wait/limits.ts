@@ -1,0 +1,60 @@
+// How often `wait` checks, and how long it tolerates each obstacle. None of these times can make it succeed while work remains.
+import type { WaitReason } from '../../../api/wait.ts'
+
+export const waitLimits = {
+  /** Between checks. Most waits end within a second, and a check of copies costs a request to each driver. */
+  poll: { firstMs: 10, mostMs: 200 },
+  /** Covers grouping a change, also when another machine has to adopt it. */
+  firstCopyMs: 15_000,
+  /** A machine that knows no member, and is connected to a peer that has not proven to be one within this time, is alone. */
+  aloneMs: 5_000,
+  /** Unfinished pins that are checked at a time. */
+  pinsAtOnce: 16,
+  pathsNamed: 5,
+  /** Reasons in an error; a cluster may have a million pins. */
+  reasonsMax: 20,
+} as const
+
+const working = Number.POSITIVE_INFINITY
+/** Only the user can remove the obstacle. */
+const final = 0
+/** Longer than the first retry of a write, and than a restarted member takes to connect. */
+const brief = 3_000
+/** Longer than a worker's retry and the detection of a failed member. */
+const long = 15_000
+
+/** A reason that stays the same for this long blocks the work. */
+export const patienceMs: Record<WaitReason['kind'], number> = {
+  asking: working,
+  merging: working,
+  scanning: working,
+  writing: working,
+  copying: working,
+  paused: final,
+  revoked: final,
+  unshareable: final,
+  localChanges: final,
+  held: final,
+  excluded: brief,
+  directory: brief,
+  unwritten: brief,
+  staged: brief,
+  full: brief,
+  unmerged: brief,
+  away: brief,
+  room: brief,
+  lost: brief,
+  joining: long,
+  unreached: long,
+  voting: long,
+  failed: long,
+  foreign: long,
+  arriving: long,
+  changing: long,
+  failing: long,
+  // A member that returns after a change of the members needs half a minute to exchange its records.
+  untracked: 3 * long,
+  // Their figures change only when a whole group or batch is done.
+  deselecting: 4 * long,
+  holding: 4 * long,
+}

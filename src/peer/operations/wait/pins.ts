@@ -1,0 +1,84 @@
+// The work on replicas outside the open folders: the cluster's pins, and what this machine holds for others.
+// The pins are listed once; after that only the unfinished ones are checked.
+import { CID } from 'multiformats/cid'
+import type { PinInfo } from '../../../api/pins.ts'
+import type { WaitReason } from '../../../api/wait.ts'
+import type { Membership } from '../../../core/ports.ts'
+import type { Pins } from '../../../content/pins/pins.ts'
+import { waitReasonsOf } from '../../health/findings/views.ts'
+import { listPins, type PinningDeps } from '../pins.ts'
+import { obstacleOf, pinReasons, sufficeWithSleepers } from './decide.ts'
+import { waitLimits } from './limits.ts'
+
+export class PinWork {
+  count = 0
+  readonly #pinning: PinningDeps
+  readonly #pins: Pins
+  /** By CID, the reasons of the last check; those checked longest ago come first. */
+  #unfinished: Map<string, WaitReason[]> | undefined
+
+  constructor(pinning: PinningDeps, pins: Pins) {
+    this.#pinning = pinning
+    this.#pins = pins
+  }
+
+  async check(signal: AbortSignal): Promise<WaitReason[]> {
+    if (this.#unfinished) await this.#checkSome(this.#unfinished, signal)
+    else this.#unfinished = await this.#list(signal)
+    return [...this.#unfinished.values()].flat()
+  }
+
+  #reasonsOf(info: PinInfo): WaitReason[] {
+    const membership = this.#pinning.components!.members
+    const kept = (info.tolerates?.withAway.machines ?? -1) + 1
+    return pinReasons(info).filter(({ kind }) => kind !== 'away' || !sufficeWithSleepers(membership, kept, info.copies))
+  }
+
+  async #list(signal: AbortSignal): Promise<Map<string, WaitReason[]>> {
+    const unfinished = new Map<string, WaitReason[]>()
+    this.count = 0
+    for await (const info of listPins(this.#pinning, { signal })) {
+      this.count++
+      const reasons = this.#reasonsOf(info)
+      if (reasons.length > 0) unfinished.set(info.cid, reasons)
+    }
+    return unfinished
+  }
+
+  /** Goes on while pins turn out to be finished. */
+  async #checkSome(unfinished: Map<string, WaitReason[]>, signal: AbortSignal): Promise<void> {
+    const checkOne = async ([text, before]: [string, WaitReason[]]): Promise<void> => {
+      const cid = CID.parse(text)
+      const info = await this.#pins.status(cid, { signal })
+      const reasons = info ? this.#reasonsOf(info) : (await this.#pins.isRemoved(cid, { signal })) ? [] : before
+      unfinished.delete(text)
+      if (reasons.length > 0) unfinished.set(text, reasons)
+    }
+    for (let size = Number.POSITIVE_INFINITY; unfinished.size < size; ) {
+      size = unfinished.size
+      await Promise.all(unfinished.entries().take(waitLimits.pinsAtOnce).toArray().map(checkOne))
+    }
+  }
+}
+
+/** What only the totals show: replicas that this machine is fetching, and blocked folders other than `except`. */
+export async function holdingReasons(
+  pins: Pins,
+  { except, membership, copies }: { except: readonly string[]; membership: Membership; copies: number },
+  signal: AbortSignal,
+): Promise<WaitReason[]> {
+  const { reasons, isCopying, doubt, unreached } = await pins.waiting({ except, signal })
+  const { reservedBytes } = pins.summary()
+  const locks = new Set(pins.pool.doubtedLocks().values())
+  const blocked = reasons.filter(
+    ({ cause, copies: kept = 0 }) =>
+      cause !== 'members' && (cause !== 'away' || !sufficeWithSleepers(membership, kept, copies)),
+  )
+  return [
+    ...(reservedBytes > 0 ? [{ kind: 'holding' as const, bytes: reservedBytes }] : []),
+    ...(isCopying || locks.has('checking') ? [{ kind: 'copying' as const }] : []),
+    ...waitReasonsOf(locks.has('incomplete') ? [{ cause: 'lock' }] : []),
+    ...waitReasonsOf(doubt ? [{ cause: 'doubt', doubt, unreached }] : []),
+    ...blocked.map(({ cause, why }) => ({ kind: obstacleOf(cause), why })),
+  ]
+}

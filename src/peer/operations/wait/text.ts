@@ -1,0 +1,56 @@
+// The sentences for the reasons of `wait`, for its progress and its error. Machines appear as peer IDs, which the CLI replaces
+// with names.
+import type { WaitReason } from '../../../api/wait.ts'
+import { formatSize } from '../../../core/units.ts'
+
+const filesOf = ({ files = 0 }: WaitReason): string => (files === 1 ? '1 file' : `${files} files`)
+const peersOf = ({ peers = [] }: WaitReason): string => peers.join(', ')
+const copiesOf = ({ copies, wanted }: WaitReason): string =>
+  wanted === undefined ? 'too few copies' : `${copies} of ${wanted} copies proven`
+
+const sentences: Record<WaitReason['kind'], (reason: WaitReason) => string> = {
+  joining: () => 'this machine has not reached a member of its cluster yet',
+  asking: () => 'asking the other members',
+  unreached: (reason) => `no answer from ${peersOf(reason)}`,
+  voting: (reason) =>
+    `the change of presence is not in effect yet${reason.peers?.length ? `; it needs ${peersOf(reason)}` : ''}`,
+  excluded: () => 'the cluster does not accept this machine',
+  failed: () => 'an error occurred',
+  paused: () => "it is paused; 'potluck folder resume' continues it",
+  directory: () => 'its directory cannot be synchronized',
+  revoked: () => 'this machine no longer has access, so its changes are not shared',
+  foreign: () => 'the members of this cluster do not know this folder',
+  arriving: () => 'its file list has not arrived',
+  merging: () => 'fetching the changes of other machines',
+  unmerged: (reason) => `the latest changes of ${peersOf(reason)} cannot be fetched`,
+  scanning: (reason) =>
+    reason.peers ? `its directory is still being read on ${peersOf(reason)}` : 'reading local changes',
+  changing: () => 'a program is still writing to its files',
+  staged: () => 'changes in a mount cannot be shared',
+  unshareable: (reason) => `${filesOf(reason)} cannot be shared`,
+  localChanges: (reason) => `it is receive-only, and has local changes to ${filesOf(reason)}`,
+  held: (reason) => `'potluck folder accept' or 'potluck folder revert' has to decide about ${filesOf(reason)}`,
+  writing: (reason) =>
+    reason.files
+      ? `${filesOf(reason)} (${formatSize(reason.bytes ?? 0)}) still to be written`
+      : 'writing received changes',
+  unwritten: (reason) => `${filesOf(reason)} cannot be written`,
+  full: () => 'the disk is full',
+  deselecting: (reason) => `${filesOf(reason)} still to be removed after a change of the selection`,
+  copying: (reason) => `${copiesOf(reason)}, and more are being made`,
+  holding: ({ bytes = 0 }) => `this machine is still fetching ${formatSize(bytes)} of replicas`,
+  away: (reason) => `${copiesOf(reason)}, because machines are away`,
+  room: (reason) => `${copiesOf(reason)}, because machines are full`,
+  failing: (reason) => `${copiesOf(reason)}, because replication fails`,
+  untracked: () => 'its copies are not known',
+  lost: (reason) =>
+    `${reason.files ? filesOf(reason) : 'some blocks'} cannot be read from any machine that is here` +
+    (reason.peers?.length ? `, but may be on ${peersOf(reason)}` : ''),
+}
+
+export function reasonText(reason: WaitReason): string {
+  const { kind, folder, pin, paths = [], why } = reason
+  const subject = folder !== undefined ? `folder ${folder}: ` : pin !== undefined ? `pin ${pin}: ` : ''
+  const named = paths.length > 0 ? `: ${paths.map((path) => JSON.stringify(path)).join(', ')}` : ''
+  return `${subject}${sentences[kind](reason)}${named}${why === undefined ? '' : ` (${why})`}`
+}

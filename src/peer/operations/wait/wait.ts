@@ -1,0 +1,263 @@
+// `wait`: the one signal that a peer has finished its work. It catches up with the members, and then follows each folder and
+// the pins until they are done or blocked. It exists only during a call, so a peer that nobody waits for pays nothing.
+
+import { isAbsolute } from 'node:path'
+import type { FindingInfo } from '../../../api/findings.ts'
+import type { Peer } from '../../../api/operations.ts'
+import type { Settled, SettledFolder, WaitOptions, WaitReason } from '../../../api/wait.ts'
+import { type Abortable, abortable, withDeadline } from '../../../base/abort.ts'
+import { backOffMs } from '../../../base/backoff.ts'
+import { type Clock, sleep } from '../../../base/clock.ts'
+import { codeOf } from '../../../base/errors.ts'
+import type { ActivityDeps } from '../../../core/activities.ts'
+import { formatTime } from '../../../core/units.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import { FoldersError } from '../../../folders/errors.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import type { Config } from '../../home/config.ts'
+import { NodeError, UnsettledError } from '../../home/errors.ts'
+import { missingAdmission } from '../../node/access/give-role.ts'
+import { catchUp } from '../../node/catch-up.ts'
+import { requireMember } from '../../node/membership.ts'
+import type { Online } from '../../node/online.ts'
+import { takeIn } from '../barrier.ts'
+import { unopenedFindings } from '../../health/findings/unshared.ts'
+import { waitReasonsOf } from '../../health/findings/views.ts'
+import { requireCount, typedFolderName } from '../folders/arguments.ts'
+import type { Mounts } from '../../mounts/mounts.ts'
+import type { Operations } from '../in-flight.ts'
+import type { PinningDeps } from '../pins.ts'
+import { refuseOnStorage } from '../role-guard.ts'
+import { decide, type FirstSeen, failureOf } from './decide.ts'
+import { FolderWork } from './folder.ts'
+import { waitLimits } from './limits.ts'
+import { holdingReasons, PinWork } from './pins.ts'
+import { reasonText } from './text.ts'
+
+export interface WaitDeps extends ActivityDeps {
+  clock: Clock
+  needOnline: () => Online
+  needFolders: () => AllFolders
+  operations: Operations
+  mounts: () => Mounts
+  pinning: () => PinningDeps
+  config: () => Pick<Config, 'bootstrap'>
+  findings: (options: Abortable) => Promise<FindingInfo[]>
+}
+
+type Check = (onStep: (reason: WaitReason) => void) => Promise<WaitReason[]>
+
+/** The method throws UNSETTLED, FOLDER_UNKNOWN, NO_MEMBER and NO_PEER. */
+export function peerWait(deps: WaitDeps): Peer['wait'] {
+  return (options = {}) =>
+    deps.operations.run(options, async (signal) => {
+      const settled = await waitForWork(deps, { ...options, signal })
+      // All possible work can be done, and a second machine or the off-site copy still be missing. The result stands without the list.
+      const all = await deps.findings({ signal }).catch(() => [])
+      const concerns = ({ folder }: FindingInfo): boolean =>
+        options.folder === undefined || folder === undefined || settled.folders.some(({ name }) => name === folder)
+      const findings = all.filter((one) => one.level === 'unsafe' && concerns(one))
+      return findings.length > 0 ? { ...settled, findings } : settled
+    })
+}
+
+async function waitForWork(deps: WaitDeps, { folder, timeoutMs, ...options }: WaitOptions): Promise<Settled> {
+  if (timeoutMs !== undefined) requireCount('timeoutMs', timeoutMs)
+  if (folder !== undefined && typeof folder !== 'string') throw new NodeError('REQUEST_INVALID', 'folder must be text')
+  const { components } = deps.needOnline()
+  // A hub, or a peer of an open network, has no folders and no copies.
+  if (components.members.standing === 'none' && folder === undefined) return { folders: [], pins: 0 }
+  requireMember(components)
+  // Each folder is scanned below. An event for the disks would cause a second scan.
+  for (const part of [deps.activities?.members, deps.activities?.store]) part?.note()
+  let waiting: Waiting | undefined
+  const run = (signal: AbortSignal): Promise<Settled> => {
+    waiting = new Waiting(deps, signal, options.onProgress)
+    return waiting.run(folder)
+  }
+  const { signal = new AbortController().signal } = options
+  try {
+    return await (timeoutMs === undefined ? run(signal) : withDeadline(deps.clock, timeoutMs, 'waiting', run, options))
+  } catch (error) {
+    // AbortSignal.timeout is the other way to set a limit.
+    if (signal.aborted ? signal.reason?.name !== 'TimeoutError' : codeOf(error) !== 'TIMED_OUT') throw error
+    const limit = timeoutMs === undefined || signal.aborted ? 'in time' : `after ${formatTime(timeoutMs)}`
+    throw unsettled(`not done ${limit}`, waiting?.reasons ?? [])
+  }
+}
+
+class Waiting {
+  readonly #deps: WaitDeps
+  readonly #online: Online
+  readonly #signal: AbortSignal
+  readonly #onProgress: WaitOptions['onProgress']
+  /** The latest reasons of each check that is running or blocked. */
+  readonly #reasons = new Map<Check, WaitReason[]>()
+
+  constructor(deps: WaitDeps, signal: AbortSignal, onProgress: WaitOptions['onProgress']) {
+    this.#deps = deps
+    this.#online = deps.needOnline()
+    this.#signal = signal
+    this.#onProgress = onProgress
+  }
+
+  get reasons(): WaitReason[] {
+    const all = [...this.#reasons.values()].flat()
+    return all.length > 0 ? all : [{ kind: 'asking' }]
+  }
+
+  async run(name: string | undefined): Promise<Settled> {
+    const sinceMs = this.#deps.clock.monotonicMs()
+    await this.#follow(() => this.#memberReasons(sinceMs))
+    await this.#follow(() => this.#votingReasons())
+    const settled = name === undefined ? await this.#everything() : { folders: await this.#named(name), pins: 0 }
+    if (this.#reasons.size > 0) throw unsettled('cannot finish', this.reasons)
+    return settled
+  }
+
+  async #memberReasons(sinceMs: number): Promise<WaitReason[]> {
+    const { components, host } = this.#online
+    const { members } = components
+    const peers = await catchUp(this.#online, this.#deps.clock, this.#signal)
+    const trouble = missingAdmission(components) ?? members.trouble
+    if (trouble) return waitReasonsOf([{ cause: 'excluded', trouble }])
+    if (peers.length > 0) return [{ kind: 'unreached', peers }]
+    if (this.#deps.config().bootstrap.length === 0 || members.claims().length > 1) return []
+    // The only address of a cluster's first machine may be that of a hub.
+    const isAlone =
+      host.network.connected().length > 0 && this.#deps.clock.monotonicMs() - sinceMs >= waitLimits.aloneMs
+    return isAlone ? [] : [{ kind: 'joining' }]
+  }
+
+  async #votingReasons(): Promise<WaitReason[]> {
+    const peers = await this.#online.components.records.votes.followPresence({ signal: this.#signal })
+    return peers ? [{ kind: 'voting', peers }] : []
+  }
+
+  async #everything(): Promise<Settled> {
+    const { components, folders } = this.#online
+    const isStorage = components.ledger.roleOf(components.members.self) === 'storage'
+    await folders?.private.current()
+    await this.#mounts()
+    await this.#unopened()
+    // A folder without a directory leaves nothing here when this machine loses it.
+    const isLost = ({ access, isKnown }: OpenFolder): boolean => access === 'none' || isKnown === false
+    const open = (folders?.all() ?? []).filter((one) => one.options.path !== undefined || !isLost(one))
+    const pins = new PinWork(this.#deps.pinning(), components.pins)
+    const [settled] = await Promise.all([
+      Promise.all(open.map((one) => this.#folder(one))),
+      isStorage || this.#follow(() => pins.check(this.#signal)),
+    ])
+    // The totals would repeat the reasons of the pins.
+    if (this.#reasons.size === 0) {
+      const except = open.flatMap(({ ids }) => ids)
+      const vault = components.ledger.isEmpty ? [] : [(await components.openVault()).pins]
+      const all = isStorage ? vault : [components.pins, ...vault]
+      const cluster = { except, membership: components.members, copies: this.#deps.pinning().copies }
+      await Promise.all(all.map((one) => this.#follow(() => holdingReasons(one, cluster, this.#signal))))
+    }
+    return { folders: settled.flat(), pins: pins.count }
+  }
+
+  async #named(typed: string): Promise<SettledFolder[]> {
+    refuseOnStorage(this.#online)
+    const folders = this.#deps.needFolders()
+    const name = typedFolderName(typed, this.#deps.needFolders)
+    if (!(await this.#unopened(name))) return []
+    const open = folders.get(name)
+    if (open) await this.#mounts(open)
+    if (open) return await this.#folder(open)
+    if (isAbsolute(typed)) throw new FoldersError('FOLDER_UNKNOWN', `'${typed}' is not the directory of an open folder`)
+    try {
+      await folders.requireNotClosed(name, { signal: this.#signal })
+      using view = await folders.read(name, this.#signal, { isKnown: async () => true })
+      return await this.#folder(view.folder)
+    } catch (error) {
+      // A member that did not answer may know the folder.
+      if (this.#reasons.size > 0 && codeOf(error) === 'FOLDER_UNKNOWN') return []
+      throw error
+    }
+  }
+
+  /** Waits for the folders that could not be opened so far, or for one of them. False if it is still not open. */
+  async #unopened(only?: string): Promise<boolean> {
+    const reasons = (): WaitReason[] =>
+      waitReasonsOf(unopenedFindings(this.#online.folders?.unopened() ?? [])).filter(
+        ({ folder }) => folder === (only?.normalize('NFC') ?? folder),
+      )
+    if (reasons().length > 0) await this.#follow(async () => reasons())
+    return reasons().length === 0
+  }
+
+  async #mounts(folder?: OpenFolder): Promise<void> {
+    const mounts = this.#deps.mounts()
+    if (mounts.all(folder).length === 0) return
+    await this.#follow(async (onStep) => {
+      onStep({ kind: 'scanning' })
+      // Each directory is scanned later, when the others' ignore rules have been merged.
+      const { findings } = await takeIn(this.#deps, { folders: [], mounts: folder ?? 'all', signal: this.#signal })
+      return waitReasonsOf(findings)
+    })
+  }
+
+  /** Returns nothing for a folder that is blocked, or has been closed meanwhile. */
+  async #folder(first: OpenFolder): Promise<SettledFolder[]> {
+    const folders = this.#deps.needFolders()
+    const { name, id, isView } = first.options
+    const { conversions } = folders
+    let work: FolderWork | undefined
+    await this.#follow(
+      async (onStep) => {
+        // A change of its options or of this machine's access opens it again.
+        await folders.private.current()
+        const unmoved = isView ? undefined : await conversions.move(id, this.#signal)
+        if (unmoved) return [{ kind: unmoved.waitingFor === 'access' ? 'arriving' : 'merging' }]
+        const current = conversions.successorOf(id) ?? id
+        const folder = isView ? first : folders.all().find(({ options }) => options.id === current)
+        if (!folder) return []
+        const { membership } = this.#online.components.circles[folder.isPrivate ? 'vault' : 'readable']
+        if (work?.folder !== folder) work = new FolderWork(this.#deps, folder, folders, membership)
+        return await work.check(this.#signal, onStep)
+      },
+      { folder: name },
+    )
+    if (work?.settled) await abortable(conversions.finish(id, this.#signal), this.#signal)
+    return work?.settled ? [work.settled] : []
+  }
+
+  /** Repeats a check until it is done or blocked. `subject` is added to its reasons. */
+  async #follow(check: Check, subject: Pick<WaitReason, 'folder'> = {}): Promise<void> {
+    const { clock } = this.#deps
+    const show = (reasons: WaitReason[]): void => {
+      this.#reasons.set(
+        check,
+        reasons.slice(0, waitLimits.reasonsMax).map((reason) => ({ ...reason, ...subject })),
+      )
+      if (this.#signal.aborted) return
+      this.#onProgress?.({ phase: 'waiting', done: 0, unit: 'files', note: reasonText(this.reasons[0]!) })
+    }
+    let firstSeen: FirstSeen = new Map()
+    for (let round = 1; ; round++) {
+      // A repeated step says less than the obstacle that the last round found.
+      const onStep = (reason: WaitReason): void => void (round === 1 && show([reason]))
+      const reasons = await abortable(check(onStep), this.#signal).catch((error: unknown) => {
+        this.#signal.throwIfAborted()
+        return [failureOf(error)]
+      })
+      if (this.#deps.needOnline() !== this.#online)
+        throw new NodeError('STOPPING', 'this peer has joined or left a cluster meanwhile', { retryable: true })
+      const decision = decide(reasons, firstSeen, clock.monotonicMs())
+      if (decision.outcome === 'done') return void this.#reasons.delete(check)
+      show(reasons)
+      if (decision.outcome === 'blocked') return
+      firstSeen = decision.firstSeen
+      await sleep(clock, backOffMs(round, waitLimits.poll), this.#signal)
+    }
+  }
+}
+
+function unsettled(headline: string, all: readonly WaitReason[]): UnsettledError {
+  const reasons = all.slice(0, waitLimits.reasonsMax)
+  const lines = reasons.map(reasonText)
+  return new UnsettledError(`${headline}:${lines.length > 1 ? '\n  ' : ' '}${lines.join('\n  ')}`, reasons)
+}

@@ -1,0 +1,16 @@
+// What `doctor` says about thumbnails. A machine without them is not ill, so the check always passes. Pure.
+import type { CheckResult } from '../../api/peer.ts'
+import { well } from '../health/safety.ts'
+import type { DecoderSupport } from './decoder.ts'
+import { pictureFormats } from './formats.ts'
+
+export function thumbnailCheck(support: DecoderSupport): CheckResult {
+  if ('why' in support)
+    return well(
+      'thumbnails',
+      `pictures are shown as icons, because ${support.why}; install potluck with npm, including optional dependencies, to get thumbnails`,
+    )
+  const missing = pictureFormats.filter((format) => !support.formats.includes(format))
+  const icons = `; ${missing.join(', ')} pictures are shown as icons, because this build of sharp has no decoder for them`
+  return well('thumbnails', `thumbnails are made of ${support.formats.join(', ')}${missing.length > 0 ? icons : ''}`)
+}

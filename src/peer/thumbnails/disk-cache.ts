@@ -1,0 +1,101 @@
+// The thumbnails in the home: one file for each CID and size, least recently used first out. This is not a stored format. Any
+// file may be missing or damaged, and a failure to write costs only the work of making that thumbnail again.
+import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { CID } from 'multiformats/cid'
+import { Lru } from '../../base/lru.ts'
+import { Turns } from '../../base/turns.ts'
+import { diskSpace } from '../../content/store/disk-space.ts'
+import type { ThumbnailSize } from './sizes.ts'
+
+const diskBlockBytes = 4096
+
+export class DiskCache {
+  readonly #directory: string
+  readonly #limits: { diskBytesMax: number; diskFreeBytesMin: number }
+  readonly #writes = new Turns()
+  /** File sizes by name. The directory is listed before the first write, so reading does not wait for it. */
+  #sizes: Lru<string, number> | undefined
+
+  constructor(directory: string, limits: { diskBytesMax: number; diskFreeBytesMin: number }) {
+    this.#directory = directory
+    this.#limits = limits
+  }
+
+  async get(cid: CID, size: ThumbnailSize): Promise<Uint8Array | undefined> {
+    const name = nameOf(cid, size)
+    const bytes = await readFile(join(this.#directory, name)).catch(() => undefined)
+    // Files are not synced, so a power cut can leave them short or zeroed. WebP states its own length.
+    if (!bytes || bytes.byteLength < 12 || bytes.readUInt32LE(4) !== bytes.byteLength - 8) return undefined
+    this.#sizes?.get(name)
+    return bytes
+  }
+
+  /** Never fails. */
+  put(cid: CID, size: ThumbnailSize, bytes: Uint8Array): Promise<void> {
+    return this.#writes.run(async () => {
+      const [name, temporary] = [nameOf(cid, size), join(this.#directory, 'new')]
+      try {
+        // Not recursive: a home that was removed must not come back.
+        await mkdir(this.#directory, { mode: 0o700 }).catch(() => {})
+        if ((await diskSpace(this.#directory)).freeBytes < this.#limits.diskFreeBytesMin) return
+        this.#sizes ??= await this.#load()
+        await writeFile(temporary, bytes, { mode: 0o600 })
+        await rename(temporary, join(this.#directory, name))
+        for (const [evicted] of this.#sizes.set(name, bytes.byteLength)) await this.#remove(evicted)
+      } catch {
+        await this.#remove('new')
+      }
+    })
+  }
+
+  /** Deletes the thumbnails of all other pictures. */
+  keepOnly(isKept: (cid: CID) => boolean): Promise<void> {
+    return this.#writes.run(async () => {
+      for (const name of await this.#names()) {
+        const cid = cidIn(name)
+        if (!cid || !isKept(cid)) await this.#remove(name)
+      }
+    })
+  }
+
+  /** Resolves when the writes so far have ended. */
+  settled(): Promise<void> {
+    return this.#writes.run(async () => {})
+  }
+
+  async #load(): Promise<Lru<string, number>> {
+    const weigh = (bytes: number): number => Math.ceil(bytes / diskBlockBytes) * diskBlockBytes
+    const sizes = new Lru<string, number>(this.#limits.diskBytesMax, weigh)
+    const files: { name: string; size: number; mtimeMs: number }[] = []
+    for (const name of await this.#names()) {
+      const found = await stat(join(this.#directory, name)).catch(() => undefined)
+      if (found) files.push({ name, size: found.size, mtimeMs: found.mtimeMs })
+    }
+    for (const { name, size } of files.sort((a, b) => a.mtimeMs - b.mtimeMs))
+      for (const [evicted] of sizes.set(name, size)) await this.#remove(evicted)
+    return sizes
+  }
+
+  #names(): Promise<string[]> {
+    return readdir(this.#directory).catch(() => [])
+  }
+
+  async #remove(name: string): Promise<void> {
+    this.#sizes?.delete(name)
+    await rm(join(this.#directory, name), { force: true }).catch(() => {})
+  }
+}
+
+/** Version 1 is lowercase, as some disks need. */
+function nameOf(cid: CID, size: ThumbnailSize): string {
+  return `${cid.toV1()}.${size}.webp`
+}
+
+function cidIn(name: string): CID | undefined {
+  try {
+    return CID.parse(name.split('.')[0]!)
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,52 @@
+// A bounded queue of jobs by key. Equal requests share one job, and a job is dropped or aborted once nobody waits for it.
+import { type Abortable, abortable, SharedWork } from '../../base/abort.ts'
+import { NodeError } from '../home/errors.ts'
+
+export class JobQueue<T> {
+  readonly #limits: { runningMax: number; waitingMax: number }
+  readonly #jobs = new Map<string, SharedWork<T>>()
+  /** What starts each waiting job, oldest first. */
+  readonly #waiting = new Set<() => void>()
+  #running = 0
+
+  constructor(limits: { runningMax: number; waitingMax: number }) {
+    this.#limits = limits
+  }
+
+  /** Throws THUMBNAILS_BUSY. */
+  async run(key: string, work: (signal: AbortSignal) => Promise<T>, { signal }: Abortable = {}): Promise<T> {
+    signal?.throwIfAborted()
+    const known = this.#jobs.get(key)
+    if (known && !known.isOver) return await known.wait({ signal })
+    if (this.#waiting.size >= this.#limits.waitingMax)
+      throw new NodeError('THUMBNAILS_BUSY', 'too many thumbnails are waiting; try again', { retryable: true })
+    const job: SharedWork<T> = new SharedWork((signal) =>
+      this.#inTurn(work, signal).finally(() => this.#jobs.get(key) === job && this.#jobs.delete(key)),
+    )
+    this.#jobs.set(key, job)
+    return await job.wait({ signal })
+  }
+
+  async #inTurn(work: (signal: AbortSignal) => Promise<T>, signal: AbortSignal): Promise<T> {
+    const { promise, resolve: start } = Promise.withResolvers<void>()
+    this.#waiting.add(start)
+    this.#advance()
+    try {
+      await abortable(promise, signal)
+      signal.throwIfAborted()
+      return await work(signal)
+    } finally {
+      if (!this.#waiting.delete(start)) this.#running--
+      this.#advance()
+    }
+  }
+
+  #advance(): void {
+    for (const start of this.#waiting) {
+      if (this.#running >= this.#limits.runningMax) return
+      this.#waiting.delete(start)
+      this.#running++
+      start()
+    }
+  }
+}

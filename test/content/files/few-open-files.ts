@@ -1,0 +1,24 @@
+// Adds many folders at the same time, and writes them out again; run where few files may be open.
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { systemRandom } from '../../../src/base/random.ts'
+import { limits } from '../../../src/core/limits.ts'
+import { addPath } from '../../../src/content/files/add/add.ts'
+import { profileNamed } from '../../../src/content/files/unixfs/profiles.ts'
+import { writeTo } from '../../../src/content/files/write/write.ts'
+import { openStore } from '../../../src/content/store/open.ts'
+import { deps } from '../store/stores.ts'
+
+const [home = '', folder = '', copies = ''] = process.argv.slice(2)
+assert.ok(limits.userFilesOpenMax < 20, `${limits.userFilesOpenMax} files of users are still too many`)
+await using store = await openStore(deps, { directory: home })
+const profile = profileNamed('unixfs-v1-2025')
+using lease = store.lease('test')
+await Promise.all(
+  Array.from({ length: Number(copies) }, async (_, index) => {
+    await using writer = store.writer(lease)
+    const { cid } = await addPath({ writer }, folder, { profile })
+    await writer.flush()
+    await writeTo({ reader: store, random: systemRandom }, cid, join(home, `copy-${index}`), {})
+  }),
+)

@@ -1,0 +1,111 @@
+// Many small files at once, in a thread of their own, on a real disk.
+import assert from 'node:assert/strict'
+import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { systemRandom } from '../../../src/base/random.ts'
+import { limits } from '../../../src/core/limits.ts'
+import { discardingWriter } from '../../../src/content/files/add/add.ts'
+import { AddRun, addFile } from '../../../src/content/files/add/add-file.ts'
+import { addAll, describeAll, moveAll, writeAll } from '../../../src/content/files/system/many-files.ts'
+import { defaultProfile } from '../../../src/content/files/unixfs/profiles.ts'
+
+async function folder() {
+  const path = await mkdtemp(join(tmpdir(), 'potluck-many-'))
+  return { path, [Symbol.asyncDispose]: () => rm(path, { recursive: true }) }
+}
+
+const deps = { random: systemRandom }
+
+test('many files are written with their bytes, permissions and times, and take their places', async () => {
+  await using root = await folder()
+  const texts = ['', 'one', 'another one']
+  const files = texts.map((text, at) => ({
+    path: join(root.path, `${at}`),
+    bytes: Buffer.from(text),
+    mode: at === 1 ? 0o666 : 0o600,
+    mtimeMs: 1_000_000 * at,
+  }))
+  await writeAll(deps, files, async (temporaries) => {
+    const moves = temporaries.map((from, at) => ({ from: from as string, to: files[at]!.path }))
+    const moved = await moveAll(moves)
+    assert.deepEqual(
+      moved.map((each) => each && 'size' in each && each.size),
+      texts.map((text) => text.length),
+    )
+  })
+  assert.deepEqual((await readdir(root.path)).sort(), ['0', '1', '2'])
+  for (const [at, { path, mode, mtimeMs }] of files.entries()) {
+    assert.equal(await readFile(path, 'utf8'), texts[at])
+    const stats = await stat(path)
+    assert.deepEqual([stats.mode & 0o777, stats.mtimeMs], [mode, mtimeMs])
+  }
+})
+
+test('one that cannot be written is told, and holds up no other', async () => {
+  await using root = await folder()
+  const paths = [join(root.path, 'missing/file'), join(root.path, 'file')]
+  const files = paths.map((path) => ({ path, bytes: Buffer.from('x'), mode: 0o644, mtimeMs: 1 }))
+  await writeAll(deps, files, async ([first, second]) => {
+    assert.equal((first as { code?: string }).code, 'NOT_FOUND_PATH')
+    assert.equal(await readFile(second as string, 'utf8'), 'x')
+  })
+})
+
+test('one that cannot be written whole leaves nothing behind', async () => {
+  await using root = await folder()
+  const noTime = { path: join(root.path, 'file'), bytes: Buffer.from('x'), mtimeMs: Number.NaN }
+  await writeAll(deps, [noTime], async ([written]) => assert.ok(written instanceof Error))
+  assert.deepEqual(await readdir(root.path), [])
+})
+
+test('what is in the way stays', async () => {
+  await using root = await folder()
+  const [from, to] = [join(root.path, 'from'), join(root.path, 'to')]
+  await writeFile(from, 'new')
+  await writeFile(to, 'old')
+  assert.deepEqual(await moveAll([{ from, to }]), [undefined])
+  assert.equal(await readFile(to, 'utf8'), 'old')
+  assert.equal(await readFile(from, 'utf8'), 'new')
+})
+
+test('each path is described in its turn', async () => {
+  await using root = await folder()
+  await writeFile(join(root.path, 'b'), '12345')
+  const found = await describeAll(['a', 'b', 'c'].map((name) => join(root.path, name)))
+  assert.deepEqual(
+    found.map((each) => (each && 'size' in each ? each.size : each)),
+    [undefined, 5, undefined],
+  )
+})
+
+test('many small files are added as each by itself would be, and others are left out', async () => {
+  await using root = await folder()
+  const texts = ['', 'one', 'x'.repeat(limits.inlineBytesMax), 'x'.repeat(limits.inlineBytesMax + 1)]
+  const paths = texts.map((_, at) => join(root.path, `${at}`))
+  for (const [at, path] of paths.entries()) await writeFile(path, texts[at]!)
+  const run = new AddRun(discardingWriter, { profile: defaultProfile })
+  const single = await Promise.all(paths.map((path) => addFile(run, path, { reference: false })))
+  const added = await addAll(run, [...paths, root.path, join(root.path, 'missing')])
+  assert.deepEqual(
+    added.map((part) => part && `${part.cid} ${part.tsize} ${part.sizeBytes}`),
+    [
+      ...single.slice(0, 3).map(({ cid, tsize, sizeBytes }) => `${cid} ${tsize} ${sizeBytes}`),
+      undefined,
+      undefined,
+      undefined,
+    ],
+  )
+})
+
+test('tasks that wait for the thread together get their own results', async () => {
+  await using root = await folder()
+  const sizes = [0, 1, 2, 3, 4]
+  for (const size of sizes) await writeFile(join(root.path, `${size}`), Buffer.alloc(size))
+  const found = await Promise.all(sizes.map((size) => describeAll([join(root.path, `${size}`)])))
+  assert.deepEqual(
+    found.map(([{ size }]) => size),
+    sizes,
+  )
+})

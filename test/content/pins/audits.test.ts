@@ -1,0 +1,113 @@
+// Every copy that is counted is proven again and again, whoever drives the pin and whoever holds it.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { times } from '../../../src/core/times.ts'
+import type { Dag } from '../../network/exchange/dags.ts'
+import { World } from './world.ts'
+
+const minuteMs = 60_000
+const hourMs = 3_600_000
+
+/** Pins that A has given away, and drives all the same. */
+async function givenAway(world: World, { count, copies }: { count: number; copies: number }): Promise<Dag[]> {
+  const pins: Dag[] = []
+  while (pins.length < count) {
+    const dag = world.dag(4, 2_000)
+    if (world.walk(dag)[0] === 'A') pins.push(dag)
+  }
+  for (const dag of pins) {
+    await world.pin('A', dag, { copies, offload: true })
+    await world.run(world.peer('A').pins.wait(dag.root, copies))
+    assert.equal(await world.run(world.peer('A').pins.letGo(dag.root)), true)
+  }
+  await world.run(world.peer('A').store.gc())
+  return pins
+}
+
+test('a holder that lost its files is found out by a driver that has none of the content, and gets them again', async () => {
+  await using world = await World.of(['A', 'B', 'C', 'D'])
+  const pins = await givenAway(world, { count: 5, copies: 2 })
+  const robbed = world.named(pins[0]!)[0]!
+  await world.run(world.empty(robbed))
+  await world.rest(10 * minuteMs)
+  for (const dag of pins) {
+    assert.deepEqual(await world.holders(dag), world.named(dag))
+    assert.equal((await world.status(dag))?.held, 2)
+  }
+  assert.equal(world.peer('A').store.stats().blocks, 0, 'what it asked with was not kept')
+})
+
+test('where one block has rotted a holder looks at all that it holds', async () => {
+  await using world = await World.of(['A', 'B', 'C'])
+  const pins = Array.from({ length: 60 }, () => world.dag(2, 100))
+  for (const dag of pins) await world.pin('A', dag)
+  await world.rest()
+  for (const { leaves } of pins) for (const leaf of leaves) world.rot('B', leaf)
+  await assert.rejects(world.peer('B').store.get(pins[0]!.leaves[0]!.cid), { code: 'CORRUPT' })
+  await world.rest(times.recheckAfterMs + 10_000)
+  for (const dag of pins) assert.ok((await world.holders(dag)).includes('B'))
+})
+
+test('a holder that lies is found out by a driver that has none of the content, and is replaced', async () => {
+  await using world = await World.of(['A', 'B', 'C', 'D'])
+  const [dag] = (await givenAway(world, { count: 1, copies: 2 })) as [Dag]
+  const liar = world.named(dag)[0]!
+  world.peer(liar).lies = 'hashes'
+  await world.run(world.empty(liar))
+  await world.rest(15 * minuteMs)
+  assert.ok(!world.named(dag).includes(liar))
+  assert.equal((await world.holders(dag)).filter((name) => name !== liar).length, 2)
+})
+
+test('whoever drives a pin asks itself too whether it still holds it', async () => {
+  await using world = await World.of(['A', 'B', 'C'])
+  let dag = world.dag()
+  while (world.walk(dag)[0] !== 'B') dag = world.dag()
+  await world.pin('A', dag, { copies: 1 })
+  await world.run(world.peer('A').pins.wait(dag.root, 1))
+  assert.deepEqual(world.named(dag), ['B'])
+  await world.run(world.empty('B'))
+  assert.deepEqual(await world.holders(dag), ['A'])
+  await world.rest(5 * minuteMs)
+  assert.deepEqual(await world.holders(dag), ['A', 'B'])
+})
+
+test('a copy that nobody can check counts for half a day and no longer', async () => {
+  await using world = await World.of(['A', 'B', 'C'])
+  const [dag] = (await givenAway(world, { count: 1, copies: 1 })) as [Dag]
+  const liar = world.named(dag)[0]!
+  world.peer(liar).lies = 'hashes'
+  await world.run(world.empty(liar))
+  await world.rest(13 * hourMs)
+  const status = await world.status(dag)
+  assert.equal(status?.held, 0)
+  assert.match(status?.why ?? '', /has not proven it/)
+})
+
+test('a driver that wakes from a long sleep replaces nobody', async () => {
+  await using world = await World.of(['A', 'B', 'C', 'D', 'E'])
+  const pins = await givenAway(world, { count: 30, copies: 2 })
+  await world.rest(hourMs)
+  const before = pins.map((dag) => world.named(dag))
+  const { writes } = world.records
+  world.wake('A', 60 * hourMs)
+  await world.rest(10 * minuteMs)
+  assert.deepEqual(
+    pins.map((dag) => world.named(dag)),
+    before,
+  )
+  assert.equal(world.records.writes, writes)
+})
+
+test('who says for ever that it fetches is replaced', async () => {
+  await using world = await World.of(['A', 'B', 'C', 'D'])
+  let dag = world.dag()
+  while (world.walk(dag)[1] !== 'D') dag = world.dag()
+  world.peer('D').lies = 'fetching'
+  await world.pin('A', dag, { copies: 2 })
+  await world.rest(hourMs)
+  assert.ok(world.named(dag).includes('D'))
+  await world.rest(13 * hourMs)
+  assert.ok(!world.named(dag).includes('D'))
+  assert.equal((await world.status(dag))?.held, 2)
+})

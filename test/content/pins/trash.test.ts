@@ -1,0 +1,193 @@
+// The trash: what was unpinned, or has ended by itself, comes back with all its copies, and goes first when room is short.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import type { PinInfo } from '../../../src/api/pins.ts'
+import { sleep } from '../../../src/base/clock.ts'
+import type { PeerId } from '../../../src/core/peer.ts'
+import { copiesOf, decodePin, encodePin, isTrash, isWanted, mergePins, type Pin, pinKey } from '../../../src/content/pins/pin.ts'
+import { oldestTrash, removed, restored } from '../../../src/content/pins/trash.ts'
+import { World } from './world.ts'
+
+const minuteMs = 60_000
+const trashMs = 20 * minuteMs
+
+async function inTrash(world: World): Promise<PinInfo[]> {
+  return await world.run(Array.fromAsync(world.peer('A').pins.list({ removed: true })))
+}
+
+test('what is unpinned stays for a while, and comes back as it was', async () => {
+  await using world = await World.of(['A', 'B', 'C', 'D'], { trashMs })
+  const dag = world.dag()
+  await world.pin('A', dag, { copies: 2 })
+  await world.run(world.peer('A').pins.wait(dag.root, 2))
+  await world.rest()
+  const holders = await world.holders(dag)
+  assert.ok(await world.run(world.peer('B').pins.unpin(dag.root)))
+  assert.equal(await world.run(world.peer('B').pins.unpin(dag.root)), false)
+  assert.equal(await world.status(dag), undefined)
+  await world.rest(trashMs / 2)
+  assert.deepEqual(await world.holders(dag), holders)
+  assert.deepEqual(
+    (await inTrash(world)).map(({ cid }) => cid),
+    [String(dag.root)],
+  )
+  assert.ok(await world.run(world.peer('C').pins.restore(dag.root)))
+  await world.rest(trashMs)
+  assert.equal((await world.status(dag))?.held, 2)
+  assert.deepEqual(await inTrash(world), [])
+  await world.run(world.peer('A').pins.unpin(dag.root))
+  await world.rest(trashMs + 2 * minuteMs)
+  assert.deepEqual(await world.holders(dag), [])
+  assert.equal(await world.run(world.peer('A').pins.restore(dag.root)), false)
+})
+
+test('what is kept is found by what it is called, and what was removed only where nothing else is', async () => {
+  await using world = await World.of(['A', 'B', 'C', 'D'], { trashMs })
+  const [first, second, other] = [world.dag(), world.dag(), world.dag()]
+  await world.pin('A', first, { label: 'photos' })
+  await world.rest(minuteMs)
+  await world.pin('B', second, { label: 'photos' })
+  await world.pin('B', other, { label: 'music' })
+  // Who pins the same without a name takes none away.
+  await world.pin('C', second)
+  const called = async () => (await world.run(world.peer('D').pins.called('photos'))).map(({ cid }) => cid)
+  assert.deepEqual(await called(), [String(second.root), String(first.root)])
+  await world.run(world.peer('A').pins.unpin(second.root))
+  assert.deepEqual(await called(), [String(first.root)])
+  await world.run(world.peer('A').pins.unpin(first.root))
+  assert.deepEqual(await called(), [String(second.root), String(first.root)])
+  const { label, by } = (await world.status(other))!
+  assert.deepEqual([label, by], ['music', world.peer('B').network.self])
+})
+
+test('what ends by itself goes to the trash, and what is removed for good does not', async () => {
+  await using world = await World.of(['A', 'B'], { trashMs })
+  const [ends, final] = [world.dag(), world.dag()]
+  await world.pin('A', ends, { expiresMs: world.clock.nowMs() + minuteMs })
+  await world.pin('A', final)
+  await world.rest(2 * minuteMs)
+  assert.equal(await world.status(ends), undefined)
+  assert.deepEqual(
+    (await inTrash(world)).map(({ cid }) => cid),
+    [String(ends.root)],
+  )
+  await world.run(world.peer('B').pins.unpin(final.root, { isFinal: true }))
+  await world.run(world.peer('B').pins.unpin(ends.root, { isFinal: true }))
+  await world.rest()
+  assert.deepEqual([await world.holders(ends), await world.holders(final), await inTrash(world)], [[], [], []])
+})
+
+test('what was removed keeps nobody from leaving', async () => {
+  await using world = await World.of(['A', 'B', 'C', 'D'], { trashMs })
+  const dag = world.dag()
+  await world.pin('A', dag, { copies: 2 })
+  await world.rest()
+  const holders = await world.holders(dag)
+  const leavers = new Set(['A', holders.find((name) => name !== 'A')!])
+  await world.run(world.peer('D').pins.unpin(dag.root))
+  for (const name of leavers) world.set(name, { state: 'leaving' })
+  await world.rest(5 * minuteMs)
+  for (const name of leavers) {
+    assert.ok(world.peer(name).pins.drained(), `${name} has nothing that others wait for`)
+    assert.equal(await world.clock.until(world.peer(name).pins.proveDrained()), true)
+  }
+})
+
+test('what is restored while a machine is about to leave keeps it from that', async () => {
+  await using world = await World.of(['A', 'B', 'C', 'D'], { trashMs })
+  const dags = [world.dag(), world.dag()] as const
+  for (const dag of dags) await world.pin('A', dag, { copies: 1 })
+  await world.rest()
+  for (const dag of dags) await world.run(world.peer('D').pins.unpin(dag.root))
+  world.set('A', { state: 'leaving' })
+  await world.rest(5 * minuteMs)
+  assert.ok(world.peer('A').pins.drained())
+  // The other one takes its time.
+  world.records.slowly = (key) => (key === pinKey(dags[1].root) ? sleep(world.clock, 10_000) : Promise.resolve())
+  const proving = world.peer('A').pins.proveDrained()
+  await world.rest(1_000)
+  assert.ok(await world.run(world.peer('D').pins.restore(dags[0].root)))
+  assert.equal(await world.run(proving), false)
+})
+
+test('the trash makes room for what is wanted, the oldest first', async () => {
+  await using world = new World({ trashMs })
+  await world.join('A', { capacity: 0 })
+  const pins = Array.from({ length: 4 }, () => world.dag())
+  await world.join('B', { capacity: 3.5 * pins[0]!.bytes })
+  for (const dag of pins.slice(0, 3)) {
+    await world.pin('A', dag, { copies: 1, offload: true })
+    await world.run(world.peer('A').pins.wait(dag.root, 1))
+    await world.run(world.peer('A').pins.letGo(dag.root))
+  }
+  for (const dag of pins.slice(0, 2)) {
+    await world.run(world.peer('A').pins.unpin(dag.root))
+    await world.rest()
+  }
+  await world.pin('A', pins[3]!, { copies: 1 })
+  await world.rest(5 * minuteMs)
+  const there = await Promise.all(pins.map(async (dag) => (await world.holders(dag)).includes('B')))
+  assert.deepEqual(there, [false, true, true, true])
+})
+
+test('what was restored makes no room for anything, also where that has not been heard yet', async () => {
+  await using world = new World({ trashMs })
+  await world.join('A', { capacity: 0 })
+  const [restored, other] = [world.dag(), world.dag()]
+  await world.join('B', { capacity: 1.5 * restored.bytes })
+  await world.pin('A', restored, { copies: 1, offload: true })
+  await world.run(world.peer('A').pins.wait(restored.root, 1))
+  await world.run(world.peer('A').pins.letGo(restored.root))
+  await world.run(world.peer('A').pins.unpin(restored.root))
+  await world.rest()
+  world.records.isQuiet = true
+  assert.ok(await world.run(world.peer('A').pins.restore(restored.root)))
+  world.records.isQuiet = false
+  await world.pin('A', other, { copies: 1 })
+  await world.rest(5 * minuteMs)
+  assert.deepEqual(await world.holders(restored), ['B'])
+})
+
+test('trash makes no room while its record cannot be read', async () => {
+  const replica = { key: 'pin/any', pin: { wishes: [{ id: 'a.1', expiresMs: 1 }] }, wasHeld: true, sizeBytes: 7 }
+  const evictedWith = (value) => {
+    const records = { get: async (key) => ({ key, siblings: [{ value }] }) }
+    return oldestTrash({ holdings: { all: () => [replica] }, records }, 1, {})
+  }
+  assert.deepEqual(await evictedWith(undefined), [replica])
+  assert.deepEqual(await evictedWith(Uint8Array.of(1)), [])
+})
+
+test('removals and restores that did not see each other merge to the same, whoever merges, also by way of the last release', () => {
+  const wish = fc.record({
+    id: fc.constantFrom('a', 'b'),
+    by: fc.constantFrom('A' as PeerId),
+    copies: fc.integer({ min: 1, max: 4 }),
+  })
+  const acts = fc.array(fc.constantFrom('remove', 'restore'), { maxLength: 4 })
+  fc.assert(
+    fc.property(fc.uniqueArray(wish, { minLength: 1, selector: ({ id }) => id }), acts, acts, (wishes, one, other) => {
+      const cid = 'bafkqaaa'
+      const start: Pin = {
+        cid,
+        sizeBytes: 1,
+        ended: [],
+        holders: [],
+        wishes: wishes.map((w) => ({ ...w, expiresMs: undefined, offload: false })),
+      }
+      const after = (acts: string[], nowMs: number) =>
+        acts.reduce((pin, act) => {
+          if (act === 'restore') return isTrash(pin) ? restored(pin, nowMs) : pin
+          return isTrash(pin) ? pin : removed(pin, nowMs, trashMs)
+        }, start)
+      const [a, b] = [after(one, 10), after(other, 20)]
+      assert.deepEqual(decodePin(encodePin(mergePins(a, b))), decodePin(encodePin(mergePins(b, a))))
+      assert.equal(
+        isWanted(a),
+        one.filter((act, at) => act !== one[at - 1]).length % 2 === (one[0] === 'restore' ? 1 : 0),
+      )
+      assert.equal(copiesOf(a), copiesOf(start))
+    }),
+  )
+})

@@ -1,0 +1,43 @@
+// The page of a folder: in an order that people expect, and sent while a huge folder is still being read.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { limits } from '../../../src/core/limits.ts'
+import { folderPage, type PageEntry } from '../../../src/interfaces/gateway/folder-page.ts'
+
+const common = {
+  title: 'photos',
+  above: '/ipfs/',
+  way: [{ name: 'photos', href: '/ipfs/photos' }],
+  base: '/ipfs/photos',
+}
+const entryOf = (name: string, isFolder = false): PageEntry => ({ name, cid: 'bafy', isFolder, sizeBytes: 1_536 })
+
+async function* counted(names: Iterable<string>, count: { read: number }): AsyncGenerator<PageEntry> {
+  for (const name of names) {
+    count.read++
+    yield entryOf(name, name.endsWith('/'))
+  }
+}
+
+test('folders come first, then files as people count them', async () => {
+  const pieces = await Array.fromAsync(
+    folderPage({ ...common, entries: counted(['b10', 'b9', 'a', 'z/'], { read: 0 }) }),
+  )
+  const shown = Array.from(pieces.join('').matchAll(/<li><i>.*?<\/i><a href="[^"]*">([^<]*)/g), ([, name]) => name)
+  assert.deepEqual(shown, ['z/', 'a', 'b9', 'b10'])
+  assert.match(pieces.join(''), /1\.5 KiB.*4 entries/s)
+})
+
+test('the page of a huge folder is sent while the folder is read', async () => {
+  const count = { read: 0 }
+  const names = Array.from({ length: 100_000 }, (_, index) => `file ${index}`)
+  let [sent, largest, readAtFirst] = [0, 0, 0]
+  for await (const piece of folderPage({ ...common, entries: counted(names, count) })) {
+    if (sent > 0 && readAtFirst === 0) readAtFirst = count.read
+    sent += piece.split('<li>').length - 1
+    largest = Math.max(largest, piece.length)
+  }
+  assert.equal(sent, names.length)
+  assert.ok(readAtFirst <= limits.folderPageSorted + 1, `${readAtFirst} entries were read before any was sent`)
+  assert.ok(largest < 100_000)
+})

@@ -1,0 +1,84 @@
+// How long the blocks of the blockstore stay, and Helia's libraries on it.
+import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import { buffer, text } from 'node:stream/consumers'
+import { test } from 'node:test'
+import { Cluster } from '../../twins/cluster.ts'
+import { loadHelia, noClients } from './clients/load.ts'
+import { invited, rawBlock, storeOf, temporary } from './peers.ts'
+
+test('a block outlasts restarts and automatic collections, until it is deleted or gc is called', async () => {
+  await using machines = new Cluster()
+  const machine = await machines.start('app')
+  const blocks = ['loose', 'deleted', 'pinned', 'in a folder'].map(rawBlock)
+  await Array.fromAsync(machine.peer.blockstore.putMany(blocks))
+  await machine.peer.addAll([{ path: 'file', content: 'pinned' }])
+  await machine.peer.folders.create('docs')
+  await machine.peer.folders.put('docs', 'file', 'in a folder')
+  await machine.peer.wait()
+  for (const { cid } of blocks.slice(1)) await machine.peer.blockstore.delete(cid)
+  await machine.stop()
+  await machine.start()
+  await machine.peer.wait()
+  const present = () => Promise.all(blocks.map(({ cid }) => machine.peer.blockstore.has(cid)))
+  assert.deepEqual(await present(), [true, false, true, true])
+  await storeOf(machine.peer).gc()
+  assert.deepEqual(await present(), [true, false, true, true])
+  await machine.peer.gc()
+  assert.deepEqual(await present(), [false, false, true, true])
+})
+
+test('a deletion that a running write delays takes effect after it', async () => {
+  await using peer = await temporary()
+  const { cid, bytes } = rawBlock('deleted')
+  {
+    using _lease = storeOf(peer).lease('a write')
+    await peer.blockstore.delete(await peer.blockstore.put(cid, bytes))
+    await storeOf(peer).gc()
+    assert.equal(await peer.blockstore.has(cid), true)
+  }
+  assert.equal(await peer.blockstore.has(cid), false)
+})
+
+test('blocks are verified, and count against the capacity until they are deleted', async () => {
+  await using peer = await temporary({ capacity: 2_500_000 })
+  const { put } = peer.blockstore
+  const blocks = ['a', 'b', 'c'].map((letter) => rawBlock(letter.repeat(1_000_000)))
+  await assert.rejects(put(blocks[0].cid, blocks[1].bytes), { code: 'MISMATCH' })
+  await assert.rejects(
+    put(
+      blocks[0].cid,
+      blocks.map(({ bytes }) => bytes),
+    ),
+    { code: 'BLOCK_TOO_LARGE' },
+  )
+  const outcomes = await Promise.allSettled(blocks.map(({ cid, bytes }) => put(cid, bytes)))
+  assert.deepEqual(
+    outcomes.map(({ reason }) => reason?.code),
+    [undefined, undefined, 'STORE_FULL'],
+  )
+  for (const _round of [1, 2]) await storeOf(peer).gc()
+  assert.equal((await Array.fromAsync(peer.members()))[0].used, 2_000_000)
+  await put(blocks[0].cid, blocks[0].bytes)
+  await peer.blockstore.delete(blocks[0].cid)
+  await put(blocks[2].cid, blocks[2].bytes)
+})
+
+test("Helia's libraries write on one peer and read on another", { skip: noClients }, async () => {
+  const { unixfs, dagCbor, json } = await loadHelia()
+  await using writer = await temporary()
+  await using reader = await invited(writer)
+  const content = randomBytes(2_500_000)
+  const file = await unixfs(writer).addBytes(content)
+  const directory = await unixfs(writer).cp(file, await unixfs(writer).addDirectory(), 'file')
+  const record = await dagCbor(writer).add({ directory, plain: await json(writer).add({ one: 1 }) })
+  await assert.rejects(text(reader.blockstore.get(file, { offline: true })), { name: 'NotFoundError' })
+
+  const read = await dagCbor(reader).get(record)
+  assert.deepEqual(await json(reader).get(read.plain), { one: 1 })
+  assert.ok(content.equals(await buffer(unixfs(reader).cat(read.directory, { path: 'file' }))))
+  assert.equal((await writer.dag.put(read, { wait: 2 })).cid, `${record}`)
+  await writer.close()
+  await reader.gc()
+  assert.ok(content.equals(await buffer(reader.cat(`${record}/directory/file`))))
+})

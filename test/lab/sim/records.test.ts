@@ -1,0 +1,37 @@
+// Whole clusters of real members and records, in simulated trouble: some seeds keep every promise, and one seed gives one run.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { startPeer } from '../../../src/lab/sim/records/peer.ts'
+import { type RecordsResult, recordsStoryOf, runRecords } from '../../../src/lab/sim/records/run.ts'
+
+const run = (seed: number, steps = 200): Promise<RecordsResult> =>
+  runRecords((ports) => startPeer(ports, { copies: 3 }), { seed, peers: 5, steps, disksLie: false })
+
+// more-seeds.extended.test.ts goes on from here.
+const seedsInAll = 10
+const seedsAtATime = 5
+
+for (let from = 1; from <= seedsInAll; from += seedsAtATime) {
+  test(`seeds from ${from} on keep every promise`, async () => {
+    for (let seed = from; seed < from + seedsAtATime; seed++) {
+      const result = await run(seed)
+      assert.equal(result.findings.length, 0, `seed ${seed}\n${recordsStoryOf(result).join('\n')}`)
+      assert.ok(result.history.operations.filter(({ outcome }) => outcome === 'done').length > 50, `seed ${seed}`)
+    }
+  })
+}
+
+// Seed 3 and each of these found a bug once: an update lost by compare-and-set, acknowledged writes that were dropped by a member
+// that left (twice) and by a stand-in that had become an owner, and a new member that forgot the others in a crash and decided alone.
+test('seeds that found something keep every promise', async () => {
+  for (const seed of [1099, 5993, 6027, 20175]) {
+    const result = await run(seed)
+    assert.equal(result.findings.length, 0, `seed ${seed}\n${recordsStoryOf(result).join('\n')}`)
+  }
+})
+
+test('one seed gives one run', async () => {
+  const [first, second] = [await run(11, 40), await run(11, 40)]
+  assert.equal(first.digest, second.digest)
+  assert.deepEqual(first.history.operations, second.history.operations)
+})

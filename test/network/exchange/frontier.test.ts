@@ -1,0 +1,19 @@
+// What a fetch has still to follow: a DAG may be wide, and may not be without end.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { Block, codecs } from '../../../src/core/block.ts'
+import { limits } from '../../../src/core/limits.ts'
+import { Frontier } from '../../../src/network/exchange/frontier.ts'
+
+const node = Block.of(codecs.dagCbor, Uint8Array.of(0))
+
+function afterManyNodes(linksOfEach: number): Frontier {
+  const frontier = new Frontier([], { linksOf: () => Array(linksOfEach).fill(node.cid) })
+  for (let count = 0; count < 2 * limits.dagDepthMax; count++) frontier.expand(node)
+  return frontier
+}
+
+test('thousands of nodes that come side by side are followed, unless they have millions of links', () => {
+  assert.equal(afterManyNodes(12).next(), node.cid)
+  assert.throws(() => afterManyNodes(1_000).next(), { code: 'PEER_BROKEN' })
+})

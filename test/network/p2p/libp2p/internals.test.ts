@@ -1,0 +1,52 @@
+// A release of libp2p without a part that potluck uses is told when the host opens. That the installed one has all of them is
+// shown by every test that opens a host.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { MultiaddrConnection, Upgrader, UpgraderOptions } from '@libp2p/interface'
+import { defaultLogger } from '@libp2p/logger'
+import { yamux } from '@libp2p/yamux'
+import { checkInternals, type Internals } from '../../../../src/network/p2p/libp2p/internals.ts'
+
+const nothing = () => {}
+
+function internals(): Internals {
+  const encrypters = new Map()
+  const logger = defaultLogger()
+  const muxers = new Map([['yamux', yamux()()]])
+  const upgradeOutbound = async (raw: MultiaddrConnection, { muxerFactory }: UpgraderOptions) => ({
+    muxer: muxerFactory!.createStreamMuxer(raw),
+  })
+  const upgrader = { getConnectionEncrypters: () => encrypters, getStreamMuxers: () => muxers, upgradeOutbound }
+  const kb = { verify: nothing, toIterable: nothing }
+  const kad = {
+    routingTable: { kb, remove: nothing, safeDispatchEvent: nothing },
+    network: { safeDispatchEvent: nothing },
+    rpc: { handleMessage: nothing },
+  }
+  return {
+    logger,
+    upgrader,
+    kads: [kad],
+    gossip: { getMeshPeers: nothing, heartbeat: nothing, score: { background: nothing } },
+  } as unknown as Internals
+}
+
+const isTold = (part: string) => (error: Error & { code?: string }) =>
+  error.code === 'LIBP2P_CHANGED' && error.message.includes(`'${part}'`) && error.message.includes('npm ci')
+
+test('what has not changed is accepted', async () => {
+  await checkInternals(internals())
+})
+
+test('a changed part is named, with what to do', async () => {
+  const parts = internals()
+  const without = (part: Partial<Internals>) => checkInternals({ ...parts, ...part })
+  const [kad] = parts.kads as [Internals['kads'][number]]
+  const table = { ...kad.routingTable, kb: { toIterable: nothing } }
+  await assert.rejects(without({ gossip: {} as Internals['gossip'] }), isTold('getMeshPeers'))
+  await assert.rejects(without({ kads: [{ ...kad, routingTable: table } as unknown as typeof kad] }), isTold('verify'))
+  const upgrader = (change: object) => ({ upgrader: { ...parts.upgrader, ...change } as Upgrader })
+  await assert.rejects(without(upgrader({ getConnectionEncrypters: () => new Map() })), isTold('encrypters'))
+  await assert.rejects(without(upgrader({ upgradeOutbound: async () => ({ muxer: {} }) })), isTold('ping'))
+  await assert.rejects(without(upgrader({ upgradeOutbound: async () => ({}) })), isTold('ping'))
+})

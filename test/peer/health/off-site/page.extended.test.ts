@@ -1,0 +1,45 @@
+// The page asks for files with a link, a visitor sends some, and Home says what would burn with the house.
+import assert from 'node:assert/strict'
+import test from 'node:test'
+import { findingsOf, noBrowser, phone, Viewer } from '../../../interfaces/page/browser.ts'
+
+test('a visitor sends files to a link that the page has made', { skip: noBrowser }, async () => {
+  await using viewer = await Viewer.open()
+  await viewer.peer.folders.create('party')
+  const { page } = await viewer.look()
+  await page.evaluate(() => location.assign('#/folders/party'))
+  await page.getByRole('button', { name: 'Ask for files' }).click()
+  await page.getByLabel('How much in all?').fill('10 B')
+  await page.getByRole('button', { name: 'Make the link' }).click()
+  await page.getByText('It receives files').waitFor()
+  const [{ url }] = await Array.fromAsync(viewer.peer.links.list())
+
+  const { page: visitor } = await viewer.look(phone)
+  await visitor.goto(url)
+  const file = (name, size) => ({ name, mimeType: 'image/jpeg', buffer: Buffer.alloc(size) })
+  await visitor.getByLabel('Files').setInputFiles([file('<b>#1?.jpg', 6), file('large.jpg', 6)])
+  await visitor.getByRole('button', { name: 'Send' }).click()
+  await visitor.getByText('<b>#1?.jpg: received').waitFor()
+  await visitor.getByText('large.jpg: not sent, this link takes 10 B in all').waitFor()
+  assert.deepEqual(await findingsOf(visitor), [])
+  const files = await Array.fromAsync(viewer.peer.folders.files('party'), ({ name }) => name)
+  assert.deepEqual(files, ['<b>#1?.jpg'])
+})
+
+test('Home names a folder without an off-site copy, and what would burn', { skip: noBrowser }, async () => {
+  await using viewer = await Viewer.open()
+  await using desktop = await viewer.neighbour('desktop')
+  await using friend = await viewer.neighbour('friend', { role: 'storage' })
+  await viewer.peer.folders.create('films')
+  await viewer.peer.folders.put('films', 'one.mov', ReadableStream.from([Buffer.alloc(5000)]), { wait: 2 })
+  await desktop.wait()
+  const { page, errors } = await viewer.look()
+  const card = page.getByRole('region', { name: 'Off-site copies' })
+  await card.getByText('do not count as off-site').waitFor()
+  await friend.config('zone', 'cabin')
+  await card.getByText('The folder films has no off-site copy').waitFor()
+  assert.deepEqual(await findingsOf(page), [])
+  await page.getByRole('link', { name: 'What if this house burned?' }).click()
+  await page.getByText(/1 file .* with no copy in another zone/).waitFor()
+  assert.deepEqual(errors, [])
+})

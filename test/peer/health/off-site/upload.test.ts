@@ -1,0 +1,181 @@
+// Links that receive files, through a real gateway: what arrives, what is refused, and what a sender cannot learn.
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { request } from 'node:http'
+import test, { after, before } from 'node:test'
+import { times } from '../../../../src/core/times.ts'
+import { openGateway } from '../../../../src/interfaces/gateway/server.ts'
+import { Home } from '../../../../src/peer/home/home.ts'
+import { openPeer } from '../../../../src/peer/operations/open.ts'
+import { VirtualClock } from '../../../twins/clock.ts'
+import { bytesOf, Cluster, eventually, MiB } from '../../../twins/cluster.ts'
+
+const cluster = new Cluster()
+const nas = cluster.create('nas')
+const clock = new VirtualClock()
+let gateway = null
+
+async function start() {
+  const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
+  nas.peer = await openPeer({ home: new Home(nas.at('home')), online: true, doing: 'start', flags })
+  const { reading, routing, links, thumbnails, opening } = nas.peer
+  const port = gateway ? Number(new URL(gateway.address).port) : 0
+  const listener = { host: '127.0.0.1', port, network: 'private', token: 'token' }
+  gateway = await openGateway({ reading, routing, links, thumbnails, clock }, listener)
+  opening.servedAt(gateway.address)
+}
+
+before(async () => {
+  await start()
+  nas.write('photos/inbox/Secret.jpg', 'mine')
+  await nas.peer.folders.share(nas.at('photos'))
+  await nas.peer.wait()
+})
+after(async () => {
+  await gateway[Symbol.asyncDispose]()
+  await cluster[Symbol.asyncDispose]()
+})
+
+const linkTo = async (ref, options) => (await nas.peer.links.create(ref, { upload: true, ...options })).url
+async function visit(url, { headers, ...options } = {}) {
+  const response = await fetch(url, { redirect: 'manual', headers: { connection: 'close', ...headers }, ...options })
+  return [response.status, await response.text()]
+}
+const put = (url, name, body, headers) => visit(`${url}/${name}`, { method: 'PUT', body, headers })
+function post(url, files) {
+  const body = new FormData()
+  for (const [name, content] of files)
+    name ? body.append('file', new Blob([content]), name) : body.append('note', content)
+  return visit(url, { method: 'POST', body })
+}
+async function filesIn(directory) {
+  await nas.peer.wait()
+  return nas.readAll(directory)
+}
+/** A chunked upload that has begun. */
+function begin(url, piece) {
+  const sending = request(url, { method: 'PUT', agent: false }).on('error', () => {})
+  sending.write(piece)
+  return sending
+}
+const statusOf = async (sending) => (await once(sending, 'response'))[0].resume().statusCode
+
+test('files arrive beside what is there, and the answers do not depend on it', async () => {
+  const url = await linkTo('photos/inbox')
+  const answers = [
+    await put(url, 'new.jpg', 'a'),
+    await put(url, 'secret.JPG', 'b'),
+    await put(url, 'Secret.jpg', 'mine'),
+  ]
+  assert.deepEqual(answers, Array(3).fill([201, 'received 1 file\n']))
+  assert.deepEqual(
+    await post(url, [
+      ['grün <b>.txt', 'c'],
+      ['', 'hello'],
+      ['empty', ''],
+    ]),
+    [201, 'received 2 files\n'],
+  )
+  const expected = { 'Secret.jpg': 'mine', 'new.jpg': 'a', 'secret (2).JPG': 'b', 'grün <b>.txt': 'c', empty: '' }
+  assert.deepEqual(await filesIn('photos/inbox'), expected)
+  const [info] = await Array.fromAsync(nas.peer.links.list())
+  assert.deepEqual(info.upload, { maxSize: 1e9, size: 7, files: 5 })
+  assert.equal(Math.round((Date.parse(info.expires) - Date.parse(info.made)) / 86_400_000), 7)
+})
+
+test('nothing else can be done with it, and a link that shows takes nothing', async () => {
+  const url = await linkTo('photos/inbox', { name: '<i>party' })
+  const before = await filesIn('photos')
+  for (const path of ['/Secret.jpg', '/absent.jpg', '/?download', '/Secret.jpg?raw', '/?size=small'])
+    assert.deepEqual(await visit(url + path), [403, 'this link only receives files, and shows nothing\n'])
+  const [, page] = await visit(`${url}/`, { headers: { accept: 'text/html' } })
+  assert.ok(page.includes('party') && !/<i>|Secret|photos/.test(page))
+  assert.equal((await visit(`${url}/Secret.jpg`, { method: 'DELETE' }))[0], 405)
+  assert.equal((await visit(url, { method: 'POST', body: 'text' }))[0], 400)
+  for (const name of ['', 'a/b', '..%2fup', '%ff']) assert.equal((await put(url, name, 'x'))[0], 400, name)
+  for (const name of ['.potluckignore', 'notes.db-wal', 'a%0Ab', 'a%5Cb', 'x%E2%80%AEgpj.exe', 'n'.repeat(256)])
+    assert.equal((await put(url, name, 'x'))[0], 422, name)
+  assert.equal((await post(url, [['../up', 'x']]))[0], 422)
+  assert.equal(
+    (
+      await post(url, [
+        ['', 'x'.repeat(MiB)],
+        ['late', 'x'],
+      ])
+    )[0],
+    400,
+  )
+  assert.equal((await put((await nas.peer.links.create('photos/inbox')).url, 'x', 'x'))[0], 405)
+  assert.deepEqual(await filesIn('photos'), before)
+})
+
+test('the size limit holds for uploads at the same time, and after a restart', async () => {
+  const url = await linkTo('photos/small/one', { maxSize: 100 })
+  assert.equal((await put(url, 'huge', bytesOf(4 * MiB, 1)))[0], 413)
+  assert.equal((await put(url, 'first', 'x'.repeat(30)))[0], 201)
+  const both = [begin(`${url}/a`, 'a'.repeat(40)), begin(`${url}/b`, 'b'.repeat(40))]
+  const statuses = both.map(statusOf)
+  assert.equal(await Promise.race(statuses), 413)
+  for (const sending of both) sending.end()
+  assert.deepEqual((await Promise.all(statuses)).sort(), [201, 413])
+  await gateway[Symbol.asyncDispose]()
+  await nas.stop()
+  await start()
+  assert.deepEqual(
+    await post(url, [
+      ['fits', 'x'.repeat(30)],
+      ['over', 'x'],
+    ]),
+    [413, 'received 1 file, but not the rest: this link takes 100 B in all, and the file does not fit\n'],
+  )
+  assert.equal(Object.values(await filesIn('photos/small/one')).join('').length, 100)
+})
+
+test('an upload may be slow, any other body may not, and one that is cut off leaves nothing', async () => {
+  const url = await linkTo('photos/slow', { maxSize: 10 })
+  const heard = async (url, method, headers) => {
+    const sending = request(url, { method, agent: false, headers: { expect: '100-continue', ...headers } })
+    await once(sending, 'continue')
+    return sending
+  }
+  const slow = await heard(`${url}/slow`, 'PUT', { 'content-length': 6 })
+  const cut = await heard(`${url}/cut`, 'PUT', { 'content-length': 4 })
+  for (const sending of [slow, cut]) sending.write('abc')
+  await eventually('the uploads have no time limit', () => clock.pendingTimers === 0)
+  const dropped = once(await heard(url, 'POST', { 'content-length': 20 }), 'error')
+  await clock.advance(10 * times.routingIdleMs)
+  await dropped
+  assert.equal(await statusOf(slow.end('def')), 201)
+  assert.equal((await put(url, 'last', 'wxyz'))[0], 413)
+  cut.on('error', () => {}).destroy()
+  await eventually('the room is free again', async () => (await put(url, 'last', 'wxyz'))[0] === 201)
+  assert.deepEqual(await filesIn('photos/slow'), { slow: 'abcdef', last: 'wxyz' })
+})
+
+test('it needs its password, and ends with `link rm` or with its folder', async () => {
+  await nas.peer.folders.create('drop', { private: true })
+  const [locked, open] = [await linkTo('drop', { password: 'sesame' }), await linkTo('drop')]
+  assert.equal((await put(locked, 'a', 'a'))[0], 401)
+  assert.equal((await put(locked, 'a', 'a', { authorization: `Basic ${btoa(':sesame')}` }))[0], 201)
+  assert.equal((await nas.cat('drop/a')).toString(), 'a')
+  await nas.peer.links.remove(locked)
+  assert.equal((await put(locked, 'b', 'b'))[0], 404)
+  await nas.peer.folders.remove('drop')
+  await nas.peer.folders.create('drop')
+  assert.equal((await put(open, 'b', 'b'))[0], 410)
+  const closed = (await Array.fromAsync(nas.peer.links.list())).filter(({ upload }) => upload?.closed)
+  assert.deepEqual(
+    closed.map(({ url }) => url),
+    [open],
+  )
+})
+
+test('a link is refused where it could receive nothing', async () => {
+  const refused = (code, ref, options) => assert.rejects(linkTo(ref, options), { code }, ref)
+  await refused('REF_NOT_FOUND', 'nowhere/inbox')
+  await refused('TARGET_EXISTS', 'photos/inbox/Secret.jpg')
+  await refused('NAME_INVALID', 'photos/../up')
+  await refused('RULES_PROTECTED', 'photos/.potluckignore')
+  for (const options of [{ maxSize: 0 }, { asItIsNow: true }, { upload: false, maxSize: 5 }])
+    await refused('REQUEST_INVALID', 'photos', options)
+})

@@ -1,0 +1,24 @@
+// Content without a running peer: what is here, and what is kept of it.
+import assert from 'node:assert/strict'
+import { Readable } from 'node:stream'
+import { test } from 'node:test'
+import type { CID } from 'multiformats/cid'
+import type { BlockStore, Lease } from '../../../src/core/ports.ts'
+import { addStream } from '../../../src/content/files/add/add.ts'
+import { linksBesidesPieces } from '../../../src/content/files/write/leaf-groups.ts'
+import { contentOf } from '../../../src/peer/operations/content.ts'
+import { tinyV1 } from '../../content/files/trees.ts'
+import { MemoryBlocks } from '../../twins/memory-blocks.ts'
+
+test('pieces in files of the user go into the store only for those who want them there', async () => {
+  const [readable, kept] = [new MemoryBlocks(), new MemoryBlocks()]
+  const bytes = Buffer.from('twenty bytes of text')
+  const { cid: root } = await addStream({ writer: readable }, Readable.from([bytes]), { profile: tinyV1 })
+  const sizeOf = (cid: CID) => (readable.has(cid) ? 10 : undefined)
+  const store = { get: readable.get.bind(readable), sizeOf, writer: () => kept } as Partial<BlockStore> as BlockStore
+  await using content = contentOf({ store, online: undefined }, { root, lease: {} as Lease })
+  await content.bring(root, { linksOf: linksBesidesPieces })
+  assert.equal(kept.size, 1, 'the root')
+  await content.bring(root)
+  assert.equal(kept.size, readable.size)
+})

@@ -1,0 +1,99 @@
+// Changing a shared folder without a shell: content goes in as a stream, what was there stays as a version, and the disk follows.
+import assert from 'node:assert/strict'
+import { readdir, readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import type { FolderEntry } from '../../../src/api/folder-files.ts'
+import { codeOf } from '../../../src/base/errors.ts'
+import { Cluster } from '../../twins/cluster.ts'
+import { until } from '../../twins/until.ts'
+
+const cluster = new Cluster()
+const machine = await cluster.start('anna')
+const [{ peer, directory }, path] = [machine, machine.at('photos')]
+machine.write('photos/summer/beach.txt', 'sand')
+await peer.folders.share(path)
+await peer.wait()
+after(() => cluster[Symbol.asyncDispose]())
+
+const list = (file?: string): Promise<FolderEntry[]> => Array.fromAsync(peer.folders.files('photos', file))
+const textAt = (file: string) => readFile(join(path, file), 'utf8').catch(codeOf)
+async function* pieces(...texts: string[]) {
+  for (const text of texts) yield Buffer.from(text)
+}
+
+test('what is put there is on the disk, and replaces nothing for good', async () => {
+  const put = await peer.folders.put('photos', 'summer/new/sea.txt', pieces('wa', 'ter'), { modifiedMs: 1_000 })
+  assert.deepEqual([put.file, put.size], ['summer/new/sea.txt', 5])
+  await peer.wait()
+  assert.equal(await textAt('summer/new/sea.txt'), 'water')
+  await peer.folders.put('photos', 'summer/beach.txt', pieces('stones'))
+  await peer.wait()
+  assert.equal(await textAt('summer/beach.txt'), 'stones')
+  const [{ at } = { at: '' }] = await Array.fromAsync(peer.folders.versions('photos', 'summer/beach.txt'))
+  await peer.folders.restore('photos', Date.parse(at) - 1, { file: 'summer/beach.txt' })
+  await peer.wait()
+  assert.equal(await textAt('summer/beach.txt'), 'sand')
+  assert.deepEqual(
+    (await list('summer')).map(({ name, type, size, files }) => [name, type, size, files]),
+    [
+      ['beach.txt', 'file', 4, 1],
+      ['new', 'folder', 5, 1],
+    ],
+  )
+})
+
+test('who goes back to before there was anything loses nothing', async () => {
+  const restore = (options?: { file?: string; output?: string }) => peer.folders.restore('photos', 1_000, options)
+  for (const options of [{}, { file: 'summer/beach.txt' }, { file: 'summer' }, { output: join(directory, 'then') }])
+    await assert.rejects(restore(options), { code: 'FOLDER_PATH_UNKNOWN', message: /there was nothing/ })
+  assert.equal(await textAt('summer/beach.txt'), 'sand')
+})
+
+test('what came of a file that was broken off does not stay', async () => {
+  async function* broken() {
+    yield Buffer.alloc(3_000_000, 1)
+    throw new Error('the browser was closed')
+  }
+  await assert.rejects(peer.folders.put('photos', 'film.mov', broken()), /the browser was closed/)
+  await until('it is collected, or soon will be', async () => {
+    const { workers = [] } = await peer.status()
+    return /released|deleted/.test(workers.find(({ name }) => name === 'collection')?.status ?? '')
+  })
+  assert.equal((await list()).length, 1)
+})
+
+test('names that lead elsewhere, or are taken, are refused before anything is kept', async () => {
+  const put = (file: string) => peer.folders.put('photos', file, pieces('x'))
+  for (const file of ['../out.txt', 'summer/../../out.txt', 'a\0b', 'x'.repeat(300)])
+    await assert.rejects(put(file), { code: 'NAME_INVALID' }, file)
+  await assert.rejects(put('/'), { code: 'REQUEST_INVALID' })
+  await assert.rejects(put('summer'), { code: 'TARGET_EXISTS' })
+  await assert.rejects(put('summer/beach.txt/below'), { code: 'TARGET_EXISTS' })
+  await assert.rejects(list('winter'), { code: 'FOLDER_PATH_UNKNOWN' })
+  assert.deepEqual((await readdir(directory)).sort(), ['home', 'photos'])
+})
+
+test('what is deleted can be had again', async () => {
+  await peer.folders.put('photos', 'old/a', pieces('a'))
+  await peer.folders.put('photos', 'old/b', pieces('b'))
+  await peer.wait()
+  assert.equal(await textAt('old/b'), 'b')
+  assert.equal((await peer.folders.delete('photos', 'old/a')).files, 1)
+  assert.equal((await peer.folders.delete('photos', 'old')).files, 1)
+  await peer.wait()
+  assert.equal(await textAt('old/b'), 'ENOENT')
+  const changes = await Array.fromAsync(peer.folders.versions('photos', 'old'))
+  const deleted = changes.filter(({ change }) => change === 'deleted').map((one) => one.path)
+  assert.deepEqual(deleted.sort(), ['old/a', 'old/b'])
+  await assert.rejects(peer.folders.delete('photos', 'old/a'), { code: 'FOLDER_PATH_UNKNOWN' })
+})
+
+test('folders that could be shared are shown, those that are with their names', async () => {
+  const { folders, above } = await peer.folders.places(directory)
+  assert.equal(above, cluster.directory)
+  assert.deepEqual(folders, [
+    { name: 'home', path: join(directory, 'home'), folder: undefined },
+    { name: 'photos', path, folder: 'photos' },
+  ])
+})

@@ -1,0 +1,100 @@
+// What `get` writes lies in people's files alone. That must cost nobody a file: not when files trade places, not when some have rotted
+// at their source, and not by fetching the same bytes again and again.
+
+import assert from 'node:assert/strict'
+import { existsSync } from 'node:fs'
+import { mkdir, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { limits } from '../../../src/core/limits.ts'
+import { Home } from '../../../src/peer/home/home.ts'
+import { openPeer } from '../../../src/peer/operations/open.ts'
+import { until } from '../../twins/until.ts'
+
+const directory = await mkdtemp(join(tmpdir(), 'potluck-get-'))
+const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
+const open = (name: string) => openPeer({ home: new Home(join(directory, name)), online: true, doing: 'start', flags })
+const [source, peer] = [await open('source'), await open('peer')]
+await peer.join((await source.invite()).line)
+after(async () => {
+  for (const each of [peer, source]) await each[Symbol.asyncDispose]()
+  await rm(directory, { recursive: true, force: true })
+})
+
+const nameOf = (at: number) => String(100 + at)
+const contentsOf = (word: string, count: number, sizeBytes: number) =>
+  Array.from({ length: count }, (_, at) => Buffer.alloc(sizeBytes, `${word} ${at}.`))
+const fetchedBytes = ({ sources }: { sources: Record<string, number> }) =>
+  Object.values(sources).reduce((sum, bytes) => sum + bytes, 0)
+
+async function made(name: string, contents: Buffer[]): Promise<string> {
+  const path = join(directory, name)
+  await mkdir(path)
+  for (const [at, bytes] of contents.entries()) await writeFile(join(path, nameOf(at)), bytes)
+  return path
+}
+
+async function added(name: string, contents: Buffer[]): Promise<string> {
+  return (await source.add(await made(name, contents), { pin: false, reference: true })).cid
+}
+
+test('files that trade places are made of each other, small and large ones', async () => {
+  const contents = [...contentsOf('large', 10, 3_000_000), ...contentsOf('small', 60, 500_000)]
+  const output = join(directory, 'numbered')
+  await peer.get(await added('first', contents), { output })
+  const got = await peer.get(await added('second', contents.reverse()), { output, overwrite: true })
+  assert.ok(fetchedBytes(got) < 100_000, `${fetchedBytes(got)} bytes were destroyed, and fetched again`)
+  for (const [at, bytes] of contents.entries()) assert.ok(bytes.equals(await readFile(join(output, nameOf(at)))))
+})
+
+test('files that nobody has hold up no others', async () => {
+  const lost = 2 * limits.leafGroupsInFlight
+  const cid = await added('rotting', contentsOf('photo', 2 * lost, 600_000))
+  for (let at = 0; at < lost; at++) await rm(join(directory, 'rotting', nameOf(2 * at)))
+  const output = join(directory, 'rescued')
+  const stop = new AbortController()
+  const onProgress = ({ done }: { done: number }) => {
+    if (done >= lost * 600_000) stop.abort(new Error('all have come'))
+  }
+  await assert.rejects(peer.get(cid, { output, onProgress, signal: stop.signal }), /all have come/)
+  assert.equal((await readdir(output)).length, lost)
+})
+
+test('the bytes of many equal files come twice at most', async () => {
+  const output = join(directory, 'twins got')
+  const got = await peer.get(await added('twins', Array(60).fill(Buffer.alloc(1_000_000, 'twin'))), { output })
+  assert.ok(fetchedBytes(got) < 2_100_000, `${fetchedBytes(got)} bytes came`)
+  assert.equal((await readdir(output)).length, 60)
+})
+
+test('large files that nobody has hold up no others either, and come when they are back', async () => {
+  const contents = contentsOf('film', 12, 3_000_000)
+  const cid = await added('films', contents)
+  const lost = contents.slice(0, 8)
+  for (const at of lost.keys()) await truncate(join(directory, 'films', nameOf(at)), 2_500_000)
+  const output = join(directory, 'films got')
+  const getting = peer.get(cid, { output })
+  await until('the last one has come', async () => existsSync(join(output, nameOf(11))))
+  await added('found again', lost)
+  assert.equal((await getting).size, 12 * 3_000_000)
+  assert.equal((await readdir(output)).length, 12)
+  for (const [at, bytes] of contents.entries()) assert.ok(bytes.equals(await readFile(join(output, nameOf(at)))))
+})
+
+test('files that were added by reference can trade places too, with a running peer and without', async () => {
+  await using offline = await openPeer({ home: new Home(join(directory, 'offline')), online: false, doing: 'get' })
+  for (const [name, each] of Object.entries({ source, offline })) {
+    const contents = contentsOf(name, 80, 1_000)
+    const [output, other] = [await made(`${name} before`, contents), await made(`${name} after`, contents.reverse())]
+    await each.add(output, { pin: false, reference: true })
+    const { cid } = await each.add(other, { pin: false, reference: true })
+    await rm(other, { recursive: true })
+    await each.get(cid, { output, overwrite: true })
+    assert.deepEqual(await readFile(join(output, nameOf(0))), contents[0])
+    assert.deepEqual(
+      (await each.verify()).problems.filter(({ problem }) => problem.includes(output)),
+      [],
+    )
+  }
+})

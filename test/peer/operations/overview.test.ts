@@ -1,0 +1,170 @@
+// Looking around: what happened, as people would tell it; how full a peer was; and where something is.
+import assert from 'node:assert/strict'
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import fc from 'fast-check'
+import type { Liveness, MemberState } from '../../../src/core/member.ts'
+import type { PeerId } from '../../../src/core/peer.ts'
+import type { Change } from '../../../src/folders/map/changes.ts'
+import { mergeConfig, parseSetting } from '../../../src/peer/home/config.ts'
+import { Home } from '../../../src/peer/home/home.ts'
+import { openPeer } from '../../../src/peer/operations/open.ts'
+import { inFolder, type Kept, whenKept } from '../../../src/peer/operations/overview/happenings.ts'
+import { MachineLog } from '../../../src/peer/operations/overview/machine-log.ts'
+import { finder } from '../../../src/peer/operations/overview/search.ts'
+import { describeSettings } from '../../../src/peer/operations/overview/settings.ts'
+import { type Sample, withSample } from '../../../src/peer/operations/overview/space-log.ts'
+import { VirtualClock } from '../../twins/clock.ts'
+import { MemoryTable } from '../../twins/table.ts'
+
+const [hourMs, dayMs] = [3_600_000, 86_400_000]
+const a = '12D3KooWQ1bxr3fV6PiPxhKjKQvjRoLUdZEuHZB2pnXKXDFmbVAk' as PeerId
+const b = '12D3KooWCRScMgHgEo3ojm8ovzheydpvTEqsDtq7Vby38cMHrYjt' as PeerId
+
+test('what one machine changes in a row is one entry, and a pause or another machine begins the next', () => {
+  const change = (path: string, atMs: number, machine = 'laptop', what: Change['what'] = 'added'): Change => ({
+    ...{ path, atMs, machine, what },
+    ...{ cid: undefined, sizeBytes: 1 },
+  })
+  const t = 1e12
+  const changes = [
+    change('c', t),
+    change('b', t - 1000),
+    change('a', t - 2000, 'attic', 'deleted'),
+    change('z', t - 3000, 'laptop', 'changed'),
+    change('y', t - 3000 - hourMs),
+    change('x', t - 3000 - hourMs),
+  ]
+  const texts = (options?: { isAll: boolean }) => inFolder('photos', changes, options).map(({ text }) => text)
+  assert.deepEqual(texts(), [
+    'laptop added 2 files in photos',
+    "attic deleted 'a' in photos",
+    "laptop changed 'z' in photos",
+    'laptop added 2 files in photos',
+  ])
+  assert.equal(texts({ isAll: false }).at(-1), 'laptop added at least 2 files in photos')
+})
+
+test('what one machine added in a row is one entry, however much it was', () => {
+  const [t, nameOf] = [1e12, (peer: PeerId) => (peer === a ? 'laptop' : 'attic')]
+  const kept = (label: string | undefined, atMs: number, by = a): Kept => ({ cid: 'bafy', label, held: 2, by, atMs })
+  const all = Array.from({ length: 10_000 }, (_, at) => kept(`letter ${at}`, t - at))
+  const told = whenKept([kept('old', t - hourMs), ...all, kept('film', t + 1, b), kept(undefined, 0)], nameOf)
+  assert.deepEqual(
+    told.map(({ text }) => text),
+    [
+      "attic added 'film', kept on 2 machines",
+      "laptop added 'letter 0' and 9999 more",
+      "laptop added 'old', kept on 2 machines",
+      'laptop added content without a name, kept on 2 machines',
+    ],
+  )
+})
+
+test('a machine is away, or back, when two looks in a row say so; a restart forgets nothing', async () => {
+  const [clock, table] = [new VirtualClock(), new MemoryTable()]
+  let log = new MachineLog(table, clock)
+  const look = (liveness: Liveness, state: MemberState = 'joined') =>
+    log.look([
+      { peer: a, state: 'joined', liveness: 'alive' },
+      { peer: b, state, liveness },
+    ])
+  const told = () => log.events.map(({ what }) => what)
+  await look('alive')
+  await look('dead')
+  await look('alive')
+  assert.deepEqual(told(), [], 'it was there from the first, and one hiccup is no news')
+  await look('dead')
+  await look('dead')
+  log = new MachineLog(table, clock)
+  await look('dead')
+  await look('alive')
+  await look('alive')
+  await look('alive', 'left')
+  await look('alive')
+  await look('alive')
+  assert.deepEqual(told(), ['away', 'back', 'left', 'joined'])
+  const { writes } = table
+  await look('alive')
+  assert.equal(table.writes, writes, 'nothing is written while nothing happens')
+})
+
+test('the last figure of each hour stays for a week, of each day for a year, in the order of time', () => {
+  const steps = fc.array(fc.integer({ min: 1, max: 3 * dayMs }), { maxLength: 300 })
+  fc.assert(
+    fc.property(steps, (steps) => {
+      let [atMs, kept, all] = [1e12, [] as Sample[], [] as Sample[]]
+      for (const step of steps) {
+        atMs += step
+        const now = { atMs, usedBytes: step, freeBytes: 0 }
+        all.push(now)
+        kept = withSample(kept, now)
+      }
+      const lasts = (each: number) =>
+        all.filter((one, at) => Math.floor(one.atMs / each) !== Math.floor((all[at + 1]?.atMs ?? 1e15) / each))
+      const isIn = (one: Sample) => kept.some((other) => other.atMs === one.atMs)
+      assert.ok(lasts(hourMs).every((one) => atMs - one.atMs >= 7 * dayMs || isIn(one)))
+      assert.ok(lasts(dayMs).every((one) => atMs - one.atMs >= 366 * dayMs || isIn(one)))
+      assert.ok(kept.length <= 7 * 24 + 1 + 367)
+      assert.deepEqual(
+        kept.map((one) => one.atMs),
+        kept.map((one) => one.atMs).toSorted((x, y) => x - y),
+      )
+    }),
+    { numRuns: 50 },
+  )
+})
+
+test('words are found whatever their capitals and accents; no words find nothing', () => {
+  assert.ok(finder('cafe 2026')('2026/Café am Meer.JPG'))
+  assert.ok(!finder('cafe 2025')('2026/Café am Meer.JPG'))
+  assert.ok(!finder('  ')('anything'))
+})
+
+test('a peer tells what happened to folders and content, and finds both', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'potluck-overview-'))
+  after(() => rm(directory, { recursive: true, force: true }))
+  await mkdir(join(directory, 'photos/Holiday'), { recursive: true })
+  await writeFile(join(directory, 'photos/Holiday/Beach.jpg'), 'sand')
+  await writeFile(join(directory, 'beach song.mp3'), 'waves')
+  const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false, name: 'laptop' }
+  const home = new Home(join(directory, 'home'))
+  await using peer = await openPeer({ home, online: true, doing: 'start', flags })
+  await peer.add(join(directory, 'beach song.mp3'), {})
+  await peer.folders.share(join(directory, 'photos'))
+  const search = () => Array.fromAsync(peer.overview.search('BEACH'))
+  await peer.wait()
+  const [happened, found] = [await Array.fromAsync(peer.overview.activity()), await search()]
+  assert.deepEqual(
+    found.map(({ kind, name }) => [kind, name]),
+    [
+      ['file', 'Beach.jpg'],
+      ['content', 'beach song.mp3'],
+    ],
+  )
+  const [file, song] = found as [(typeof found)[0], (typeof found)[0]]
+  assert.equal(Buffer.concat(await Array.fromAsync(peer.cat(file.ref))).toString(), 'sand')
+  assert.equal(Buffer.concat(await Array.fromAsync(peer.cat(song.ref))).toString(), 'waves')
+  assert.deepEqual(happened.map(({ text }) => text).sort(), [
+    "laptop added 'Holiday/Beach.jpg' in photos",
+    "laptop added 'beach song.mp3', kept on 1 machine",
+  ])
+  const [space] = await Array.fromAsync(peer.overview.space())
+  assert.ok(space && space.used >= 0 && space.free !== null)
+  const now = (await Array.fromAsync(peer.overview.space())).at(-1)!
+  assert.equal(now.available, Math.min(now.free!, 100e9 - now.used))
+})
+
+test('each setting can be shown as a form, and given back as it was shown', () => {
+  const config = mergeConfig({ zone: 'attic' }, {})
+  const all = [...describeSettings(config, { capacity: 5e9 })]
+  for (const { key, value, kind, choices } of all) {
+    assert.deepEqual(parseSetting(key, value), config[key as keyof typeof config], key)
+    assert.ok(kind !== 'choice' || choices?.includes(value), key)
+  }
+  const capacity = all.find(({ key }) => key === 'capacity')
+  assert.deepEqual([capacity?.value, capacity?.next, capacity?.isDefault], ['100GB', '5GB', false])
+  assert.equal(all.find(({ key }) => key === 'repair.grace')?.kind, 'time')
+})

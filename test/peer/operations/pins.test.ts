@@ -1,0 +1,220 @@
+// Pins as people ask for them: what the cluster is asked for, what is refused before any work is done, and that no copy is let go of
+// that others have not confirmed.
+import assert from 'node:assert/strict'
+import { beforeEach, test } from 'node:test'
+import type { CID } from 'multiformats/cid'
+import { Block, codecs } from '../../../src/core/block.ts'
+import type { Member } from '../../../src/core/member.ts'
+import type { PeerId } from '../../../src/core/peer.ts'
+import type { Components } from '../../../src/peer/node/assemble.ts'
+import { announced } from '../../../src/peer/node/roots.ts'
+import {
+  copiesAdded,
+  listPins,
+  type PinningDeps,
+  pinContent,
+  pinStatus,
+  requireWish,
+  unpinContent,
+  waitForCopies,
+} from '../../../src/peer/operations/pins.ts'
+import { PinsError } from '../../../src/content/pins/errors.ts'
+import type { Roots } from '../../../src/content/pins/ports.ts'
+import { VirtualClock } from '../../twins/clock.ts'
+import { MemoryBlocks } from '../../twins/memory-blocks.ts'
+import { FakePins, place, pinStatus as statusOf } from '../node/fake-pins.ts'
+
+const clock = new VirtualClock()
+const block = Block.of(codecs.raw, new TextEncoder().encode('a leaf of 23 bytes, yes'))
+const { cid } = block
+const other = Block.of(codecs.raw, new TextEncoder().encode('b'.repeat(200))).cid
+
+let fakePins: FakePins
+let roots: Roots
+const announcing: string[] = []
+
+function memoryRoots(): Roots {
+  const kept = new Map<string, CID>()
+  const plain: Roots = {
+    has: (cid) => kept.has(String(cid)),
+    list: () => kept.values(),
+    add: async (cid) => void kept.set(String(cid), cid),
+    remove: async (cid) => kept.delete(String(cid)),
+  }
+  return announced(plain, {
+    announce: async (cid) => void announcing.push(`+${cid}`),
+    withdraw: async (cid) => void announcing.push(`-${cid}`),
+  })
+}
+
+const member = (peer: string, more: Partial<Member> = {}) =>
+  ({ peer, state: 'joined', liveness: 'alive', zone: 'attic', capacity: 1e9, ...more }) as Member
+
+function pinning({ standing = 'member', others = 3 }: { standing?: string; others?: number } = {}): PinningDeps {
+  const list = ['me', 'b', 'c', 'd'].slice(0, others + 1).map((peer) => member(peer))
+  // Neither can hold anything.
+  list.push(member('gone', { state: 'left' }), member('small', { capacity: 0 }))
+  const members = {
+    self: 'me' as PeerId,
+    standing,
+    members: () => list,
+    status: () => 'forgotten',
+  } as unknown as Components['members']
+  const blocks = new MemoryBlocks()
+  void blocks.put(block)
+  const store = Object.assign(blocks, { sizeOf: () => undefined }) as unknown as PinningDeps['store']
+  return { store, clock, copies: 3, components: { members, pins: fakePins, roots } }
+}
+
+beforeEach(() => {
+  fakePins = new FakePins()
+  roots = memoryRoots()
+  announcing.length = 0
+})
+
+test('a member asks its cluster, with all that was wished and the size', async () => {
+  const expiresMs = clock.nowMs() + 1_000
+  const info = await pinContent(pinning(), cid, { copies: 2, expiresMs, offload: true }, {})
+  assert.deepEqual(fakePins.asked, [{ what: 'pin', copies: 2, sizeBytes: 23, expiresMs, offload: true }])
+  assert.deepEqual([info.cid, info.copies, info.held, info.size], [String(cid), 2, 0, 23])
+  assert.deepEqual(copiesAdded(info), { copies: 2, held: 0 })
+})
+
+test('who is no member keeps it alone, and says no to wishes', async () => {
+  for (const standing of ['none', 'forgotten']) {
+    const alone = pinning({ standing })
+    const info = await pinContent(alone, cid, {}, {})
+    assert.deepEqual([info.copies, info.held, info.holders, info.state, info.why], [1, 1, ['me'], 'held', undefined])
+    const told = standing === 'forgotten' ? { note: 'only this machine keeps it: forgotten' } : {}
+    assert.deepEqual(copiesAdded(info), told, 'whoever was shut out must not believe that others have it')
+    assert.throws(() => requireWish(alone, { copies: 1 }), { code: 'NO_MEMBER' })
+  }
+  assert.deepEqual(fakePins.asked, [])
+  assert.deepEqual(announcing, [`+${cid}`, `+${cid}`])
+  assert.throws(() => requireWish({ ...pinning(), components: undefined }, { offload: true }), { code: 'NO_PEER' })
+})
+
+test('wishes that cannot be are refused before any work', () => {
+  const nowMs = clock.nowMs()
+  for (const wish of [{ copies: 0 }, { copies: 17 }, { copies: 1.5 }, { wait: 0 }, { copies: 2, wait: 3 }, { wait: 4 }])
+    assert.throws(() => requireWish(pinning(), wish), { code: 'COPIES_INVALID' }, JSON.stringify(wish))
+  for (const expiresMs of [nowMs, 0, Number.NaN, Number.MAX_SAFE_INTEGER])
+    assert.throws(() => requireWish(pinning(), { expiresMs }), { code: 'REQUEST_INVALID' }, String(expiresMs))
+  requireWish(pinning(), { copies: 16, wait: 16, expiresMs: nowMs + 1, offload: true })
+})
+
+test('more copies than members are allowed, and told', async () => {
+  const note = async (copies: number | undefined, others: number, offload = false) =>
+    (await pinContent(pinning({ others }), cid, { copies, offload }, {})).note
+  assert.equal(await note(3, 1), 'there are 2 members that can hold it; it gets a third copy when another joins')
+  assert.equal(await note(5, 3), 'there are 4 members that can hold it; it gets a 5th copy when another joins')
+  assert.equal(
+    await note(2, 1, true),
+    'there is 1 other member that can hold it; it gets a second copy when another joins',
+  )
+  assert.equal(await note(4, 3), undefined)
+  assert.equal(await note(undefined, 0), undefined, 'the usual number means as many as there are')
+  const tiny = pinning()
+  for (const one of tiny.components!.members.members() as Member[]) one.capacity = Math.min(one.capacity, 10)
+  assert.match(
+    (await pinContent(tiny, cid, {}, {})).note ?? '',
+    /^only this machine keeps it: it has 23 B, and no member offers more than 10 B/,
+  )
+})
+
+test('waiting is for as many as were asked for, and nothing is let go of', async () => {
+  fakePins.waits = [statusOf(cid, { places: [place('b'), place('me')] })]
+  const info = await waitForCopies(pinning(), cid, { wait: 2 }, {})
+  assert.deepEqual(info?.holders, ['b', 'me'])
+  assert.deepEqual(fakePins.asked, [{ what: 'wait', count: 2 }])
+  assert.equal(await waitForCopies(pinning(), cid, {}, {}), undefined)
+})
+
+test('offload waits for all that are wanted of the others, and then lets go', async () => {
+  fakePins.waits = [statusOf(cid, { places: [place('b'), place('c')] })]
+  await waitForCopies(pinning({ others: 2 }), cid, { offload: true }, {})
+  assert.deepEqual(fakePins.asked, [{ what: 'wait', count: 2 }, { what: 'let go' }], 'as many as there are others')
+  fakePins.asked.length = 0
+  fakePins.waits = [statusOf(cid, { places: [place('b'), place('c'), place('d')] })]
+  await waitForCopies(pinning({ others: 3 }), cid, { offload: true, copies: 3, wait: 1 }, {})
+  assert.deepEqual(
+    fakePins.asked,
+    [{ what: 'wait', count: 3 }, { what: 'let go' }],
+    'a number that was asked for holds',
+  )
+})
+
+test('a copy of our own is none that lets us let go', async () => {
+  const last = statusOf(cid, { places: [place('b'), place('c')] })
+  // A figure is not believed against the places.
+  const fetching = statusOf(cid, { held: 2, places: [place('b'), place('c', 'fetching')] })
+  fakePins.waits = [statusOf(cid, { places: [place('b'), place('me')] }), fetching, last]
+  const settling = waitForCopies(pinning(), cid, { offload: true, copies: 2 }, {})
+  await clock.until(settling)
+  const waited = Array.from({ length: 3 }, () => ({ what: 'wait', count: 2 }))
+  assert.deepEqual(fakePins.asked, [...waited, { what: 'let go' }])
+})
+
+test('a copy goes only when the others prove that they have it; whoever waits is told which content it is', async () => {
+  fakePins.waits = [statusOf(cid, { places: [place('b'), place('c')] })]
+  fakePins.lettingGo = [false]
+  const notes: (string | undefined)[] = []
+  const onProgress = ({ note }: { note?: string | undefined }) => notes.push(note)
+  await clock.until(waitForCopies(pinning(), cid, { offload: true, copies: 2 }, { onProgress }))
+  const tried = [{ what: 'wait', count: 2 }, { what: 'let go' }]
+  assert.deepEqual(fakePins.asked, [...tried, ...tried])
+  assert.equal(notes[0], `${cid}: 0 of 2 copies`)
+})
+
+test('what others cannot hold stays here, and the error says which it is', async () => {
+  fakePins.waits = [new PinsError('COPIES_UNAVAILABLE', 'nobody has room')]
+  const expected = { code: 'COPIES_UNAVAILABLE', message: new RegExp(`${cid} stays here: nobody has room`) }
+  await assert.rejects(waitForCopies(pinning(), cid, { offload: true }, {}), expected)
+  const tooMany = waitForCopies(pinning({ others: 2 }), cid, { offload: true, copies: 3 }, {})
+  await assert.rejects(tooMany, { code: 'COPIES_UNAVAILABLE', message: /3 others shall hold it, and there are 2$/ })
+  assert.deepEqual(fakePins.asked, [{ what: 'wait', count: 3 }])
+})
+
+test('all pins of the cluster are listed, and what is kept here alone', async () => {
+  const places = [place('b'), place('c', 'full', { why: 'no room' })]
+  const status = statusOf(cid, { places, why: 'waiting for room', state: 'waiting', bytesToGo: 7 })
+  fakePins.pins.set(String(cid), status)
+  await roots.add(cid)
+  await roots.add(other)
+  const [first, second, ...more] = await Array.fromAsync(listPins(pinning(), {}))
+  assert.deepEqual(first, status)
+  assert.deepEqual([second?.cid, second?.copies, second?.state], [String(other), 1, 'incomplete'])
+  assert.match(second?.why ?? '', /on this peer alone/)
+  assert.deepEqual(more, [])
+})
+
+test('one pin is told by the cluster, else by this peer, else not', async () => {
+  fakePins.pins.set(String(cid), statusOf(cid))
+  await roots.add(other)
+  assert.equal((await pinStatus(pinning(), cid, {})).copies, 3)
+  assert.equal((await pinStatus(pinning(), other, {})).copies, 1)
+  await unpinContent(pinning(), other, {})
+  await assert.rejects(pinStatus(pinning(), other, {}), { code: 'NOT_PINNED' })
+})
+
+test('unpinning is of the whole cluster and of this peer', async () => {
+  fakePins.pins.set(String(cid), statusOf(cid))
+  await roots.add(cid)
+  assert.equal((await unpinContent(pinning(), cid, {})).copies, 0)
+  assert.deepEqual([fakePins.pins.size, roots.has(cid)], [0, true], 'the cluster lets go of the root when they may')
+  await unpinContent(pinning(), cid, {})
+  assert.deepEqual(announcing, [`+${cid}`, `-${cid}`])
+  await assert.rejects(unpinContent(pinning(), cid, {}), { code: 'NOT_PINNED' })
+})
+
+test('whoever pins something that gets too few copies hears it, and why', async () => {
+  const why = "2 members have no room for it; raise 'capacity' on some machines"
+  const places = [place('b'), place('c', 'full'), place('d', 'full')]
+  fakePins.foreseen = { places, held: 1, why, state: 'waiting' }
+  const note = `1 of 3 copies are made, and no more for now: ${why}`
+  assert.equal((await pinContent(pinning(), cid, {}, {})).note, note)
+  fakePins.waits = [statusOf(cid, { places, why, state: 'waiting' })]
+  assert.equal((await waitForCopies(pinning(), cid, { wait: 1 }, {}))?.note, note)
+  fakePins.foreseen = { places: [place('b'), place('c', 'fetching'), place('d', 'fetching')], held: 1 }
+  assert.equal((await pinContent(pinning(), cid, {}, {})).note, undefined, 'they are on their way')
+})
