@@ -1,4 +1,5 @@
-// The problems that a peer reports, and the alerts that it sends about them. The list itself is a field of `status`.
+// The format of the problems that a peer reports, and the operations that dismiss a problem and test alerts. The
+// current problems are listed by `status`.
 import type { PeerId } from '../core/peer.ts'
 import { operation, positional } from './operation.ts'
 import { list, object, optional, type TypeOf, text, word } from './schema.ts'

@@ -1,5 +1,5 @@
-// Operations on who belongs to the cluster, and who is connected. All but `join` need a running peer; those that change who
-// may read the cluster's content want a token that allows to manage it.
+// Operations on the cluster's members and this peer's connections. `join` and its preview also work without a running
+// peer. Operations that change access to the cluster's content require a token with the `manage` permission.
 
 import type { Liveness, MemberState } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
@@ -184,7 +184,7 @@ export const clusterOperations = {
     allows: 'read',
     result: record(text()),
   }),
-  /** The peer stays up, alone, until it stops. */
+  /** After leaving, the peer keeps running outside the cluster until it is stopped. */
   leave: operation({
     path: 'leave',
     summary: 'Hand off all data and leave the cluster',
@@ -193,11 +193,11 @@ export const clusterOperations = {
   }),
   forget: operation({
     path: 'forget',
-    summary: 'Remove a permanently lost member',
+    summary: 'Remove a permanently lost member, or stop dialing a hub',
     allows: 'manage',
     positional: positional<[peer: string]>({ peer: text('machine name, peer ID or a suffix of the peer ID') }),
     options: { acceptLoss: optional(flag('also if it is the only reader of a private folder')) },
-    result: who,
+    result: object({ peerId: text<PeerId>(), hub: optional(flag('it is a hub and no member')) }),
   }),
   recover: operation({
     path: 'recover',

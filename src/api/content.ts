@@ -1,5 +1,5 @@
-// Operations on content: adding, reading, finding, and moving it as CAR files. A REF says which content; what is read is
-// fetched from other peers where it is not here, and verified in any case.
+// Operations on content: adding, reading, finding, and importing or exporting CAR files. A REF identifies the content.
+// Reads fetch missing blocks from other peers, and always verify the data.
 import { limits } from '../core/limits.ts'
 import type { FoundVia, PeerId } from '../core/peer.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
@@ -25,7 +25,7 @@ export const byRef = positional<[ref: string]>({ ref: text('CID, CID/a/b, /ipfs/
 
 const copies = (description: string) => count(description, { minimum: 1, maximum: limits.copiesMax })
 
-/** How a pin is kept; all of it needs a running member of a cluster. */
+/** The options for a pin's replication and expiry. They all need a running peer that is a member of a cluster. */
 export const keeping = {
   copies: optional(copies('number of replicas; may exceed the number of members; default: the `copies` setting')),
   wait: optional(
@@ -101,7 +101,7 @@ export type Imported = TypeOf<typeof imported>
 type Bytes = AsyncIterable<Uint8Array>
 
 export const contentOperations = {
-  /** A path of the peer's machine, or a stream. Durable when it returns. */
+  /** The source is a path on the peer's machine, or a stream. The content is durable when the call returns. */
   add: operation({
     path: 'add',
     summary: 'Add a file or folder, or the body of the request as one file',

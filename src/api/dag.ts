@@ -1,5 +1,5 @@
-// Operations on records with links. They are stored as DAG-CBOR, and travel as DAG-JSON, in which a link is `{ "/": CID }`.
-// The library takes and returns the values themselves (library.ts).
+// Operations on structured values that can link to other content. They are stored as DAG-CBOR and sent as DAG-JSON, in
+// which a link is `{ "/": CID }`. The library takes and returns JavaScript values instead (library.ts).
 import { byRef, contentOperations, copiesReport, keeping } from './content.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
 import { bytes, object, optional, type TypeOf, text } from './schema.ts'

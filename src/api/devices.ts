@@ -1,4 +1,5 @@
-// The operation that lets a browser into the page: the owner's on this machine, or a device's on the home network.
+// The operation that creates a login link for the web page: for the owner's browser on this machine, or to pair a
+// device on the local network.
 import { type OptionsOf, operation } from './operation.ts'
 import { flag, list, nullable, type ObjectOf, object, optional, quantity, text, word } from './schema.ts'
 

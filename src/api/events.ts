@@ -1,5 +1,5 @@
-// What a peer tells whoever watches it: how it is, who is there, how its folders do and what moves. Each topic is one value that
-// the next one replaces, so that nobody has to keep up, and whoever was away gets what is another now and nothing else.
+// The event stream of a peer: its status, members, folders and traffic. Each event has the whole current value of its
+// topic, so a slow client can skip events, and a client that reconnects gets only the topics that have changed.
 import { member } from './cluster.ts'
 import { folderStatus } from './folders.ts'
 import { operation } from './operation.ts'
@@ -23,7 +23,7 @@ const event = either([
 export type PeerEvent = TypeOf<typeof event>
 
 export const eventOperations = {
-  /** Until the signal aborts. */
+  /** The stream continues until the signal aborts. */
   events: operation({
     path: 'events',
     summary: 'Stream the current state of this peer, its members and its folders, and every change to it',

@@ -1,5 +1,5 @@
-// What would not come back after which loss, why, and what to do about it. `status` lists these as data, and its verdict, the problems
-// about content and the checks of `doctor` are made from the same list.
+// A finding says which data could not be recovered after which loss, why, and what to do about it. `status` returns the
+// findings. Its safety verdict, the problems about content and the checks of `doctor` are all derived from them.
 import type { PeerId } from '../core/peer.ts'
 import { list, object, optional, type TypeOf, text, word } from './schema.ts'
 

@@ -1,5 +1,5 @@
-// Operations on private folders: who reads them, and their recovery.
-// Those that hand out access want a token that allows to manage the peer.
+// Operations that manage the readers of private folders and recover such folders. Those that give access require a
+// token with the `manage` permission.
 
 import type { PeerId } from '../core/peer.ts'
 import { byName } from './folder-files.ts'

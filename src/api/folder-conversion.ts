@@ -1,5 +1,5 @@
-// Making a plain folder private: the options of `folder/set` for it, what it reports, and what is left to do afterwards.
-// docs/reference/private.md describes the steps.
+// Schemas for making a plain folder private: the options and the result of `folder/set`, and the progress that
+// `folder/status` reports afterwards. docs/reference/private.md describes the steps.
 import type { PeerId } from '../core/peer.ts'
 import { flag, list, object, optional, type TypeOf, text, word } from './schema.ts'
 

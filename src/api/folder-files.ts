@@ -27,7 +27,7 @@ export type FileFailure = TypeOf<typeof failure>
 const someFiles = { ...byName.fields, files: list(inFolder, 'at most 5,000; a directory includes its contents') }
 const batch = { done: list(text(), 'the paths that were changed'), failed: list(failure, 'the paths that were not') }
 
-/** Each is one change of the folder, however many paths it has. */
+/** Each of these makes a single change to the folder, however many paths it is given. */
 const batchOperations = {
   deleteMany: operation({
     path: 'folder/delete-many',
@@ -65,7 +65,7 @@ const batchOperations = {
   }),
 }
 
-/** Without a shell on the machine of the peer. */
+/** These let a client manage files without shell access to the peer's machine. */
 export const fileOperations = {
   files: operation({
     path: 'folder/files',

@@ -1,5 +1,5 @@
-// Held files, and the two operations that decide about them. Declarations only: src/folders/disk/holds/held-files.ts says what
-// a hold is and when it ends.
+// Held files are local files that are not synchronized until the user accepts or reverts them. This file declares those
+// two operations; src/folders/disk/holds/held-files.ts explains when a hold begins and ends.
 import { byName } from './folder-files.ts'
 import { operation } from './operation.ts'
 import { count, flag, list, object, optional, type TypeOf, text, word } from './schema.ts'
@@ -19,7 +19,7 @@ export const held = object(
 )
 export type HeldInfo = TypeOf<typeof held>
 
-/** What became of the files that were in a directory before. */
+/** Reports what happened to the files that a directory already had when a folder was opened in it. */
 export const existingFiles = {
   held: optional(held),
   conflictCopies: optional(count('local files that differed from the folder, and were renamed')),

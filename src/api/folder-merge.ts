@@ -1,5 +1,5 @@
-// The operation that makes one folder of two, for example after a join has given one of them another name. A declaration only:
-// src/peer/operations/folders/merge.ts carries it out.
+// Declares the operation that merges two folders, for example after a join has renamed one because their names
+// collided. src/peer/operations/folders/merge.ts implements it.
 import { byName } from './folder-files.ts'
 import { operation, positional } from './operation.ts'
 import { object, optional, text } from './schema.ts'

@@ -1,5 +1,5 @@
-// The operation that restores a folder or a path in it to an earlier time. Its result reports gaps in the history, and versions
-// that cannot be had.
+// The operation that restores a folder or a path in it to an earlier time. Its result reports gaps in the history, and
+// versions that are unavailable.
 import { byName, inFolder } from './folder-files.ts'
 import { snapshotLabel } from './folder-snapshots.ts'
 import { operation, positional } from './operation.ts'

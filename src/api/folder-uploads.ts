@@ -1,5 +1,5 @@
-// Operations for uploads that resume and skip existing content. The client computes the file's CID, asks what is missing, sends
-// that, and then adds any number of files to the folder in one change.
+// Operations for uploads that resume and skip existing content. The client computes each file's CID, asks which bytes
+// the peer lacks, sends those bytes, and then adds up to 5,000 files to the folder in one change.
 import { byName, failure, inFolder } from './folder-files.ts'
 import { operation, positional } from './operation.ts'
 import { bytes, count, flag, integer, list, object, optional, type TypeOf, text, word } from './schema.ts'

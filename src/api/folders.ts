@@ -1,4 +1,5 @@
-// Operations on folders that live: the same on every machine that has them open, with every version kept.
+// Operations on synchronized folders. A folder has the same files on every machine that has it open, and keeps their
+// earlier versions.
 
 import type { PeerId } from '../core/peer.ts'
 import { accessOperations, readers } from './folder-access.ts'
@@ -31,7 +32,10 @@ import {
 const isPrivate = optional(flag('contents, file names and history leave its readers only encrypted'))
 
 const yes = optional(flag('create it even if a private folder that this machine cannot read may have the same name'))
-const note = optional(text('a warning that such a folder may exist'))
+const download = optional(
+  flag('false: fail with DOWNLOAD_NEEDED if files are stored only in a cloud; by default `note` warns of them'),
+)
+const note = optional(text('a warning about a private folder of the same name, or about files in a cloud'))
 
 const mode = optional(
   word(
@@ -142,7 +146,7 @@ export const folderStatus = object({
       'files that are no longer selected and are still on this disk',
     ),
   ),
-  // Only if that was asked for.
+  // Present only with the `disk` option.
   disk: optional(
     object({
       shared: count('bytes that the store shares with the files on disk'),
@@ -198,6 +202,9 @@ export const folderStatus = object({
       'files with an attribute that is not carried over, to or from this machine; at most 1,000',
     ),
   ),
+  systemFiles: optional(
+    list(text(), 'patterns of files that this directory does not add; `!PATTERN` in `.potluckignore` overrides one'),
+  ),
   localChanges: optional(
     list(
       object({ path: text(), change: word(['added', 'changed', 'deleted']) }),
@@ -223,7 +230,7 @@ export type FolderInfo = TypeOf<typeof folderStatus>
 
 const pauseResult = object({ name: text(), paused: flag() })
 
-/** They apply to this machine only. */
+/** These operations affect only this machine. */
 const localOperations = {
   select: operation({
     path: 'folder/select',
@@ -283,6 +290,7 @@ export const folderOperations = {
       lean,
       private: isPrivate,
       yes,
+      download,
     },
     result: object({ ...located, note }),
   }),
@@ -294,8 +302,8 @@ export const folderOperations = {
       ...byName.fields,
       path: path('local directory; existing files are merged into the folder'),
     }),
-    options: { mode, only, lean },
-    result: object({ ...located, missing: optional(missing), ...existingFiles }),
+    options: { mode, only, lean, download },
+    result: object({ ...located, missing: optional(missing), ...existingFiles, note }),
   }),
   set: operation({
     path: 'folder/set',

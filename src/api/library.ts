@@ -6,7 +6,7 @@ import { type Gives, type Operation, operation, positional } from './operation.t
 import { operations } from './operations.ts'
 import { type Fields, flag, optional, type Schema, text } from './schema.ts'
 
-/** Arguments that JSON does not have. The method checks a `value` itself. */
+/** Argument types that a JSON schema cannot describe. A `value` is passed on unchecked; the method validates it. */
 export type Kind = 'bytes' | 'block' | 'cid' | 'iterable' | 'entries' | 'value'
 
 const kind = (name: Kind): Schema => ({ 'x-kind': name })
@@ -23,7 +23,7 @@ const offline = optional(flag())
 
 export const libraryOperations = {
   ...operations,
-  // A setting also takes its value as a number, a flag or a list.
+  // In the library, the value of a setting may also be a number, a boolean or an array.
   config: method('one', { key: optional(text()), value: optional(kind('value')) }),
   addAll: method('one', { entries: kind('entries') }, addAllOptions),
   dag: {

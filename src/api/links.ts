@@ -1,4 +1,5 @@
-// Operations on links: URLs that show a file or a folder to people who have no potluck, or let them send files. A URL allows one of the two.
+// Operations on links: URLs that show a file or a folder to people without potluck, or let them upload files. A link
+// allows reading or uploading, never both.
 import { byRef } from './content.ts'
 import { operation, positional } from './operation.ts'
 import { count, flag, list, nullable, object, optional, quantity, type TypeOf, text, word } from './schema.ts'

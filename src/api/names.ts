@@ -92,7 +92,7 @@ export const nameOperations = {
     gives: 'many',
     result: name,
   }),
-  /** Every change, until the signal aborts. */
+  /** Yields every change until the signal aborts. */
   watch: operation({
     path: 'name/watch',
     summary: 'Stream changes to names until the request is closed',

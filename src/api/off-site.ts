@@ -1,5 +1,5 @@
-// What `status` says about copies in a second zone: what has none and why, and which zones do not count. It has sentences for
-// people beside the causes, so that the CLI and the page say the same.
+// The part of `status` about copies in a second zone: which content has none and why, and which zones do not count.
+// Each cause comes with a message for users, so that the CLI and the page use the same wording.
 import type { PeerId } from '../core/peer.ts'
 import { count, flag, list, object, optional, type TypeOf, text, word } from './schema.ts'
 

@@ -1,40 +1,46 @@
-// What an operation of a peer is: declared once, it is a method of the library, a path of the HTTP API, a row of the OpenAPI
-// document and what the commands call. Nothing here runs one.
+// The types and helpers for declaring an operation of a peer. One declaration yields a library method, an HTTP route,
+// an entry in the OpenAPI document and the client method that commands call. Nothing here executes operations.
 import type { Abortable } from '../base/abort.ts'
 import type { Reporting } from '../core/progress.ts'
 import type { Fields, ObjectOf, Schema } from './schema.ts'
 
-/** What a caller must be allowed: to look, to change content, or to decide who belongs to the cluster and how it is set. */
+/** The permission that a caller needs: to read, to change content, or to manage membership and settings. */
 export type Allows = 'read' | 'write' | 'manage'
 
-/** `one` result; `many`, one by one; `watch`: many without an end; `bytes`: content. */
+/**
+ * What an operation returns. `one`: a single result; `many`: a finite stream of results; `watch`: an endless stream;
+ * `bytes`: raw content.
+ */
 export type Gives = 'one' | 'many' | 'watch' | 'bytes'
 
 /** The arguments that a method takes before its options, in their order. */
 export interface Positional<First extends unknown[] = unknown[]> {
   readonly fields: Fields
-  /** For the type checker alone. */
+  /** Never set; it only carries the argument types for the type checker. */
   readonly types?: (first: First) => void
 }
 
-/** The type parameter has the labels that editors show: `positional<[ref: string]>({ ref: text('…') })`. */
+/**
+ * Declares positional arguments. The type parameter gives them the names and types that editors show: `positional<[ref:
+ * string]>({ ref: text('…') })`.
+ */
 export function positional<First extends unknown[]>(fields: Fields): Positional<First> {
   return { fields }
 }
 
 export interface Operation<First extends unknown[] = never, F = unknown, R = unknown, G extends Gives = Gives> {
-  /** Below `/api/v1/`. */
+  /** The HTTP route, relative to `/api/v1/`. */
   readonly path: string
   readonly summary: string
   readonly allows: Allows
   readonly positional: Positional<First>
-  /** What its method takes as options. */
+  /** The schemas of the method's options. */
   readonly options: F
-  /** The argument that may come as the bytes of a request; the others are in its query then. */
+  /** The argument that may be sent as the raw request body. The other arguments are then in the query string. */
   readonly body?: string
   readonly gives: G
   readonly result: Schema<R>
-  /** The property of its result that is null where there is nothing of that name: over HTTP that is a 404. */
+  /** A property of the result that is null if the requested name does not exist. HTTP then responds with 404. */
   readonly nullIfUnknown?: string
 }
 
@@ -43,7 +49,7 @@ type Declared<First extends unknown[], F, R, G extends Gives> = Pick<
   'path' | 'summary' | 'allows' | 'body' | 'nullIfUnknown'
 > & { positional?: Positional<First>; options?: F; gives?: G; result?: Schema<R> }
 
-/** Declares an operation; what is left out is none, and `gives` is `one`. */
+/** Declares an operation. By default it has no arguments and no options, and `gives` is `one`. */
 export function operation<
   First extends unknown[] = [],
   F extends Fields = Record<never, never>,
@@ -58,7 +64,7 @@ export function operation<
   >
 }
 
-/** What every method takes: a signal that ends it, and a listener for its progress. */
+/** The options that every method accepts: an abort signal and a progress listener. */
 export interface LongOptions extends Abortable, Reporting {}
 
 type Answer<R, G extends Gives> = G extends 'one'
@@ -67,7 +73,7 @@ type Answer<R, G extends Gives> = G extends 'one'
     ? AsyncIterable<Uint8Array>
     : AsyncIterable<R>
 
-/** The method that an operation is. */
+/** The method signature of an operation. */
 export type Method<O> =
   O extends Operation<infer First, infer F, infer R, infer G>
     ? (...given: [...first: First, options?: ObjectOf<F> & LongOptions]) => Answer<R, G>
@@ -81,16 +87,16 @@ export type Methods<T> = {
 /** The options of a declared operation. */
 export type OptionsOf<O> = O extends { readonly options: infer F } ? ObjectOf<F> & LongOptions : never
 
-/** An operation of a table with the names that lead to its method, such as `['names', 'get']`. */
-export interface Named {
+/** An operation with the property path of its method, such as `['names', 'get']`. */
+export interface NamedOperation {
   readonly name: readonly string[]
   readonly operation: Operation
 }
 
-/** All operations of a table, those of its groups too. */
-export function named(table: object, above: readonly string[] = []): Named[] {
+/** Lists all operations of a table, including those in nested groups. */
+export function listOperations(table: object, above: readonly string[] = []): NamedOperation[] {
   return Object.entries(table).flatMap(([key, entry]: [string, object]) => {
     const name = [...above, key]
-    return 'path' in entry ? [{ name, operation: entry as Operation }] : named(entry, name)
+    return 'path' in entry ? [{ name, operation: entry as Operation }] : listOperations(entry, name)
   })
 }

@@ -1,5 +1,6 @@
-// All that a peer can do, in one table. A new command is a row here, a method of the peer in src/peer/operations/local-peer.ts, and a
-// file in src/cli/commands; the HTTP API, its description and the client of the commands come from the row.
+// The table of all operations of a peer. A new command needs an entry here, a method in
+// src/peer/operations/local-peer.ts, and a file in src/cli/commands. The HTTP API, its OpenAPI document and the HTTP
+// client of the commands are derived from the entry.
 
 import { alertOperations } from './alerts.ts'
 import { serviceOperations } from './autostart.ts'
@@ -42,7 +43,7 @@ export const operations = {
   mounts: mountOperations,
 }
 
-/** A peer in this process, or the client of a running one: whoever holds it need not know which. */
+/** Implemented by a peer in this process and by the HTTP client of a running peer. Callers need not know which. */
 export interface Peer extends Omit<Methods<typeof operations>, 'status'>, AsyncDisposable {
   readonly status: StatusMethod
 }

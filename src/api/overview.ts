@@ -1,4 +1,5 @@
-// Operations for people who want to look around: what has happened, how space was used, and where something is.
+// Operations that give an overview of a peer: recent activity, disk usage, search, risk, settings and the first-run
+// guide.
 import type { PeerId } from '../core/peer.ts'
 import { operation, positional } from './operation.ts'
 import { risk } from './risk.ts'

@@ -1,4 +1,4 @@
-// Operations on this peer itself: how it is, what is wrong with it, and how it is set.
+// Operations on this peer itself: reading its status, diagnosing problems, changing its settings and stopping it.
 
 import type { Abortable } from '../base/abort.ts'
 import type { PeerId } from '../core/peer.ts'
@@ -189,11 +189,11 @@ export const peerOperations = {
 }
 
 export interface PreviewOptions extends Abortable {
-  /** `leave` and `zone=NAME` of this peer, `forget=PEER`. */
+  /** The change to preview: `leave` or `zone=NAME` for this peer, or `forget=PEER`. */
   preview: string
 }
 
-/** What `status` gives depends on what is asked. */
+/** The overloads of `status`, whose result type depends on its arguments. */
 export interface StatusMethod {
   (): Promise<Status>
   (ref: string, options?: Abortable): Promise<PinInfo>

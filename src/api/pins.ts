@@ -1,5 +1,5 @@
-// Operations on pins and on the store that keeps them. A pin is the wish of the cluster to keep content; what no pin needs is
-// deleted sooner or later.
+// Operations on pins and on the store. A pin is content that the cluster has been asked to keep. Garbage collection
+// eventually deletes the blocks that no pin needs.
 import type { PeerId } from '../core/peer.ts'
 import { byRef, keeping } from './content.ts'
 import { type OptionsOf, operation } from './operation.ts'
@@ -150,7 +150,7 @@ export const pinOperations = {
     positional: byRef,
     result: pin,
   }),
-  /** Throws PINS_UNREACHED at the end if some may be missing. */
+  /** Throws PINS_UNREACHED after the last result if the list may be incomplete. */
   pinList: operation({
     path: 'pin/ls',
     summary: "List the cluster's pins and this peer's local pins",

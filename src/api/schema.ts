@@ -1,6 +1,6 @@
-// JSON schemas that know the TypeScript type of what they describe: one declaration is the type, the check of what arrives
-// over HTTP and the documentation. Libraries that do this take 100 to 200 ms of processor time to load, which every command
-// would pay.
+// Builders for JSON schemas that carry the TypeScript type of their values. One declaration provides the type, the
+// validation of HTTP input and the documentation. Libraries that do this take 100 to 200 ms of CPU time to load, which
+// would delay every command.
 
 declare const described: unique symbol
 declare const left: unique symbol
@@ -12,7 +12,7 @@ export interface Schema<out T = unknown> {
   readonly [keyword: string]: unknown
 }
 
-/** A property that need not be there. */
+/** The schema of an optional property. */
 export interface OptionalSchema<out T = unknown> extends Schema<T> {
   readonly [left]: true
 }
@@ -28,7 +28,7 @@ export type ObjectOf<F> = Flat<
   { [K in Exclude<keyof F, OptionalKeys<F>>]: TypeOf<F[K]> } & { [K in OptionalKeys<F>]?: TypeOf<F[K]> | undefined }
 >
 
-/** The same type, written out: error messages and editors show its properties. */
+/** Flattens an intersection type, so that error messages and editors show its properties. */
 export type Flat<T> = { [K in keyof T]: T[K] } & {}
 
 const optionals = new WeakSet<Schema>()
@@ -37,11 +37,11 @@ const absolutePath = 'absolute-path'
 const schema = <T>(keywords: object, description?: string): Schema<T> =>
   ({ ...keywords, ...(description !== undefined && { description }) }) as Schema<T>
 
-/** `T` for text that is more than text to us, such as a PeerId. */
+/** Pass `T` for a branded string type, such as PeerId. */
 export const text = <T extends string = string>(description?: string) => schema<T>({ type: 'string' }, description)
 export const flag = (description?: string) => schema<boolean>({ type: 'boolean' }, description)
 export const number = (description?: string) => schema<number>({ type: 'number' }, description)
-/** A whole number from 0, or within other bounds. */
+/** An integer that is at least 0, unless `bounds` says otherwise. */
 export const count = (description?: string, bounds: { minimum?: number; maximum?: number } = {}) =>
   schema<number>({ type: 'integer', minimum: 0, ...bounds }, description)
 /** A whole number that may be negative. */
@@ -49,12 +49,12 @@ export const integer = (description?: string) => schema<number>({ type: 'integer
 /** A whole number that an HTTP request may also give as text: `2 days`, `yesterday`, `1,5GB`. */
 export const quantity = (kind: 'duration' | 'past' | 'future' | 'size', description: string) =>
   schema<number>({ type: 'integer', minimum: 0, 'x-text': kind }, description)
-/** One of a few words. */
+/** A string enum. */
 export const word = <const W extends string>(words: readonly W[], description?: string) =>
   schema<W>({ type: 'string', enum: words }, description)
-/** A file or folder of the machine of the peer. */
+/** The absolute path of a file or directory on the peer's machine. */
 export const path = (description?: string) => schema<string>({ type: 'string', format: absolutePath }, description)
-/** Content, which comes as the bytes of a request alone. */
+/** Binary content, which can only be sent as the request body. */
 export const bytes = (description?: string) => schema<never>({ type: 'string', format: 'binary' }, description)
 
 export const list = <T>(items: Schema<T>, description?: string) => schema<T[]>({ type: 'array', items }, description)
@@ -72,12 +72,15 @@ export function optional<T>(value: Schema<T>): OptionalSchema<T> {
   return marked
 }
 
-/** Whether a caller of the library may leave it out. */
+/** Whether a caller of the library may omit the value. */
 export function mayBeOmitted(value: Schema): boolean {
   return optionals.has(value)
 }
 
-/** Whether a request may leave it out. Never a path: the peer would take its own working folder, which means nothing to others. */
+/**
+ * Whether an HTTP request may omit the value. A path is always required: its default would be the peer's working
+ * directory, which means nothing to the client.
+ */
 function isOptional(value: Schema): boolean {
   return optionals.has(value) && value.format !== absolutePath
 }

@@ -1,5 +1,5 @@
-// The signal that a peer has finished its work, and the reasons why it has not. Reasons are typed data;
-// src/peer/operations/wait/text.ts turns them into sentences.
+// The operation that waits until a peer has finished its work, and the reasons why it has not yet. Reasons are typed
+// data; src/peer/operations/wait/text.ts turns them into sentences.
 import type { PeerId } from '../core/peer.ts'
 import { finding } from './findings.ts'
 import { type OptionsOf, operation } from './operation.ts'
@@ -44,7 +44,7 @@ const settled = object({
 })
 export type Settled = TypeOf<typeof settled>
 
-/** Throws UNSETTLED, which has `reasons`, and FOLDER_UNKNOWN. */
+/** Throws FOLDER_UNKNOWN, or UNSETTLED with the unfinished work in the error's `reasons`. */
 export const wait = operation({
   path: 'wait',
   summary: 'Wait until local changes are shared, known changes are written and all possible copies are proven',

@@ -3,7 +3,7 @@
 import type { Clock } from './clock.ts'
 import { BaseError } from './errors.ts'
 
-/** The last argument of everything that waits. */
+/** The last argument of every function that can be cancelled while it waits. */
 export interface Abortable {
   signal?: AbortSignal | undefined
 }
@@ -33,7 +33,7 @@ export async function withDeadline<T>(
   }
 }
 
-/** The promise, or the signal's reason if that comes first. What was started is not stopped: pass it the signal too. */
+/** Settles like the promise, or rejects when the signal aborts. It does not cancel the work behind the promise. */
 export function abortable<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (!signal) return promise
   if (signal.aborted) {
@@ -47,7 +47,7 @@ export function abortable<T>(promise: Promise<T>, signal: AbortSignal | undefine
   })
 }
 
-/** Work that several wait for, each for as long as it likes. It is aborted when nobody waits any more. */
+/** Work shared by several callers, each with its own signal. It is aborted when the last caller stops waiting. */
 export class SharedWork<T> {
   readonly #controller = new AbortController()
   readonly #result: Promise<T>
@@ -57,7 +57,7 @@ export class SharedWork<T> {
     this.#result = work(this.#controller.signal)
   }
 
-  /** True once nobody may begin to wait. */
+  /** True once the last caller has stopped waiting. A new caller must then start new work. */
   get isOver(): boolean {
     return this.#controller.signal.aborted
   }
@@ -72,7 +72,7 @@ export class SharedWork<T> {
   }
 }
 
-/** A controller that also aborts with `signal`; `detach` lets go of the caller's signal. */
+/** A controller that also aborts with `signal`. `detach` removes its listener from that signal. */
 export function linkedController(signal: AbortSignal | undefined): { controller: AbortController; detach: () => void } {
   const controller = new AbortController()
   if (signal?.aborted) controller.abort(signal.reason)

@@ -1,5 +1,6 @@
-// Whether anything has happened lately in one part of a peer. Polls that are only a precaution pause while their part is idle, and
-// continue with the next event. An event also counts for the parts that depend on this one, and never the other way round.
+// Tracks whether one part of a peer has had an event recently. Polls that are only a precaution pause while their part
+// is idle, and resume with the next event. Activities form a tree: an event also keeps the dependents of a part active,
+// but never its parent.
 import type { Clock } from './clock.ts'
 
 export class Activity implements Disposable {
@@ -23,12 +24,12 @@ export class Activity implements Disposable {
     return this.#clock.monotonicMs() >= this.#idleFromMs
   }
 
-  /** Counts the events of the part that this one depends on. */
+  /** The number of events that the parent has recorded; 0 without a parent. */
   get parentEvents(): number {
     return this.#parent ? this.#parent.#events : 0
   }
 
-  /** Something has happened. */
+  /** Records an event, which keeps this part and its dependents active for `activeMs`. */
   note(activeMs: number = this.#quietMs): void {
     const nowMs = this.#clock.monotonicMs()
     this.#events++
@@ -38,19 +39,22 @@ export class Activity implements Disposable {
     if (wasIdle) for (const listener of [...this.#listeners]) listener()
   }
 
-  /** Calls back whenever an idle time ends. The returned function stops that. */
+  /** Calls the listener whenever this part goes from idle to active. The returned function unsubscribes. */
   onResume(listener: () => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
   }
 
-  /** Starts the checks that touch neither disk nor network, also in dependent parts. They share one timer, and idleness goes on. */
+  /**
+   * Triggers the checks that use neither disk nor network, also in dependent parts, so that they can share one timer. A
+   * pulse does not end the idle state.
+   */
   pulse(): void {
     for (const dependent of this.#dependents) dependent.pulse()
     for (const listener of this.#pulseListeners) listener()
   }
 
-  /** The returned function stops the calls. */
+  /** Calls the listener on every pulse. The returned function unsubscribes. */
   onPulse(listener: () => void): () => void {
     this.#pulseListeners.add(listener)
     return () => this.#pulseListeners.delete(listener)

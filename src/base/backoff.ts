@@ -1,5 +1,5 @@
-// How long to wait before something that failed is tried again: longer after each failure in a row, so that what is broken is
-// not hammered, and not without end, so that what is mended is noticed.
+// Exponential backoff for retries. The delay grows with each consecutive failure to spare the failing service, and has
+// a maximum so that a recovery is noticed.
 import type { Random } from './random.ts'
 
 export interface BackOff {
@@ -12,7 +12,7 @@ export function backOffMs(failures: number, { firstMs, mostMs }: BackOff): numbe
   return Math.min(firstMs * 2 ** Math.max(0, failures - 1), mostMs)
 }
 
-/** The wait with jitter: up to a quarter less, so that many peers that failed at the same moment do not all come back at the same moment. */
+/** Shortens a delay by a random amount of up to a quarter, so that peers that failed together do not retry together. */
 export function withJitter(waitMs: number, random: Random): number {
   return waitMs * (0.75 + random.unit() / 4)
 }

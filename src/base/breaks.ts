@@ -1,5 +1,5 @@
-// Long work that waits for nothing lets nobody else work, not even who would stop it. It asks for a break in each round: now and then
-// all that has happened meanwhile goes first.
+// Lets a long loop yield to the event loop. A loop without I/O blocks all other tasks, including the one that would
+// cancel it, so it awaits `due` in each iteration.
 import type { Abortable } from './abort.ts'
 import { type Clock, sleep } from './clock.ts'
 
@@ -14,7 +14,7 @@ export class Breaks {
     this.#sinceMs = clock.monotonicMs()
   }
 
-  /** Undefined if it is too early for one: then there is nothing to wait for. Throws the signal's reason. */
+  /** Yields if the loop has run for `workMostMs`, and otherwise returns undefined. Throws if the signal has aborted. */
   due({ signal }: Abortable = {}): Promise<void> | undefined {
     signal?.throwIfAborted()
     if (this.#clock.monotonicMs() - this.#sinceMs < workMostMs) return undefined

@@ -1,5 +1,5 @@
-// Bytes as values, and the memory in which they lie. Two arrays that say the same are the same, wherever that is. What the bytes mean
-// is for whoever uses them.
+// Helpers for byte arrays: comparing them by content, converting them to map keys, and allocating, copying and freeing
+// them cheaply.
 
 export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.byteLength === b.byteLength && Buffer.compare(a, b) === 0
@@ -7,20 +7,20 @@ export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
 
 const { latin1Slice } = Buffer.prototype as { latin1Slice(this: Uint8Array): string }
 
-/** One character for each byte: a key for maps, which sorts as the bytes do. */
+/** Converts bytes to a string with one character per byte, for use as a map key. It sorts as the bytes do. */
 export function textOf(bytes: Uint8Array): string {
-  // What `toString` calls. To make a Buffer of the bytes first would cost three times as much.
+  // `Buffer.toString` calls this internally. Wrapping the bytes in a Buffer first would cost three times as much.
   return latin1Slice.call(bytes)
 }
 
-/** Small, since a single piece that is kept keeps all of it. */
+/** The size of the buffer that small arrays share. It is small because one live array keeps all of it in memory. */
 const slabBytes = 4_096
 let slab = new ArrayBuffer(slabBytes)
 let slabUsed = 0
 
 /**
- * Zeros. Small pieces share an ArrayBuffer, and none is given out twice: to make one for each and to collect it takes microseconds,
- * more than all that is done with a hash or a row.
+ * Allocates zeroed bytes. Small arrays get separate ranges of a shared ArrayBuffer, because allocating and collecting
+ * an ArrayBuffer takes microseconds: longer than all other work on a hash or a database row.
  */
 export function newBytes(length: number): Uint8Array {
   if (length > slabBytes / 4) return new Uint8Array(length)
@@ -32,16 +32,16 @@ export function newBytes(length: number): Uint8Array {
   return new Uint8Array(slab, slabUsed - length, length)
 }
 
-/** Bytes that stay as they are, whatever happens to these. */
+/** An independent copy of a range of the bytes. */
 export function copyOf(bytes: Uint8Array, from = 0, to = bytes.length): Uint8Array {
   const copy = newBytes(to - from)
-  // A view costs as much as copying so many one by one.
+  // Creating a view costs as much as copying 64 bytes one by one.
   if (to - from > 64) copy.set(new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from))
   else for (let at = from; at < to; at++) copy[at - from] = bytes[at]!
   return copy
 }
 
-/** The bytes that `textOf` has made this text of. */
+/** The inverse of `textOf`. */
 export function bytesOfText(text: string): Uint8Array {
   const bytes = newBytes(text.length)
   for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at)
@@ -49,8 +49,8 @@ export function bytesOfText(text: string): Uint8Array {
 }
 
 /**
- * Gives the memory of large bytes back now, unless others lie in it too; they are empty from then on. For their only owner. The garbage
- * collector would do it some dozen megabytes later.
+ * Frees a large array at once and leaves it empty, unless it is only part of its buffer. The caller must be its only
+ * owner. The garbage collector would free it only after dozens more megabytes were allocated.
  */
 export function free(bytes: Uint8Array): void {
   const { byteLength } = bytes

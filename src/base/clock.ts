@@ -1,6 +1,6 @@
-// Time is a port: nothing else in the program reads a clock or starts a timer, so that a test or a simulation can
-// turn hours into microseconds. `nowMs` is the wall clock and may jump; `monotonicMs` only ever grows and is what
-// durations and deadlines are measured with.
+// The interface through which a peer reads the time and starts timers, so that a test or a simulation can run hours in
+// microseconds. `nowMs` is the wall clock and may jump. `monotonicMs` never goes back, so use it for durations and
+// deadlines.
 
 export interface Clock {
   /** Wall time, milliseconds since 1970. May jump either way. */
@@ -15,8 +15,8 @@ export const systemClock: Clock = {
   nowMs: () => Date.now(),
   monotonicMs: () => performance.now(),
   timer(delayMs, fire) {
-    // Node fires at once for delays past 2^31 ms; nothing here waits 24 days for good reason. What is overdue is due now: Node
-    // prints a warning about a negative delay.
+    // Node fires at once for delays above 2^31 ms (24 days, longer than any caller needs), and prints a warning for
+    // negative ones.
     const timer = setTimeout(fire, Math.min(Math.max(delayMs, 0), 2 ** 31 - 1))
     timer.unref()
     return () => clearTimeout(timer)

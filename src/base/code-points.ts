@@ -1,5 +1,5 @@
-// Text in the order of its code points, which is that of its bytes in UTF-8. JavaScript compares code units, and those of
-// characters past U+FFFF are below U+E000. Nothing here knows of languages.
+// Orders strings by code point, which is also the order of their UTF-8 bytes, regardless of locale. JavaScript compares
+// UTF-16 code units, which sorts characters above U+FFFF before U+E000.
 import { bisect } from './bisect.ts'
 
 /** Negative if a comes before b, 0 if they are the same. */
@@ -12,12 +12,12 @@ export function compareByCodePoint(a: string, b: string): number {
   return a.length - b.length
 }
 
-// Surrogates go behind all others.
+// Surrogates sort after all other code units.
 function rankOf(unit: number): number {
   return unit >= 0xd800 && unit < 0xe000 ? unit + 0x10000 : unit
 }
 
-/** Where in a sorted list the first text is that does not come before another; its length if none is. */
+/** The index of the first key in a sorted list that is not less than `wanted`, or the list's length. */
 export function firstAtLeast(keys: readonly string[], wanted: string): number {
   return bisect(0, keys.length, (at) => compareByCodePoint(keys[at]!, wanted) < 0)
 }

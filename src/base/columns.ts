@@ -1,7 +1,6 @@
-// Tables of figures as lines of text, for people who read them on a terminal. What is a heading and what a figure is the
-// business of the caller.
+// Formats a table as lines of text for a terminal. A heading is an ordinary row that the caller supplies.
 
-/** Columns as wide as they must be: the first two begin at the left, the rest end at the right. */
+/** Pads each column to its widest cell. The first two columns are left-aligned and the rest right-aligned. */
 export function table(rows: string[][]): string[] {
   const widths = rows[0]!.map((_, column) => Math.max(...rows.map((row) => row[column]!.length)))
   const line = (row: string[]) =>

@@ -1,9 +1,9 @@
-// Bounds the calls that are in flight on one disk. Node.js runs file calls on a small pool of threads, and a call to a disk that hangs
-// keeps its thread. Without a bound, one such disk soon has them all.
+// Limits the concurrent file system calls on each disk. Node.js runs them on a small thread pool, and a call to a disk
+// that hangs blocks its thread. Without a limit, one such disk would soon block every thread.
 import { systemClock } from './clock.ts'
 import { Slots } from './slots.ts'
 
-/** launch.js gives a peer 16 threads. A program that embeds one has 4 unless it sets this variable. */
+/** The size of the thread pool. launch.js sets it to 16; an application that embeds a peer has 4 by default. */
 const threads = Number(process.env.UV_THREADPOOL_SIZE) || 4
 const callsMax = Math.max(1, Math.min(4, Math.floor(threads / 2)))
 
@@ -11,7 +11,10 @@ export type DiskCalls = <T>(call: () => Promise<T>) => Promise<T>
 
 export const unbounded: DiskCalls = (call) => call()
 
-/** A call must make one system call at a time, and must not wait for another call of the same disk. */
+/**
+ * Returns a function that runs at most `callsMax` calls concurrently. Each call must make one system call at a time,
+ * and must not wait for another call on the same disk.
+ */
 export function boundedCalls(): DiskCalls {
   const slots = new Slots(callsMax)
   return async (call) => {
@@ -20,19 +23,22 @@ export function boundedCalls(): DiskCalls {
   }
 }
 
-/** Devices by mount point, and the length of the longest of those. */
+/** Devices by mount point, and the length of the longest mount point. */
 let table: { devices: ReadonlyMap<string, string>; lengthMax: number } = { devices: new Map(), lengthMax: 0 }
-/** `sinceMs`: the last answer, or the first call after a time without any. */
+/** `sinceMs`: when a call last returned, or when the first call began after the disk was idle. */
 const byDisk = new Map<string, { calls: DiskCalls; waiting: number; sinceMs: number }>()
 
 export function noteMounts(devices: ReadonlyMap<string, string>): void {
   table = { devices, lengthMax: devices.keys().reduce((most, { length }) => Math.max(most, length), 0) }
 }
 
-/** Names the file system of an absolute path, without touching it. Empty for that of the system, without which nothing runs. */
+/**
+ * Identifies the file system of an absolute path without accessing it. Empty for the system disk, which needs no bound
+ * because nothing runs if it hangs.
+ */
 export function diskOf(path: string): string {
   const { devices, lengthMax } = table
-  // Without a table: the volumes of macOS, and the shares and further drives of Windows.
+  // Without a mount table, recognize macOS volumes, Windows network shares and the drives D: to Z: by their paths.
   if (devices.size === 0) return /^(\/Volumes\/[^/]+|\\\\[^\\]+\\[^\\]+|[D-Z]:)/.exec(path)?.[0] ?? ''
   const start = `${path.slice(0, lengthMax + 1)}/`
   for (let end = start.length - 1; end > 0; end = start.lastIndexOf('/', end - 1)) {
@@ -54,7 +60,9 @@ export function onDisk<T>(path: string, call: () => Promise<T>): Promise<T> {
   })
 }
 
-/** For how long the disk of a path has kept all its calls waiting. Without a path, the longest of all disks. */
+/**
+ * How long the disk of a path has had pending calls without completing one. Without a path, the maximum of all disks.
+ */
 export function silentMs(path?: string): number {
   const all = path === undefined ? [...byDisk.values()] : [byDisk.get(diskOf(path))]
   return Math.max(0, ...all.map((known) => (known?.waiting ? systemClock.monotonicMs() - known.sinceMs : 0)))

@@ -1,6 +1,6 @@
-// Every failure a person may see is a CodedError: a code that programs switch on, a sentence that people understand,
-// and whether trying again can help. Each folder has one subclass over a closed union of codes; the node's error table
-// gives each code its exit code and HTTP status. Anything that is not a CodedError is a bug of ours.
+// Every failure that a user may see is a CodedError: a code for programs, a message for people, and whether a retry can
+// help. Each component has one subclass with a closed union of codes, and the peer's error table gives each code its
+// exit code and HTTP status. Any other error is a bug in potluck.
 
 export abstract class CodedError<Code extends string = string> extends Error {
   readonly code: Code
@@ -25,7 +25,7 @@ export function codeOf(error: unknown): string | undefined {
   return typeof code === 'string' ? code : undefined
 }
 
-/** A sentence for anything thrown. */
+/** The message of any thrown value. */
 export function sentenceOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error)
 }

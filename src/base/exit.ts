@@ -1,31 +1,34 @@
-// Ending the process before its work is done. On the way out Node.js waits for its threads, and one that writes to a database waits for
-// this thread: who ended the process in the middle of a transaction would wait for ever.
+// Exits the process early, but never during a database transaction. On exit Node.js waits for its threads, and a thread
+// that writes to a database waits for the main thread, so exiting in a transaction would deadlock.
 import { silentMs } from './disk-calls.ts'
 
-/** A thread that has waited this long for a disk may never return. */
+/** A disk call that is pending this long may never return. It would block `process.exit`, so SIGKILL is used. */
 const hangMs = 3_000
 
 let writes = 0
 let end: (() => void) | undefined
 
-/** Runs a transaction. The process ends before or after it; one that would begin while the process ends never settles. */
-export async function asOne<T>(transaction: () => Promise<T>): Promise<T> {
+/**
+ * Runs a transaction, and postpones `exitProcess` until it is done. If an exit has been requested already, the
+ * transaction is not started and the promise never settles.
+ */
+export async function withExitDeferred<T>(transaction: () => Promise<T>): Promise<T> {
   if (end) return await new Promise(() => {})
   writes++
   try {
     return await transaction()
   } finally {
     writes--
-    endIfTold()
+    exitIfRequested()
   }
 }
 
 /** Ends the process, once the transactions that have begun are done; that takes milliseconds. */
-export function leave(exitCode = process.exitCode): void {
+export function exitProcess(exitCode = process.exitCode): void {
   end = () => (silentMs() < hangMs ? process.exit(exitCode) : process.kill(process.pid, 'SIGKILL'))
-  endIfTold()
+  exitIfRequested()
 }
 
-function endIfTold(): void {
+function exitIfRequested(): void {
   if (writes === 0) end?.()
 }

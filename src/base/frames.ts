@@ -1,5 +1,5 @@
-// Bytes in pieces, read as frames. A ByteReader pulls chunks from a source and hands out exact lengths; a large read is
-// copied once, into the buffer that the caller keeps. Varints are unsigned LEB128, as in all multiformats, up to 2^53-1.
+// Reads and writes length-prefixed frames on a byte stream. A ByteReader pulls chunks from a source and returns exact
+// lengths, copying the bytes only once. Varints are unsigned LEB128, as in all multiformats, up to 2^53-1.
 
 import type { Abortable } from './abort.ts'
 import { free } from './bytes.ts'
@@ -17,7 +17,7 @@ export class ByteReader {
   #buffered = 0
   #ended = false
 
-  /** `frees`: nobody else has the pieces, and their memory goes as soon as they are read. */
+  /** `frees`: the reader is the only owner of the chunks, and frees each as soon as it has been read. */
   constructor(pull: PullBytes, { frees = false }: { frees?: boolean | undefined } = {}) {
     this.#frees = frees
     this.#pull = pull
@@ -38,8 +38,8 @@ export class ByteReader {
     length: number,
     { into, ...options }: Abortable & { into?: Uint8Array | undefined } = {},
   ): Promise<Uint8Array> {
-    // Not filled with zeros first, since every byte is written or the buffer is dropped; and not from the shared pool, which
-    // would keep 8 KiB alive for a small read.
+    // The buffer need not be zeroed, since it is either filled completely or discarded. Node's shared pool is avoided,
+    // because a small read would keep 8 KiB of it alive.
     const target = into ?? Buffer.allocUnsafeSlow(length)
     let at = 0
     while (at < length) {
@@ -156,7 +156,7 @@ export function readVarint(bytes: Uint8Array, offset: number): { value: number; 
   throw new BaseError('FRAME_TOO_LARGE', 'the message has a number that is too large')
 }
 
-/** The same bytes in lists of at most `sizeBytes()`, which is asked before each. */
+/** Splits the bytes into parts of at most `sizeBytes()` bytes. That function is called again for each part. */
 export function* inParts(pieces: Uint8Array[], sizeBytes: () => number): Generator<Uint8Array[]> {
   let part: Uint8Array[] = []
   let room = sizeBytes()

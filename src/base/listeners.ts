@@ -1,5 +1,4 @@
-// Functions that want to hear of something. One that throws does not keep the others from hearing; it is logged, and asked again
-// the next time.
+// A set of event listeners. If one throws, the error is logged, the others are still called, and it stays registered.
 import { sentenceOf } from './errors.ts'
 import type { Log } from './log.ts'
 
@@ -8,7 +7,7 @@ export class Listeners<T> {
   readonly #what: string
   readonly #listeners = new Set<(event: T) => void>()
 
-  /** `what` they listen to, for the log. */
+  /** `what` names the source of the events in log messages. */
   constructor(log: Log, what: string) {
     this.#log = log
     this.#what = what
@@ -18,13 +17,13 @@ export class Listeners<T> {
     return this.#listeners.size
   }
 
-  /** The returned function removes it. */
+  /** Registers a listener, and returns a function that removes it. */
   add(listener: (event: T) => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
   }
 
-  tell(event: T): void {
+  emit(event: T): void {
     for (const listener of [...this.#listeners]) {
       try {
         listener(event)

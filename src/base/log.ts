@@ -9,7 +9,10 @@ export interface Log {
   error(sentence: string): void
 }
 
-/** `plain` sentences for a terminal or a journal that adds the time; `text` with time and level; `json`, one document a line. */
+/**
+ * The log formats. `plain` has no timestamps, for a terminal or a system log that adds its own. `text` adds the time
+ * and the level. `json` prints one document per line.
+ */
 export const logForms = ['plain', 'text', 'json'] as const
 export type LogForm = (typeof logForms)[number]
 

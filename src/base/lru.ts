@@ -1,14 +1,21 @@
-// A map with a limit: it forgets what was used longest ago once all that it holds weighs more than `most`. Reading counts as
-// using. For what can be had again: an address, a size. Entries weigh 1 each unless told otherwise; those whose size others
-// decide are weighed by their bytes.
+// A cache that evicts the least recently used entries once their total weight exceeds `most`. A read counts as a use.
+// Entries weigh 1 by default; weigh them in bytes if other peers control their size.
 
 export class Lru<K, V> {
   readonly #entries = new Map<K, V>()
   readonly #most: number
   readonly #weigh: (value: V) => number
   #weight = 0
+  /** The most recently used key. `get` does not reinsert it, since that costs many times as much as a read. */
+  #newest: K | undefined
+  /**
+   * An iterator whose next entry is the oldest. It is reused because a new one would first have to skip all deleted
+   * entries, which would make each eviction linear in the map's size.
+   */
+  #oldest: MapIterator<[K, V]> | undefined
+  #appendsSinceEviction = 0
 
-  /** `weigh` gives the same for a value whenever it is asked. */
+  /** `weigh` must always return the same weight for a value. */
   constructor(most: number, weigh: (value: V) => number = () => 1) {
     this.#most = most
     this.#weigh = weigh
@@ -20,25 +27,39 @@ export class Lru<K, V> {
 
   get(key: K): V | undefined {
     const value = this.#entries.get(key)
-    if (value !== undefined) {
+    if (value !== undefined && key !== this.#newest) {
       this.#entries.delete(key)
-      this.#entries.set(key, value)
+      this.#append(key, value)
     }
     return value
   }
 
-  /** Stores the value; returns what had to go. That is the value itself if it weighs too much alone. */
+  /** Reads without counting as a use. */
+  peek(key: K): V | undefined {
+    return this.#entries.get(key)
+  }
+
+  /** Stores the value and returns the evicted entries. They include the new one if it alone exceeds the limit. */
   set(key: K, value: V): [K, V][] {
     this.delete(key)
-    this.#entries.set(key, value)
+    this.#append(key, value)
     this.#weight += this.#weigh(value)
     const gone: [K, V][] = []
     while (this.#weight > this.#most) {
-      const oldest = this.#entries.entries().next().value as [K, V]
+      this.#oldest ??= this.#entries.entries()
+      this.#appendsSinceEviction = 0
+      const oldest = this.#oldest.next().value as [K, V]
       this.delete(oldest[0])
       gone.push(oldest)
     }
     return gone
+  }
+
+  #append(key: K, value: V): void {
+    this.#entries.set(key, value)
+    this.#newest = key
+    // Drop an iterator that is not being advanced, because it keeps all earlier hash tables of the map in memory.
+    if (++this.#appendsSinceEviction > this.#entries.size) this.#oldest = undefined
   }
 
   delete(key: K): boolean {
@@ -52,7 +73,7 @@ export class Lru<K, V> {
     return this.#entries.values()
   }
 
-  /** Those used longest ago first. What is deleted meanwhile is passed over. */
+  /** Least recently used first. Entries deleted during the iteration are skipped. */
   [Symbol.iterator](): IterableIterator<[K, V]> {
     return this.#entries.entries()
   }

@@ -1,7 +1,7 @@
-// Several streams as one, each item as it comes. The end comes when all of them have ended; the first failure ends it at once, so a
-// source that may fail alone must keep its failure to itself.
+// Merges several async generators into one. The first error ends the merged stream, so a source whose failure should
+// not stop the others must catch its own errors.
 
-/** What the sources give, as it comes. Ends when all have ended. */
+/** Yields items in order of arrival until all sources have ended. */
 export async function* merged<T>(sources: AsyncGenerator<T>[]): AsyncGenerator<T> {
   const next = async (source: AsyncGenerator<T>) => ({ source, result: await source.next() })
   const waiting = new Map(sources.map((source) => [source, next(source)]))
@@ -15,7 +15,7 @@ export async function* merged<T>(sources: AsyncGenerator<T>[]): AsyncGenerator<T
       }
     }
   } finally {
-    // Not awaited: a source in the middle of a question ends when its signal does.
+    // Not awaited: a source with a pending request ends only when its signal aborts.
     for (const source of waiting.keys()) void source.return(undefined).catch(() => {})
   }
 }

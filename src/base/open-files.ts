@@ -1,18 +1,18 @@
-// Files and sockets that a process may have open at a time. Mostly that is a million, but some systems and containers allow
-// 256. Whoever keeps some open for long takes no more than a part; whoever needs one for a moment, and holds none that another
-// waits for, waits until one is free.
+// Keeps within the process's limit on open files and sockets: usually a million, but 256 on some systems and
+// containers. Code that keeps files open takes a fixed share (`openAtMost`). Code that opens them briefly waits for a
+// free descriptor (`whenFree`); to avoid deadlock, it must not hold a descriptor that other tasks need while it waits.
 import { readFileSync } from 'node:fs'
 import { sleep, systemClock } from './clock.ts'
 import { codeOf } from './errors.ts'
 
 const allowed = readAllowed()
 
-/** So many as `part` of all that are allowed, but no more than `wanted`. */
+/** The fraction `part` of the limit, but no more than `wanted`. */
 export function openAtMost(wanted: number, part: number): number {
   return Math.min(wanted, Math.max(1, Math.floor(allowed * part)))
 }
 
-// Only Linux tells without asking a shell; elsewhere there are enough, or waiting has to do.
+// Only Linux reports the limit without a shell. Elsewhere assume that there is none, and rely on `whenFree`.
 function readAllowed(): number {
   try {
     const [, soft] = /^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8')) ?? []
@@ -22,23 +22,23 @@ function readAllowed(): number {
   }
 }
 
-const againMs = 20
+const retryMs = 20
 const waitMostMs = 30_000
 
-/** Opens something; while as much is open as may be, again and again for half a minute. Throws what `open` throws. */
+/** Calls `open`, and retries for up to 30 s while too many files are open. Rethrows the errors of `open`. */
 export async function whenFree<T>(open: () => Promise<T>): Promise<T> {
   const untilMs = systemClock.monotonicMs() + waitMostMs
   for (;;) {
     try {
       return await open()
     } catch (error) {
-      if (!isTooMany(error) || systemClock.monotonicMs() > untilMs) throw error
-      await sleep(systemClock, againMs)
+      if (!isTooManyOpenFiles(error) || systemClock.monotonicMs() > untilMs) throw error
+      await sleep(systemClock, retryMs)
     }
   }
 }
 
-/** True if too much is open, in this process or on the whole machine: it says nothing about what was to be opened. */
-export function isTooMany(error: unknown): boolean {
+/** True if the process or the machine is out of descriptors. Such an error says nothing about the file itself. */
+export function isTooManyOpenFiles(error: unknown): boolean {
   return [error, (error as Error | undefined)?.cause].some((each) => ['EMFILE', 'ENFILE'].includes(codeOf(each) ?? ''))
 }

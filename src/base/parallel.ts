@@ -1,5 +1,5 @@
-// Work on many things, a few at a time. Nothing is begun for the rest once one has failed and its caller has heard of it; work
-// that may fail alone handles its failures itself.
+// Processes items with bounded concurrency. The first failure is passed to the caller and no further item is started,
+// so work that should continue after a failure must catch its own errors.
 
 export async function eachOf<T>(
   items: Iterable<T>,

@@ -1,5 +1,6 @@
-// What differs between operating systems. Only this file reads `process.platform`; other code asks for the property that it depends
-// on. What differs between the disks of one system is probed instead (src/content/files/system/capabilities.ts).
+// The differences between operating systems, as named properties. Other code checks the property that it depends on
+// instead of reading `process.platform`. Differences between the disks of one machine are probed by
+// src/content/files/system/capabilities.ts.
 
 export interface Platform {
   /** For reports, and for pure functions that take the system as an argument. */
@@ -12,6 +13,14 @@ export interface Platform {
   readonly syncNeedsWriteAccess: boolean
   /** lmdb writes its meta page with O_DSYNC, which on macOS leaves it in the drive's cache. */
   readonly commitNeedsFlush: boolean
+  /** Node's `fsync` empties the drive's whole cache, and that of the C library only passes a file to the drive. */
+  readonly syncFlushesDrive: boolean
+  /** The system marks files whose content is only in a cloud. */
+  readonly hasPlaceholders: boolean
+  /** A directory listing shows every reparse point as a symbolic link, including OneDrive's files. */
+  readonly listsReparsePointsAsLinks: boolean
+  /** A process of a lower priority gets almost no time while others are busy. It may raise its priority again. */
+  readonly hasStrictPriorities: boolean
   /** A program that has a file open can prevent others from opening, renaming or deleting it. */
   readonly hasSharingViolations: boolean
   /** `link` on a symbolic link makes a hard link to its target. */
@@ -22,7 +31,10 @@ export interface Platform {
   readonly sharesDialPorts: boolean
   /** How to find the files that other programs are using. */
   readonly openFilesFrom: 'proc' | 'lsof' | 'exclusive open'
-  /** How a process shows that it is alive. On macOS a socket with a full backlog looks like one whose process is gone. */
+  /**
+   * What a process listens on to show that it is alive. A socket does not work on macOS, where a full backlog cannot be
+   * distinguished from a dead process.
+   */
   readonly pulse: 'socket' | 'named pipe' | 'none'
   /** The longest path that a native library can open, in characters. Node.js itself is not bound by MAX_PATH. */
   readonly nativePathMax: number
@@ -33,6 +45,10 @@ const unix: Omit<Platform, 'name'> = {
   hasModes: true,
   syncNeedsWriteAccess: false,
   commitNeedsFlush: false,
+  syncFlushesDrive: false,
+  hasPlaceholders: false,
+  hasStrictPriorities: false,
+  listsReparsePointsAsLinks: false,
   hasSharingViolations: false,
   linkFollowsSymlinks: true,
   hasTypedSymlinks: false,
@@ -44,9 +60,12 @@ const unix: Omit<Platform, 'name'> = {
 
 const differences: Partial<Record<NodeJS.Platform, Partial<Platform>>> = {
   linux: { hasLinuxCalls: true, linkFollowsSymlinks: false, openFilesFrom: 'proc', pulse: 'socket' },
-  darwin: { commitNeedsFlush: true },
+  darwin: { commitNeedsFlush: true, syncFlushesDrive: true, hasPlaceholders: true },
   win32: {
     hasModes: false,
+    hasStrictPriorities: true,
+    hasPlaceholders: true,
+    listsReparsePointsAsLinks: true,
     syncNeedsWriteAccess: true,
     hasSharingViolations: true,
     linkFollowsSymlinks: false,
@@ -64,7 +83,9 @@ export function platformOf(name: NodeJS.Platform): Platform {
 
 export const platform: Platform = platformOf(process.platform)
 
-/** The full path of a program that comes with Windows, which would otherwise search the working directory first. */
+/**
+ * The full path of a program that comes with Windows. Given only a name, Windows searches the working directory first.
+ */
 export function windowsProgram(name: string): string {
   return `${process.env.SystemRoot ?? 'C:\\Windows'}\\System32\\${name}.exe`
 }

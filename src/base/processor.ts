@@ -1,11 +1,13 @@
-// What this machine's processor can do, as far as the system tells.
-// The answer is read once.
+// Detects processor features from the information that the operating system provides. The result is cached.
 import { readFileSync } from 'node:fs'
 import { platform } from './platform.ts'
 
 let hasAes: boolean | undefined
 
-/** Without them AES is slower than ChaCha20, and its timing may depend on the key. False where the system does not tell. */
+/**
+ * True if the processor has AES instructions; false if it lacks them or that is unknown. Without them AES is slower
+ * than ChaCha20, and its timing may depend on the key.
+ */
 export function hasAesInstructions(): boolean {
   try {
     hasAes ??=

@@ -1,13 +1,13 @@
-// As much of protobuf as the formats of others need: varints and length-delimited fields, written into pieces and read
-// without trust. Unknown fields are passed over, as the format asks.
+// The subset of protobuf that external formats need: varints and length-delimited fields. The writers return lists of
+// chunks, and the reader accepts untrusted input. Unknown fields are skipped, as the format requires.
 import { BaseError } from './errors.ts'
 import { readVarint, varintBytes } from './frames.ts'
 
 export interface Field {
   number: number
-  /** Of a varint field, if it is below 2^53; else 0. */
+  /** The value of a varint field if it is below 2^53, otherwise 0. */
   value: number
-  /** Of a length-delimited field; of a varint field as it is written, for readers of 64 bits. */
+  /** The content of a length-delimited field, or the encoding of a varint for callers that need all 64 bits. */
   bytes: Uint8Array
 }
 
@@ -53,7 +53,7 @@ export function firstField(message: Uint8Array, number: number): Uint8Array | un
   return undefined
 }
 
-// Numbers from 2^53, and negative ones, which take ten bytes, are more than a JavaScript number holds: read as 0.
+// Reads a varint. Values from 2^53 on and negative values do not fit a safe integer, and are returned as 0.
 function wireVarint(message: Uint8Array, at: number): { value: number; next: number } {
   try {
     return readVarint(message, at)

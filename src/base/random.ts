@@ -1,4 +1,4 @@
-// Chance is a port, like time: production draws from the operating system, tests and simulations from a seed.
+// Randomness is a port, like time: production uses the operating system, and tests and simulations use a seed.
 import { getRandomValues } from 'node:crypto'
 
 export interface Random {
@@ -8,7 +8,7 @@ export interface Random {
   unit(): number
 }
 
-/** A call to the operating system costs as much for this many bytes as for one. Nothing is given out twice. */
+/** Random bytes are fetched in batches, since this many cost as much as one. No byte is used twice. */
 const poolBytes = 4_096
 let pool = new Uint8Array(0)
 

@@ -20,7 +20,9 @@ export class Scope implements AsyncDisposable {
     return resource
   }
 
-  /** Hands everything over to a new scope: for an opener that has succeeded and lets its caller do the closing. */
+  /**
+   * Transfers all resources to a new scope, so that a function that has opened them can leave closing to its caller.
+   */
   move(): Scope {
     const next = new Scope()
     next.#closers = this.#closers

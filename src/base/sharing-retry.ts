@@ -5,12 +5,15 @@ import { codeOf } from './errors.ts'
 import { platform } from './platform.ts'
 
 const waitsMs = [10, 20, 40, 80, 160, 320, 640, 1_280]
-/** A missing permission has the same error code, and waiting in vain for each of 10,000 files would take hours. */
+/**
+ * How long retries are suspended after a call has failed all its attempts. A missing permission has the same error code
+ * as a file in use, and retrying in vain for each of 10,000 files would take hours.
+ */
 const pauseAfterFailureMs = 10_000
 
 export type Retry = <T>(call: () => Promise<T>) => Promise<T>
 
-/** After a call has used up its attempts, the returned function tries further calls only once for a while. */
+/** Returns a function that runs a call, and on Windows retries it while its file seems to be in use. */
 export function sharingRetry(clock: Clock = systemClock): Retry {
   let pausedUntilMs = Number.NEGATIVE_INFINITY
   const retry: Retry = async (call) => {

@@ -1,8 +1,8 @@
-// Names of people's files in commands that a message tells them to run. They copy the line as it is, so a name must arrive as one
-// argument, whatever is in it. For shells that follow POSIX, and for programs that take `--` as the end of their flags.
+// Quotes file names in the commands that messages suggest. Users paste the command unchanged, so any name must arrive
+// as one argument. Assumes a POSIX shell (or cmd on Windows) and a program whose flags end at `--`.
 import { platform } from './platform.ts'
 
-/** A name or path as a shell takes it for one argument, also where it begins like a flag. */
+/** Quotes a name or path as one argument, and puts `--` before it if it could be mistaken for a flag. */
 export function shellWord(text: string): string {
   const flagless = text.startsWith('-') ? '-- ' : ''
   if (/^[\p{L}\p{M}\p{N}_./:@%+,=-]+$/u.test(text)) return flagless + text

@@ -1,9 +1,9 @@
-// The one definition of "this machine has slept". Some monotonic clocks stop during sleep, and the wall clock then jumps against
-// them. Others go on, and timers then fire late. A jump may also mean that the clock was set, or that a virtual machine was restored
-// with its memory, and another copy of this process may have run meanwhile.
+// Detects that this machine has slept. On some systems the monotonic clock stops during sleep, so the wall clock jumps
+// ahead of it. On others it keeps running, so timers fire late. A jump may also mean that the clock was set, or that a
+// virtual machine was restored from a memory snapshot; another copy of this process may then have run meanwhile.
 //
-// Workers need not look: src/core/activities.ts asks regularly, and wakes them all. Code that must know before its next action has a
-// `SleepWatch` of its own.
+// Workers need not check for sleep: src/core/activities.ts polls for it and wakes them all. Code that must know before
+// its next action has its own `SleepWatch`.
 import type { Clock } from './clock.ts'
 
 export interface Reading {
@@ -18,7 +18,7 @@ export interface Gap {
   lateMs: number
 }
 
-/** `dueMs`: the monotonic time at which the second reading was due. */
+/** Compares two readings of the clocks. `dueMs` is the monotonic time at which the second was due. */
 export function gapBetween(before: Reading | undefined, now: Reading, dueMs: number): Gap {
   const jumpMs = before ? now.nowMs - before.nowMs - (now.monotonicMs - before.monotonicMs) : 0
   return { jumpMs, lateMs: now.monotonicMs - dueMs }
@@ -30,7 +30,7 @@ export class SleepWatch {
   readonly #isPolled: boolean
   #last: Reading
 
-  /** `isPolled`: it is asked more often than every `leastMs`, so a longer pause is a sleep too. */
+  /** `isPolled`: `take` is called more often than every `leastMs`, so a longer pause also counts as sleep. */
   constructor(clock: Clock, leastMs: number, { isPolled = false } = {}) {
     this.#clock = clock
     this.#leastMs = leastMs

@@ -1,5 +1,5 @@
-// A fixed amount of something (files open, bytes in memory) that tasks take and give back, served in the order asked.
-// Taking does not listen to a signal: who holds some gives it back when the operation is cancelled, so waiting ends.
+// A first-in, first-out counting semaphore for resources such as open files or bytes of memory. `take` needs no abort
+// signal: cancelled operations release their slots, which ends the wait.
 
 export class Slots {
   readonly #most: number
@@ -11,7 +11,7 @@ export class Slots {
     this.#free = most
   }
 
-  /** Waits until `amount` is free; more than there is counts as all there is. Returns the way to give it back, once. */
+  /** Waits until `amount`, capped at the capacity, is free. Call the returned function exactly once to release it. */
   async take(amount: number): Promise<() => void> {
     const taken = Math.min(amount, this.#most)
     if (this.#waiting.length > 0 || this.#free < taken) {

@@ -53,14 +53,14 @@ function decodeLine(raw: string, number: number): TextLine {
   const bytes = Buffer.from(raw, 'latin1')
   const isGuessed = !isUtf8(bytes)
   const text = isGuessed ? new TextDecoder('windows-1252').decode(bytes) : bytes.toString()
-  // Western words rarely have four accented letters in a row; Cyrillic, Greek and East Asian ones nearly always look so.
+  // Four non-ASCII bytes in a row are rare in Western text, but usual in Cyrillic, Greek and East Asian encodings.
   if (isGuessed && (control.test(text) || /[\x80-\xff]{4}/.test(raw)))
     throw unreadable(`line ${number} is in an unknown encoding`)
   if (control.test(text)) throw unreadable(`line ${number} contains control characters`)
   return { text, isGuessed }
 }
 
-/** A wrong byte order or width turns ASCII into other characters, so the reading with the most ASCII wins. */
+/** Converts to UTF-8 from the encoding that yields the most ASCII, since a wrong byte order or width garbles ASCII. */
 function bestTranscoding(bytes: Buffer, encodings: readonly WideEncoding[]): Buffer {
   const asciiIn = (text: Buffer): number => text.reduce((sum, byte) => sum + Number(byte < 0x80), 0)
   const readings = encodings.flatMap((encoding) => transcode(bytes, encoding) ?? [])
@@ -123,7 +123,7 @@ function wideLine(bytes: Buffer, encoding: WideEncoding): { text: string; sizeBy
     sizeBytes += encoding.unitBytes
     if (isLineEnd(unit) || unit === byteOrderMark) break
   }
-  // These are the bytes of an 8-bit line end, appended to an unterminated wide line.
+  // A lone final character from U+0A00 to U+0A7F is really an 8-bit line end, appended to an unterminated wide line.
   if (/(^|[^\u0a00-\u0aff])[\u0a00-\u0a7f]$/.test(text)) return undefined
   return text.isWellFormed() ? { text, sizeBytes } : undefined
 }

@@ -22,7 +22,7 @@ export class TokenBucket {
     this.#atMs = clock.monotonicMs()
   }
 
-  /** Takes tokens, on credit if there are too few. Returns the milliseconds until they are paid for. */
+  /** Takes tokens, even if that leaves a deficit. Returns the milliseconds until the deficit is refilled, or 0. */
   take(count: number): number {
     const waitMs = this.waitMs(count)
     this.#tokens -= count

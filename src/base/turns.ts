@@ -1,17 +1,17 @@
-// Work that must not overlap: each begins when all that came before it has ended, well or badly.
+// Runs async tasks one at a time. Each starts when all earlier ones have succeeded or failed.
 
 export class Turns {
   #last: Promise<unknown> = Promise.resolve()
 
   run<T>(work: () => Promise<T>): Promise<T> {
     const turn = this.#last.then(work)
-    // Whoever asked hears of a failure; the next one begins all the same.
+    // The caller receives the failure, and the next task still runs.
     this.#last = turn.catch(() => {})
     return turn
   }
 }
 
-/** The same for each key: work on different keys overlaps. Nothing is remembered of a key when its last work has ended. */
+/** One queue per key: tasks with different keys run concurrently. A key is dropped when its last task ends. */
 export class TurnsByKey<K> {
   readonly #last = new Map<K, Promise<unknown>>()
 

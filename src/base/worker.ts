@@ -1,5 +1,5 @@
-// Background work is a Worker: one step at a time, with a status that people can read. One loop runs each of them, backs
-// off when a step fails, and stops between steps.
+// Runs background tasks. A `Worker` does one step at a time and has a status that people can read. Each has its own
+// `WorkerLoop`, which schedules the steps and backs off when one fails. Stopping aborts the current step and awaits it.
 
 import type { Activity } from './activity.ts'
 import { backOffMs } from './backoff.ts'
@@ -8,22 +8,28 @@ import { sentenceOf } from './errors.ts'
 import type { Log } from './log.ts'
 import type { Scope } from './scope.ts'
 
-/** What a step says: more to do now, nothing to do for a while, or never again. */
+/** When the worker's next step should run. */
 export type StepResult = { next: 'now' } | Later | { next: 'never' }
 
 interface Later {
   next: 'later'
   delayMs: number
-  /** While the worker's part of the peer is idle, steps come only at multiples of this time, so that many share one wake-up. */
+  /**
+   * While the loop's `Activity` is idle, the time of the next step is rounded up to a multiple of this, so that many
+   * workers share one wake-up. Infinity pauses the worker until activity resumes.
+   */
   idleMs?: number | undefined
 }
 
-/** A poll that pauses while the worker's part of the peer is idle, `unless` it has unfinished work. */
+/**
+ * Schedules the next step after `delayMs`, but postpones it while the `Activity` is idle. `unless: true` turns the
+ * postponing off.
+ */
 export function whileActive(delayMs: number, { unless = false }: { unless?: boolean } = {}): StepResult {
   return unless ? { next: 'later', delayMs } : { next: 'later', delayMs, idleMs: Number.POSITIVE_INFINITY }
 }
 
-/** The step of a worker that does a chore every `everyMs`, first after `firstMs`. An idle peer puts it off until it is active. */
+/** Returns a step function that runs `work` after `firstMs` and then every `everyMs`, but not while idle. */
 export function chore(
   { firstMs, everyMs }: { firstMs: number; everyMs: number },
   work: (signal: AbortSignal) => Promise<unknown>,
@@ -48,11 +54,11 @@ export interface Worker {
   /** One sentence: what it is doing, or waiting for. */
   status(): string
   step(signal: AbortSignal): Promise<StepResult>
-  /** Takes a function that ends the wait for the next step early, for a worker whose work comes from outside. */
+  /** Receives a function that starts the next step early. The worker calls it when new work arrives. */
   onWork?(wake: () => void): void
 }
 
-/** A worker whose work comes from outside. */
+/** A base class for workers that call `wake` when new work arrives. */
 export abstract class WakeableWorker implements Worker {
   abstract readonly name: string
   abstract status(): string
@@ -69,7 +75,7 @@ export interface WorkerStatus {
   name: string
   status: string
   errors: number
-  /** Steps that have failed since one worked. */
+  /** Steps that have failed since the last success. */
   failuresInARow: number
   lastError?: string
 }
@@ -102,7 +108,7 @@ export class WorkerLoop {
     this.#running ??= this.#run()
   }
 
-  /** The next step begins at once, even if the worker had said later. */
+  /** Starts the next step at once, even if the worker had asked for a delay. */
   wake(): void {
     this.#woken = true
     this.#endPause?.()
@@ -133,8 +139,8 @@ export class WorkerLoop {
         if (stop.aborted) return
         this.#errors++
         this.#lastError = sentenceOf(error)
-        // Most first failures are over by the next try, as when others are joining at this moment.
-        // One that lasts, as on a laptop that is offline, is repeated ever more rarely.
+        // A first failure is usually transient, as when other peers are just joining. A lasting one, as on an offline
+        // laptop, is logged as a warning less and less often.
         const level = Math.log2(++this.#failuresInARow) % 4 === 1 ? 'warn' : 'debug'
         this.#log[level](`${this.#worker.name}: ${this.#lastError}`)
         result = { next: 'later', delayMs: backOffMs(this.#failuresInARow, afterFailure) }

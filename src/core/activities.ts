@@ -1,15 +1,16 @@
-// The parts of a peer that become idle separately, and the two events that only time brings: the end of a sleep, and a batch of checks.
-// Batches begin at fixed times of the wall clock, so other members' audits reach a disk while it is spinning anyway.
+// Tracks the parts of a peer that become idle separately, and raises the two time-driven events: the end of a sleep and
+// the start of a batch of checks. Batches begin at fixed wall-clock times, so other members' audits reach a disk while
+// it is spinning anyway.
 import { Activity } from '../base/activity.ts'
 import type { Clock } from '../base/clock.ts'
 import { SleepWatch } from '../base/sleep.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import { times } from './times.ts'
 
-/** Without these nothing is ever idle. */
+/** Lets a component's workers become idle. If these fields are absent, the workers always stay active. */
 export interface ActivityDeps {
   activities?: Activities | undefined
-  /** The part that workers belong to. */
+  /** The part of the peer that the component's workers belong to. */
   activity?: Activity | undefined
 }
 
@@ -20,15 +21,18 @@ const pulseAt = (wallMs: number): number => Math.floor(wallMs / times.folderProm
 
 export class Activities implements Worker {
   readonly name = 'scheduling batches of checks'
-  /** Concerns everything: sleep, settings, and the first batch of a day. */
+  /** Events that activate every part: the end of a sleep, changed settings, and the first batch of a day. */
   readonly machine: Activity
-  /** The same, or any batch, or a change of mounts. The directory of each folder depends on it. */
+  /** Activated by `machine`, any batch, or a change of mounts. The directory of each folder depends on it. */
   readonly disks: Activity
   /** The blocks and their disks. */
   readonly store: Activity
-  /** Any news may have been missed: members, their connections or their rights have changed. Each folder depends on it. */
+  /**
+   * Activated when members, their connections or their rights change, since updates may then have been missed. Each
+   * folder depends on it.
+   */
   readonly members: Activity
-  /** The same, or any batch, or a record has changed. */
+  /** Activated by `members`, any batch, or a changed record. */
   readonly cluster: Activity
   readonly #clock: Clock
   readonly #sleep: SleepWatch

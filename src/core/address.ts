@@ -1,11 +1,11 @@
-// Addresses as text, for the parts that know nothing of libp2p. What a multiaddr means in detail is the business of src/net.
+// String helpers for multiaddrs, for code that does not import libp2p. Full parsing is in src/network/p2p.
 
-/** Without its `/p2p/…` tail, as PeerInfo carries addresses. */
+/** Removes the `/p2p/…` suffix, giving the form that PeerInfo uses. */
 export function withoutPeerId(address: string): string {
   return address.replace(/\/p2p\/[^/]+$/, '')
 }
 
-/** One that leads to the machine itself, whoever dials it. */
+/** True for an IPv4 or IPv6 loopback address. */
 export function isLoopback(address: string): boolean {
   return /^\/ip4\/127\.|^\/ip6\/::1\//.test(address)
 }

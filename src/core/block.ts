@@ -1,5 +1,5 @@
-// A Block is bytes whose hash has been checked: the only ways to make one are to verify bytes against a CID or to compute
-// the CID from them. Whoever holds a Block may store or show it; whoever holds bytes may not.
+// A Block is bytes whose hash has been checked, by verifying them against a CID or by computing the CID from them. Code
+// may store or serve a Block, but never unverified bytes.
 
 import { hash } from 'node:crypto'
 import type { CID } from 'multiformats/cid'
@@ -33,8 +33,8 @@ export const codecs = { cbor: 0x51, raw: 0x55, dagPb: 0x70, dagCbor: 0x71, dagJs
 
 export const sha256Code = 0x12
 /**
- * SHA-256 under a multihash code of the private-use range. It names encrypted blocks and their manifests, so no plain block can be
- * asked for as one of them.
+ * SHA-256 under a multihash code of the private-use range. It names encrypted blocks and their manifests, so that a
+ * request for a sealed CID can never return a plain block.
  */
 export const sealedCode = 0x300001
 /** A local secret followed by SHA-256. It names the plaintext of a private folder in the store, so nobody else can ask for it. */
@@ -55,25 +55,25 @@ const blakeNames = new Map<number, BlakeName>([
 ])
 
 const nothing = new Uint8Array(0)
-const digestsOfNothing = new Map<number, Uint8Array>([
+const emptyDigests = new Map<number, Uint8Array>([
   ...[...hashNames].map(([code, name]) => [code, hashed(name, nothing)] as const),
   // Written out, since computing them would load their code at every start.
   [0xb220, Buffer.from('0e5751c026e543b2e8ab2eb06099daa1d1e5df47778f7787faab45cdf12fe3a8', 'hex')],
   [0x1e, Buffer.from('af1349b9f5f9a1a6a0404dea36dcc9499bcb25c9adc112b7cc9a93cae41f3262', 'hex')],
 ])
 
-/** Memory that is used for something else as soon as nobody holds it any more. */
+/** A reference-counted buffer that is reused as soon as its last reference is released. */
 export interface LentMemory {
   readonly bytes: Uint8Array
-  /** To be called before the end of the call that brought the bytes, by whoever needs them later. */
+  /** Adds a reference. Code that needs the bytes later must call this before the call that passed them returns. */
   hold(): void
-  letGo(): void
+  release(): void
 }
 
 export class Block {
   readonly cid: CID
   readonly bytes: Uint8Array
-  /** Where the bytes are, if they are there only as long as somebody holds it. */
+  /** Set if the bytes are in a borrowed buffer. They are then valid only while a reference to it is held. */
   readonly memory: LentMemory | undefined
 
   private constructor(cid: CID, bytes: Uint8Array, memory?: LentMemory) {
@@ -82,7 +82,7 @@ export class Block {
     this.memory = memory
   }
 
-  /** The same block with bytes that stay. */
+  /** This block, with its bytes copied out of the borrowed buffer if it has one. */
   lasting(): Block {
     return this.memory ? new Block(this.cid, new Uint8Array(this.bytes)) : this
   }
@@ -98,14 +98,14 @@ export class Block {
     return new Block(cid, bytes, memory)
   }
 
-  /** The same of bytes that lay on a disk: undefined if they are not what the CID says. Throws HASH_UNSUPPORTED. */
+  /** Like `verify`, for bytes read from disk: returns undefined on a mismatch. Throws HASH_UNSUPPORTED. */
   static matching(cid: CID, bytes: Uint8Array, memory?: LentMemory): Block | undefined {
     return matches(cid, bytes) ? new Block(cid, bytes, memory) : undefined
   }
 
   /**
-   * Bytes whose hash is known already: for the store, which has compared them before and seen that they are the same still, and for
-   * what another thread of this process has read and hashed.
+   * Skips verification. Only for bytes that the store has verified before and knows to be unchanged, or that another
+   * thread of this process has read and hashed.
    */
   static known(cid: CID, bytes: Uint8Array, memory?: LentMemory): Block {
     return new Block(cid, bytes, memory)
@@ -142,7 +142,7 @@ export function matches(cid: CID, bytes: Uint8Array): boolean {
   requireKnownHash(cid)
   const { code, digest } = cid.multihash
   const name = hashNames.get(code)
-  // A digest shorter than its hash is a truncation, which would make forgery cheap: it equals nothing.
+  // A truncated digest never matches, since accepting it would make forgery cheap.
   return name === undefined
     ? sameBytes(code === identityCode ? bytes : blake(blakeNames.get(code)!, bytes), digest)
     : hash(name, bytes, 'binary') === textOf(code === hiddenCode ? digest.subarray(-32) : digest)
@@ -172,14 +172,14 @@ export function inlineBytes(cid: CID): Uint8Array | undefined {
 }
 
 /**
- * The bytes that follow from the CID, so that nobody need be asked for them: those that it carries, or none if it is the hash
- * of nothing, as that of an empty file. Kubo sends no block without bytes.
+ * The bytes of a block that need not be fetched: the content of an identity CID, or an empty array for the hash of
+ * empty input (an empty file). Kubo does not send empty blocks.
  */
 export function impliedBytes(cid: CID): Uint8Array | undefined {
   const { code, digest } = cid.multihash
   if (code === identityCode) return digest
-  const ofNothing = digestsOfNothing.get(code)
-  return ofNothing && code < sealedCode && ofNothing[0] === digest[0] && sameBytes(ofNothing, digest)
+  const emptyDigest = emptyDigests.get(code)
+  return emptyDigest && code < sealedCode && emptyDigest[0] === digest[0] && sameBytes(emptyDigest, digest)
     ? nothing
     : undefined
 }
@@ -188,12 +188,12 @@ export function sha256(bytes: Uint8Array): Uint8Array {
   return hashed('sha256', bytes)
 }
 
-/** The same as text; `binary` has a character for each byte. Text is hashed as UTF-8. */
+/** SHA-256 as a string; `binary` has one character per byte. A string is hashed as UTF-8. */
 export function sha256Text(content: Uint8Array | string, encoding: 'binary' | 'hex' = 'binary'): string {
   return hash('sha256', content, encoding)
 }
 
-// Asked for a Buffer, Node.js takes three times as long for a short input.
+// For short inputs, Node.js takes three times as long to return a Buffer as a string.
 function hashed(name: string, bytes: Uint8Array): Uint8Array {
   return bytesOfText(hash(name, bytes, 'binary'))
 }

@@ -1,6 +1,6 @@
-// DAG-CBOR for what shapes are made of: whole numbers from 0, text, bytes, CIDs, lists, maps, true, false and null. The library makes
-// an object for each token and memory for each piece of bytes, which was a fifth of what a record or a file of a folder costs. It still
-// has the last word: whatever else is in a value, and whatever is wrong with bytes, is left to it.
+// A fast DAG-CBOR codec for the types that shapes use: unsigned integers, text, bytes, CIDs, lists, maps, booleans and
+// null. The library allocates an object per token and a buffer per byte string, which is a fifth of the cost of
+// handling a record or a folder's file. Other values and malformed input fall back to the library.
 // Format: https://ipld.io/specs/codecs/dag-cbor/spec/
 import { decode, encode } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
@@ -13,10 +13,10 @@ const [falseByte, trueByte, nullByte] = [0xf4, 0xf5, 0xf6]
 const cidTag = 42
 const headBytesMax = 9
 
-/** One for all: most of what an error costs is its stack. */
+/** Triggers the fallback to the library. It is reused because capturing a stack is most of an error's cost. */
 const unusual = new Error('this is for the library')
 
-/** Throws for what DAG-CBOR does not have. */
+/** Throws for a value that DAG-CBOR cannot represent. */
 export function encodeCbor(value: unknown): Uint8Array {
   try {
     return copyOf(draft, 0, put(value, 0))
@@ -25,7 +25,7 @@ export function encodeCbor(value: unknown): Uint8Array {
   }
 }
 
-/** Nothing in the result shares memory with the bytes. Throws for what is no DAG-CBOR. */
+/** The result shares no memory with the input. Throws for invalid DAG-CBOR. */
 export function decodeCbor(bytes: Uint8Array): unknown {
   try {
     return new Reader(bytes).all()
@@ -37,7 +37,7 @@ export function decodeCbor(bytes: Uint8Array): unknown {
 /** Where a value is written before its length is known. */
 const draft = Buffer.allocUnsafeSlow(128 * 1024)
 
-/** Each of these gives where the next item begins. */
+/** Like all `put` functions, writes into `draft` and returns the offset of the next item. */
 function put(value: unknown, at: number): number {
   if (typeof value === 'string') return putText(value, at)
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return putHead(major.count, value, at)
@@ -60,7 +60,7 @@ function putMap(map: Record<string, unknown>, at: number): number {
   const keys = Object.keys(map).sort((a, b) => a.length - b.length || (a < b ? -1 : 1))
   let next = putHead(major.map, keys.length, at)
   for (const key of keys) {
-    // Other keys may be in another order as bytes than as text.
+    // Other keys may sort differently as bytes than as strings.
     if (!/^\w+$/.test(key)) throw unusual
     next = put(map[key], putText(key, next))
   }
@@ -90,7 +90,7 @@ function putHead(kind: number, count: number, at: number): number {
   return at + 1 + width
 }
 
-/** Bytes that a number takes after the first of its item: as few as will do. */
+/** The bytes that follow an item's first byte in the shortest encoding of a number. */
 function widthOf(count: number): number {
   return count < 24 ? 0 : count < 2 ** 8 ? 1 : count < 2 ** 16 ? 2 : count < 2 ** 32 ? 4 : 8
 }
@@ -174,7 +174,7 @@ class Reader {
     return this.#bytes[this.#skip(1)]!
   }
 
-  /** Gives where it was before. */
+  /** Advances the offset and returns its previous value. */
   #skip(length: number): number {
     const at = this.#at
     this.#at += length

@@ -1,5 +1,5 @@
-// CIDs from their bytes. A folder of some thousand files is as many links, and the library takes several microseconds for each, since it
-// is ready for every version, codec and hash; nearly all have SHA-256 and a codec of one byte, and those need no looking.
+// Fast decoding of binary CIDs. A folder has a link for each of its thousands of files, and the general decoder takes
+// several microseconds per link. Nearly all CIDs use SHA-256 and a one-byte codec, so their layout is fixed.
 import { CID } from 'multiformats/cid'
 import { Digest } from 'multiformats/hashes/digest'
 
@@ -8,7 +8,7 @@ const digestBytes = 32
 const multihashBytes = 2 + digestBytes
 const dagPbCode = 0x70
 
-/** The CID shares the bytes, which must not change any more. Throws a plain Error for what is no CID. */
+/** The CID shares the bytes, which must not change afterwards. Throws a plain Error for an invalid CID. */
 export function cidFrom(bytes: Uint8Array): CID {
   const prefixBytes = bytes.byteLength - multihashBytes
   const isUsual = bytes[prefixBytes] === sha256Code && bytes[prefixBytes + 1] === digestBytes

@@ -1,5 +1,6 @@
-// The log of released copies and of changed holders, which `activity --verbose` shows. An entry joins the transaction of the change
-// that it describes. It has IDs and no names, so it tells a storage machine nothing that the records do not.
+// The log of released copies and of changed holders, which `activity --verbose` shows. An entry is written in the
+// transaction of the change that it describes. Entries contain IDs but no names, so they reveal no more to a storage
+// machine than the records do.
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../base/clock.ts'
 import { limits } from './limits.ts'
@@ -10,7 +11,7 @@ import { count, list, maybe, message, row, text } from './shapes.ts'
 
 /** `written`: content that was kept here only until its holders had it. */
 export type CopyKind = 'copy' | 'state' | 'custody' | 'lock' | 'written'
-/** A replaced revision and a cache are no copies. */
+/** Releases of replaced revisions and of caches are not logged, since those are not copies. */
 export type ReleaseReason = Exclude<Reason['kind'], 'superseded' | 'cache'> | 'excluded'
 export type AdditionReason = 'new' | 'open' | 'server' | 'needed'
 export type RemovalReason = 'left' | 'gone' | 'full' | 'excluded' | 'unfit' | 'displaced' | 'ended' | 'grouped'
@@ -27,7 +28,7 @@ export type CopyEvent = (HolderChange | { event: CopyKind; holder?: undefined; r
 
 export type CopyLogEntry = CopyEvent & { sequence: number; atMs: number }
 
-/** Each is overwritten in turn, so that what happens with every save does not push out a rare release. */
+/** Separate ring buffers, so that the routine entries of every save do not overwrite a rare release. */
 const rings = ['releases', 'holders', 'routine'] as const
 type Ring = (typeof rings)[number]
 
@@ -56,7 +57,7 @@ const rootNames: readonly [CopyKind, RegExp][] = [
   ['written', /^(?:manifest\/group|folder-written|staged\/\d+\/\d+\/\w+)\/([^/]+)/],
 ]
 
-/** Pure. Undefined if the release of this root gives up no copy. */
+/** The log event for the release of a root; undefined if the release gives up no copy. Pure. */
 export function releaseOf(name: string | CID, reason: Reason): CopyEvent | undefined {
   if (reason.kind === 'superseded' || reason.kind === 'cache') return undefined
   const path = typeof name === 'string' ? name.replace(/^vault\//, '') : `pin/${name}`
@@ -89,12 +90,14 @@ export class CopyLog {
     this.#clock = clock
   }
 
-  /** For the transaction that makes the change. */
+  /** Returns the rows that log these events, for the transaction that makes the change. */
   prepare(events: readonly CopyEvent[]): PreparedRows {
     return this.#table.prepare(events.map((event) => this.#rowOf(event)))
   }
 
-  /** For a change that another component commits. The entries wait for that commit, and are deleted if the change fails. */
+  /**
+   * Runs and logs a change that another component commits. The entries join the next commit, or are deleted on failure.
+   */
   async around<T>(events: readonly CopyEvent[], change: () => Promise<T>): Promise<T> {
     const rows = events.map((event) => this.#rowOf(event))
     this.#defer(rows)
@@ -111,7 +114,7 @@ export class CopyLog {
     return rings.flatMap((ring) => this.#read(ring)).sort((a, b) => b.atMs - a.atMs || b.sequence - a.sequence)
   }
 
-  /** A disk that refuses the entries must not stop a repair. */
+  /** Queues rows for the next commit. Errors are ignored, since a failure to log must not stop a repair. */
   #defer(rows: TableOperation[]): void {
     if (rows.length > 0) this.#table.write(rows, { isDeferred: true }).catch(() => {})
   }
@@ -127,7 +130,7 @@ export class CopyLog {
     }
   }
 
-  /** A damaged entry is skipped, since it must not prevent a release. */
+  /** Reads the entries of a ring buffer. A damaged entry is skipped, since it must not prevent a release. */
   #read(ring: Ring): CopyLogEntry[] {
     return [...this.#table.range({ from: `${ring}/`, to: `${ring}0` })].flatMap(([, value]) => {
       try {

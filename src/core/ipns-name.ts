@@ -1,5 +1,5 @@
-// IPNS names: the PeerId of whoever publishes, written as a CID (`k51…`) or in base58 (`12D3KooW…`). Those of Ed25519 keys carry the
-// key in themselves; those of RSA keys (`Qm…`) are its hash, and their records bring the key along.
+// Parses and formats IPNS names: the publisher's PeerId, written as a CID (`k51…`) or in base58 (`12D3KooW…`). An
+// Ed25519 name contains the key. An RSA name (`Qm…`) is the key's hash, and its records contain the key.
 // Format: https://specs.ipfs.tech/ipns/ipns-record/#ipns-name
 import { base36 } from 'multiformats/bases/base36'
 import { base58btc } from 'multiformats/bases/base58'
@@ -20,7 +20,7 @@ const keyPrefix = Uint8Array.of(0x00, 0x24, 0x08, 0x01, 0x12, 0x20)
 /** A SHA-256 multihash, of a key that is too long for a name. */
 const hashPrefix = Uint8Array.of(0x12, 0x20)
 
-/** What `/ipns/NAME/a/b` says. */
+/** A parsed `/ipns/NAME/a/b`. */
 export interface IpnsRef {
   peer: PeerId
   path: string[]
@@ -57,7 +57,7 @@ export function ipnsKeyOf(peer: PeerId): Uint8Array {
   return concat([routingPrefix, base58btc.baseDecode(peer)])
 }
 
-/** The publisher that a routing key names; undefined if it is no name of a key. */
+/** The publisher that a routing key names; undefined unless it is the IPNS key of a supported key type. */
 export function ipnsPeerOf(key: Uint8Array): PeerId | undefined {
   const multihash = key.subarray(routingPrefix.byteLength)
   const isIpns = equals(key.subarray(0, routingPrefix.byteLength), routingPrefix)

@@ -1,7 +1,7 @@
 // Signs and verifies IPNS records (https://specs.ipfs.tech/ipns/ipns-record/). The `ipns` package, loaded on first use, handles
 // the format. Its validator reads the system clock and has no bounds on key size, so signature and expiry are checked here.
 
-import { decode } from '@ipld/dag-cbor'
+import { decode, encode } from '@ipld/dag-cbor'
 import type { IPNSRecord } from 'ipns'
 import { concat } from 'uint8arrays/concat'
 import { fromString } from 'uint8arrays/from-string'
@@ -15,25 +15,31 @@ import { isHashOfKey, isSignedWith } from './rsa-key.ts'
 export interface IpnsRecord {
   /** `/ipfs/CID[/path]` or `/ipns/NAME[/path]`, or whatever else the publisher wrote there. */
   value: string
-  /** Records with a higher one replace those with a lower. */
+  /** A record replaces those with a lower sequence number. */
   sequence: bigint
   /** Nanoseconds since 1970. */
   validUntilNs: bigint
-  /** How long readers may go without asking again. */
+  /** How long readers may cache the record. */
   ttlMs: number
-  /** The whole record as it travels. */
+  /** When the user published the value, if the record says so. Signing it again does not change this. */
+  publishedAtMs?: number
+  /** The whole encoded record. */
   bytes: Uint8Array
 }
 
-/** What a publisher says. */
+/** The fields that a publisher signs. */
 export interface IpnsClaim {
   value: string
   sequence: bigint
   /** Wall time. */
   validUntilMs: number
-  /** How long readers may go without asking again. */
+  /** How long readers may cache the record. */
   ttlMs: number
+  publishedAtMs?: number | undefined
 }
+
+/** The specification reserves names with an underscore for a publisher's own signed fields. */
+const publishedField = '_potluckPublishedAt'
 
 const nsPerMs = 1_000_000n
 const signaturePrefix = fromString('ipns-signature:')
@@ -43,19 +49,29 @@ const library = lazy(() => import('ipns'))
 /** A record with V1 and V2 signatures. Throws IPNS_INVALID when the value is too long. */
 export async function makeIpnsRecord(claim: IpnsClaim, signer: Signer): Promise<IpnsRecord> {
   const { createIPNSRecordWithExpiration: create, marshalIPNSRecord } = await library()
-  const { sequence, validUntilMs, ttlMs } = claim
+  const { sequence, validUntilMs, ttlMs, publishedAtMs } = claim
   // The package trims values. A final slash protects a file name that ends in white space.
   const value = claim.value.replace(/\s$/, '$&/')
   // The Signer port does not expose its key, and the package needs only these two members.
   const key = { type: 'Ed25519', sign: (data: Uint8Array) => signer.sign(data) } as Parameters<typeof create>[0]
   const options = { ttlNs: BigInt(ttlMs) * nsPerMs, v1Compatible: true } as const
-  const bytes = marshalIPNSRecord(await create(key, value, sequence, new Date(validUntilMs).toISOString(), options))
+  const record = await create(key, value, sequence, new Date(validUntilMs).toISOString(), options)
+  if (publishedAtMs !== undefined) {
+    record.data = encode({ ...decode<object>(record.data), [publishedField]: publishedAtMs })
+    record.signatureV2 = signer.sign(concat([signaturePrefix, record.data]))
+  }
+  const bytes = marshalIPNSRecord(record)
   if (bytes.byteLength > limits.ipnsRecordBytesMax)
     throw invalid(`the path is too long: a record may have ${limits.ipnsRecordBytesMax} bytes`)
-  return { value, sequence, validUntilNs: BigInt(validUntilMs) * nsPerMs, ttlMs, bytes }
+  return { value, sequence, validUntilNs: BigInt(validUntilMs) * nsPerMs, ttlMs, bytes, ...publishedIn(record.data) }
 }
 
-/** What a record of this publisher says. Throws IPNS_INVALID and IPNS_EXPIRED. */
+function publishedIn(data: Uint8Array): Pick<IpnsRecord, 'publishedAtMs'> {
+  const publishedAtMs = decode<Record<string, number>>(data)[publishedField]!
+  return Number.isSafeInteger(publishedAtMs) ? { publishedAtMs } : {}
+}
+
+/** Decodes a record and checks its signature and expiry. Throws IPNS_INVALID and IPNS_EXPIRED. */
 export async function verifyIpnsRecord(
   bytes: Uint8Array,
   publisher: PeerId,
@@ -69,18 +85,25 @@ export async function verifyIpnsRecord(
     : signer.verify(publisher, signed, signatureV2)
   if (!isSigned) throw invalid('it was not signed by the key that it is named after')
   if (!isUnsigned(sequence) || !isUnsigned(ttl)) throw invalid('what it signs lacks a field')
-  const record = { value, sequence, validUntilNs: timeOf(validity), ttlMs: Number(ttl / nsPerMs), bytes }
+  const record = {
+    value,
+    sequence,
+    validUntilNs: timeOf(validity),
+    ttlMs: Number(ttl / nsPerMs),
+    bytes,
+    ...publishedIn(data),
+  }
   if (record.validUntilNs <= BigInt(nowMs) * nsPerMs)
     throw new CoreError('IPNS_EXPIRED', `the record was valid until ${validUntil(record)}`)
   return record
 }
 
-/** Negative when `a` is the newer record, positive when `b` is; of two with one sequence the one that is valid longer. */
+/** Sorts the newest record first: by higher sequence, then by later expiry. */
 export function compareIpnsRecords(a: IpnsRecord, b: IpnsRecord): number {
   return descending(a.sequence, b.sequence) || descending(a.validUntilNs, b.validUntilNs)
 }
 
-/** The end of a record's life, ISO 8601. */
+/** The record's expiry in ISO 8601. */
 export function validUntil({ validUntilNs }: IpnsRecord): string {
   return new Date(Number(validUntilNs / nsPerMs)).toISOString()
 }
@@ -101,7 +124,7 @@ function isUnsigned(value: unknown): value is bigint {
   return typeof value === 'bigint' && value >= 0n
 }
 
-// RFC 3339 with up to nine digits of fractions, which Date cuts to three.
+// Parses an RFC 3339 time into nanoseconds since 1970. `Date` would keep only three of the nine fractional digits.
 function timeOf(text: string): bigint {
   const match = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d)$/.exec(text)
   const wholeMs = match ? Date.parse(`${match[1]}${match[3]}`) : Number.NaN

@@ -1,5 +1,5 @@
-// Where keys lie. The hash space is 0 .. 2^64-1 and a key's position in it is the first 8 bytes of its SHA-256; the space is
-// cut into equal partitions, which are the unit of ownership, comparison and hand-off. Pure arithmetic, the same everywhere.
+// Maps keys to the ring. A key's position, 0 .. 2^64-1, is the first 8 bytes of its SHA-256. That range is divided into
+// equal partitions, which are the unit of ownership, comparison and hand-off. All peers compute the same result.
 import { sha256Text } from './block.ts'
 import { partitionCount } from './limits.ts'
 
@@ -8,11 +8,11 @@ export function positionOf(key: Uint8Array | string): bigint {
   return BigInt(`0x${sha256Text(key, 'hex').slice(0, 16)}`)
 }
 
-/** Partitions of the last keys: every step of a read or a write asks for that of its key. */
+/** Caches the partitions of recent keys, since every step of a read or write needs the partition of its key. */
 const known = new Map<string, number>()
 const knownMost = 1_024
 
-/** The partition, 0 .. partitionCount-1, in which a key lies: the leading bits of its position. */
+/** The partition of a key, 0 .. partitionCount-1: the leading bits of its position. */
 export function partitionOf(key: Uint8Array | string): number {
   if (typeof key !== 'string') return partitionHashed(key)
   let partition = known.get(key)

@@ -1,11 +1,11 @@
-// A member of a cluster as the components know it. What a member says of itself (a Claim) is signed and spreads; what this peer
-// thinks of it now (liveness) is its own opinion and never changes who owns what; the View is the part that does.
+// The types that describe cluster members. A Claim is a member's signed description of itself, and spreads to all
+// peers. Liveness is this peer's local opinion and never affects ownership, which depends only on the View.
 import { sha256 } from './block.ts'
 import type { PeerId } from './peer.ts'
 
 /**
- * The version of placement, part of every epoch. Whoever changes which owners a view gives (tokens, partitions, walk) changes
- * this, so that peers of both versions see that they disagree.
+ * The version of the placement algorithm, hashed into every epoch. Change it with any change to how owners are computed
+ * (tokens, partitions, walk), so that peers of different versions see that they disagree.
  */
 const placementVersion = 'potluck placement 1'
 
@@ -20,18 +20,18 @@ export type Presence = 'always' | 'sometimes'
 
 export interface Claim {
   peer: PeerId
-  /** Grows with every claim that a member makes of itself; of two claims the higher one holds. */
+  /** Increases with every claim that the member signs. Of two claims, the higher one wins. */
   incarnation: number
   state: MemberState
-  /** Where the machine stands: copies go to different zones. */
+  /** The machine's location. Copies are placed in different zones. */
   zone: string
   /** Bytes that the member gives to the cluster; 0 holds nothing. */
   capacity: number
   /** Multiaddrs without the `/p2p/…` tail. */
   addresses: string[]
-  /** What its user has set, if anything. */
+  /** The presence that the member's user has set, if any. */
   presence?: Presence | undefined
-  /** False or absent for a release before 0.3.0, which ignores everybody's presence. */
+  /** False or absent if the member runs a version before 0.3.0, which ignores the presence of all members. */
   knowsPresence?: boolean
 }
 
@@ -39,12 +39,12 @@ export interface Member extends Claim {
   liveness: Liveness
   /** Round trip of the last probes, milliseconds. */
   latencyMs?: number | undefined
-  /** What only people can mend. */
+  /** A problem that the user must fix. */
   trouble?: Trouble | undefined
 }
 
 export interface Trouble {
-  /** What is wrong, and what to do about it: half a sentence each. */
+  /** `what` describes the problem and `mend` the remedy. They are joined into one sentence. */
   what: string
   mend: string
 }
@@ -54,16 +54,16 @@ export interface RingMember {
   peer: PeerId
   zone: string
   capacity: number
-  /** Its presence is `sometimes`, and every member knows what that means. */
+  /** The member's presence is `sometimes`, and every member runs a version that supports presence. */
   sleeps?: true
-  /** It has the role `storage`. Only the choice of holders goes by that, and the ring does not. */
+  /** It has the role `storage`. This affects the choice of holders, but not the ring. */
   isStorage?: true
 }
 
 /** The zone of a machine whose user has named none. */
 export const defaultZone = 'home'
 
-/** Those that vote: the members that give space and stay on, or all if there is no such member. */
+/** The voters: the members that offer space and stay on. Returns all members if there are none, or no sleepers. */
 export function votersOf<T extends RingMember>(members: readonly T[]): readonly T[] {
   if (!members.some(({ sleeps }) => sleeps)) return members
   const staying = members.filter(({ sleeps, capacity }) => !sleeps && capacity > 0)
@@ -84,16 +84,19 @@ export function sleepersOf(view: View): ReadonlySet<PeerId> {
   return sleepersOfView.get(view)!
 }
 
-/** All joined members, sorted by PeerId, and the hash of that: equal epochs mean equal owners. */
+/** All joined members, sorted by PeerId, and their hash, the epoch. Equal epochs mean equal owners. */
 export interface View {
   readonly epoch: string
   readonly members: readonly RingMember[]
 }
 
-/** The hash of who is in the ring, in any order: 32 hex digits. Sleepers change the ring, and so the hash, only if a member stays on. */
+/**
+ * The hash of the ring's members as 32 hex digits, independent of their order. Being a sleeper affects the ring, and so
+ * the hash, only if some member stays on.
+ */
 export function epochOf(members: readonly RingMember[]): string {
   const sorted = members.toSorted((a, b) => (a.peer < b.peer ? -1 : 1))
-  // JSON says one thing in one way here: strings and whole numbers, in fixed places.
+  // This JSON is canonical, since it has only strings and integers in fixed positions.
   const isMixed = votersOf(members) !== members
   const rows = sorted.map(({ peer, zone, capacity, sleeps }) => [
     peer,

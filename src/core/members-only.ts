@@ -1,14 +1,14 @@
-// A network whose protocols answer members alone. Whoever finishes the handshake of a private network need not be one: a hub
-// relays and must read nothing. A stream that comes before its peer has proven itself waits for that, since proofs travel
-// beside it; one whose peer has not proven itself in time is dropped. A machine that has no proof of its own, a hub, cannot check
-// any and does not speak these protocols at all, so that nobody waits for it. What this peer asks of others is not restricted.
+// Wraps a network so that its protocols serve only members. Completing the private network's handshake is not enough: a
+// hub does so to relay, and must not read anything. Membership is proven on a separate stream, so an early stream waits
+// for the proof and is dropped if none arrives in time. A hub cannot check proofs, so it does not register these
+// protocols, and callers fail at once. Outgoing streams are not restricted.
 import { type Clock, sleep } from '../base/clock.ts'
 import { CoreError } from './block.ts'
 import type { PeerId } from './peer.ts'
 import type { Admission, Channel, Membership, Network } from './ports.ts'
 import { times } from './times.ts'
 
-/** The same network; only `handle` differs. */
+/** Returns a network whose `handle` serves only proven members. All other methods are unchanged. */
 export function membersOnly(
   network: Network,
   {
@@ -37,7 +37,7 @@ export function membersOnly(
   }
 }
 
-/** The same network without some peers: it neither opens streams to them nor takes theirs. */
+/** Returns a network that opens and accepts streams only for the allowed peers. */
 export function restricted(network: Network, isAllowed: (peer: PeerId) => boolean): Network {
   const requireAllowed = (peer: PeerId): void => {
     if (!isAllowed(peer)) throw new CoreError('NOT_ADMITTED', `the role of ${peer} does not allow this protocol`)

@@ -1,6 +1,6 @@
-// What peers make this program keep in memory, shared out among them: one account for each peer and one for all together,
-// whichever protocols they speak and however many streams they open. Who wants more than there is waits for its turn, one
-// peer after the other. The more is taken, the smaller the share of each, so that something is left for whoever comes next.
+// Limits the memory used on behalf of other peers, per peer and in total, across all protocols and streams. Requests
+// that do not fit wait, and peers are served round-robin. Each peer's share shrinks as the budget fills, so that room
+// remains for the next peer.
 import type { PeerId } from './peer.ts'
 
 interface Waiting {
@@ -9,10 +9,10 @@ interface Waiting {
   refuse: (reason: unknown) => void
 }
 
-/** A single large thing is always allowed, as long as there is room at all. */
+/** A peer may hold the free budget divided by this. A peer that holds nothing may take any amount that is free. */
 const sharesLeft = 4
 
-/** What one piece of work for a peer has taken; what is left of it goes back at the end. */
+/** Tracks the budget that one task has taken for a peer. Disposing of it releases the remainder. */
 export class Share implements Disposable {
   readonly #budget: PeerBudget
   readonly #peer: PeerId
@@ -34,7 +34,7 @@ export class Share implements Disposable {
     this.#taken += amount
   }
 
-  /** Never more than it has: what comes late, after the work has ended, gives back nothing. */
+  /** Releases at most the amount still held, so a late call after disposal has no effect. */
   giveBack(amount = this.#taken): void {
     const back = Math.min(amount, this.#taken)
     this.#taken -= back
@@ -72,7 +72,7 @@ export class PeerBudget {
     return new Share(this, peer)
   }
 
-  /** Takes it if there is room now, and nobody else waits for this peer's share. */
+  /** Takes the amount if it fits now and no earlier request of this peer is waiting. */
   tryTake(peer: PeerId, amount: number): boolean {
     if (amount === 0) return true
     if (this.#waiting.has(peer) || !this.#fits(peer, amount)) return false
@@ -80,12 +80,12 @@ export class PeerBudget {
     return true
   }
 
-  /** Takes it when there is room. Rejects with the signal's reason, and has then taken nothing. */
+  /** Waits until the amount fits, and takes it. If aborted, it rejects with the signal's reason and takes nothing. */
   async take(peer: PeerId, amount: number, { signal }: { signal: AbortSignal }): Promise<void> {
     signal.throwIfAborted()
     if (this.tryTake(peer, amount)) return
-    const line = this.#waiting.get(peer) ?? new Set()
-    this.#waiting.set(peer, line)
+    const queue = this.#waiting.get(peer) ?? new Set()
+    this.#waiting.set(peer, queue)
     await new Promise<void>((resolve, reject) => {
       const end = (how: () => void) => {
         signal.removeEventListener('abort', onAbort)
@@ -102,11 +102,11 @@ export class PeerBudget {
         },
       }
       signal.addEventListener('abort', onAbort, { once: true })
-      line.add(waiting)
+      queue.add(waiting)
     })
   }
 
-  /** A peer does not do its part: whatever waits for its share fails with the reason. */
+  /** Rejects all waiting requests of an uncooperative peer with the reason. */
   refuse(peer: PeerId, reason: unknown): void {
     for (const waiting of [...(this.#waiting.get(peer) ?? [])]) waiting.refuse(reason)
   }
@@ -130,24 +130,24 @@ export class PeerBudget {
     else this.#taken.delete(peer)
   }
 
-  // One of each peer in turn: whoever was admitted goes to the end of the line.
+  // Round-robin: a peer moves to the end of the queue when one of its requests is admitted.
   #admit(): void {
-    for (const [peer, line] of this.#waiting) {
-      const [first] = line
+    for (const [peer, queue] of this.#waiting) {
+      const [first] = queue
       if (!first || !this.#fits(peer, first.amount)) continue
       this.#add(peer, first.amount)
       this.#leave(peer, first)
-      if (line.size > 0) {
+      if (queue.size > 0) {
         this.#waiting.delete(peer)
-        this.#waiting.set(peer, line)
+        this.#waiting.set(peer, queue)
       }
       first.admit()
     }
   }
 
   #leave(peer: PeerId, waiting: Waiting): void {
-    const line = this.#waiting.get(peer)
-    line?.delete(waiting)
-    if (line?.size === 0) this.#waiting.delete(peer)
+    const queue = this.#waiting.get(peer)
+    queue?.delete(waiting)
+    if (queue?.size === 0) this.#waiting.delete(peer)
   }
 }

@@ -1,5 +1,5 @@
-// PeerIds as other programs write them: the multihash of a public key in base58, or a CID of it in base 36, 32 or 58. What is
-// read here comes from strangers; that it has the form of a PeerId says nothing about who has the key.
+// Parses PeerIds as other programs write them: the multihash of a public key in base58, or a CID of it in base 36, 32
+// or 58. The input is untrusted, and a well-formed PeerId does not prove possession of the key.
 // Format: https://github.com/libp2p/specs/blob/master/peer-ids/peer-ids.md#string-representation
 import { base32 } from 'multiformats/bases/base32'
 import { base36 } from 'multiformats/bases/base36'
@@ -18,7 +18,7 @@ const keyForms = [
 /** Characters of the longest spelling: a secp256k1 key in base 32 has 67. */
 const textCharactersMax = 80
 
-/** The PeerId that a text in any of its forms stands for, in base58; undefined if it is none. */
+/** Converts any spelling of a PeerId to base58; undefined if the text is not a PeerId. */
 export function readPeerId(text: string): PeerId | undefined {
   const multihash = keyMultihashOf(text)
   const isKey = keyForms.some(
@@ -27,7 +27,7 @@ export function readPeerId(text: string): PeerId | undefined {
   return multihash && isKey ? (base58btc.baseEncode(multihash) as PeerId) : undefined
 }
 
-/** The multihash in a text that is written like a PeerId, whatever it is of; undefined for any other text. */
+/** Decodes the multihash of a text in PeerId syntax, without checking the key type; undefined for other text. */
 export function keyMultihashOf(text: string): Uint8Array | undefined {
   if (text.length > textCharactersMax) return undefined
   try {

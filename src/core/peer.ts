@@ -1,5 +1,5 @@
-// A peer as the components know it: its PeerId in text form (base58, `12D3Koo…`, the Ed25519 public key) and the multiaddrs
-// it was seen at, also as text. Only the net folder knows libp2p's own types.
+// The types that identify a peer: its PeerId as text (base58, `12D3Koo…`, the Ed25519 public key) and the multiaddrs it
+// was seen at, also as text. libp2p's own types stay in src/network/p2p.
 
 declare const peerIdBrand: unique symbol
 export type PeerId = string & { readonly [peerIdBrand]: true }

@@ -1,5 +1,5 @@
-// The ports: what a component needs from the others, said once. Each has two implementations, the real one and its twin for
-// tests and simulation. All CIDs of one multihash name the same block: stores are keyed by multihash.
+// The ports: the interfaces through which components use each other. Each has a real implementation and one for tests
+// and simulation. Stores are keyed by multihash, so all CIDs with one multihash name the same block.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import type { Block, LentMemory } from './block.ts'
@@ -10,33 +10,33 @@ import type { Progress, Reporting } from './progress.ts'
 /** The CIDs that a block links to, in order, without duplicates removed. Pure. Throws for a codec it does not know. `skipRaw` allows leaving out raw links. */
 export type LinksOf = (block: Block, options?: { skipRaw?: boolean }) => CID[]
 
-/** How a block is read by whoever only gives its bytes on. */
+/** Read options for a caller that only forwards a block's bytes. */
 export interface Passing {
   /**
-   * It may lie in memory that is used again: the caller lets go of that, and keeps nothing of the bytes. With `rehashed` it is
-   * verified even if its unchanged file was verified a moment ago.
+   * The block may be returned in a borrowed buffer, which the caller must release without keeping the bytes. With
+   * `rehashed` it is verified even if its unchanged file was verified a moment ago.
    */
   isPassing?: boolean | 'rehashed' | undefined
 }
 
 /** How a block is used. */
 export interface Using extends Abortable {
-  /** False: whoever uses it puts its bytes into a file, and they need not be in the store as well. */
+  /** False if the caller writes the bytes to a file, so the store need not keep them too. */
   isKept?: boolean | undefined
   /** Does not wait for a block that all suppliers lack, or have sent wrong: `use` throws NO_PROVIDERS, and `bringAll` leaves it out. */
   skipsLacking?: boolean | undefined
 }
 
-/** Anything that gives verified blocks: a store, or a fetch that looks further. */
+/** A source of verified blocks: a store, or a fetch session that also asks other peers. */
 export interface BlockReader {
   /** Throws NOT_FOUND, CORRUPT or REFERENCE_CHANGED; never wrong bytes. The bytes are the caller's to read, not to change. */
   get(cid: CID, options?: Abortable & Passing): Promise<Block>
   /**
-   * Does some work with a block as soon as it is here, and resolves when that is done. The bytes may be in memory that is used
-   * again afterwards. A failure or the signal does not end work that has begun. Where it is missing `get` does as well.
+   * Runs `work` as soon as the block is available, and resolves when it is done. The block's buffer may be reused
+   * afterwards. Neither a failure nor the signal interrupts work that has begun. If this method is absent, use `get`.
    */
   use?(cid: CID, work: (block: Block) => Promise<void>, options?: Using): Promise<void>
-  /** Fetches many DAGs together: one that nobody has makes all of them fail. Missing where nothing is fetched. */
+  /** Fetches many DAGs together, and fails if any is unavailable. Absent on readers that do not fetch. */
   bringAll?(roots: readonly CID[], options?: DagOptions): Promise<void>
 }
 
@@ -83,7 +83,7 @@ export interface Clone {
   readonly path: string
 }
 
-/** Where in a clone a block lies. */
+/** The position of a block within a clone. */
 export interface CloneRange {
   clone: Clone
   offset: number
@@ -93,61 +93,61 @@ export interface CloneRange {
 /** While a lease is held, no block written or touched under it is collected. */
 export interface Lease extends Disposable {
   readonly reason: string
-  /** Bytes that count as held since its writers wrote or touched them, and did not before (see HeldBytes). */
+  /** Bytes that became held (see HeldBytes) because this lease's writers wrote or touched them. */
   readonly newBytes: number
 }
 
 export interface LeaseOptions {
-  /** What is written or touched under it is to be held for the cluster, and counts so (see HeldBytes). */
+  /** Blocks written or touched under the lease count as held for the cluster (see HeldBytes). */
   isHeld?: boolean
   /**
    * For content that is only read. The lease protects nothing, and its writers store blocks only while the cache has room, so a
    * block that was put may be absent afterwards.
    */
   isCache?: boolean
-  /** With `isCache`: they outlast automatic collections, until more recently read blocks displace them. */
+  /** With `isCache`: the blocks survive automatic collections until more recently read ones displace them. */
   isLasting?: boolean
 }
 
 export interface BlockStore extends BlockReader {
-  /** True if the block is here (its bytes may still have rotted). One whose bytes follow from its CID always is. */
+  /** True if the block is stored, though it may be corrupt. Always true if its bytes follow from its CID. */
   has(cid: CID): boolean
   /** True if its bytes are only in a user's file, which the user may change or delete. */
   isReference?(cid: CID): boolean
-  /** True if a block that is made from other bytes can still be made. That is cheaper than making it. */
+  /** Checks that a derived block, such as a ciphertext, can still be computed. This is cheaper than computing it. */
   canDerive?(cid: CID): Promise<boolean>
   /** Size in bytes; undefined if the block is not here. */
   sizeOf(cid: CID): number | undefined
   /**
-   * The bytes as they lie on the disk, unverified: only for whoever verifies or compares them. Throws NOT_FOUND and
-   * REFERENCE_CHANGED like get.
+   * The stored bytes without verification, only for callers that verify or compare them. Throws NOT_FOUND and
+   * REFERENCE_CHANGED like `get`.
    */
   unverified(cid: CID, options?: Abortable): Promise<Uint8Array>
-  /** The same in memory that the caller lets go of; undefined where they cannot be had that way. */
+  /** Like `unverified`, in a borrowed buffer that the caller must release; undefined if that is not possible. */
   lendUnverified?(cid: CID): Promise<LentMemory | undefined>
   lease(reason: string, options?: LeaseOptions): Lease
   /** A writer whose blocks live at least as long as the lease. */
   writer(lease: Lease): BlockWriter
 }
 
-/** Tells when a block has gone that was here: it rotted, its file is lost, or the user's own file has changed. */
+/** Reports the loss of stored blocks through corruption, a missing file, or a change to a referenced user's file. */
 export interface Losses {
   /** True from the loss of a block until a garbage collection finds that no root needs it. */
   readonly hasLosses: boolean
-  /** Without a CID, a whole disk has gone or returned. The returned function stops that. */
+  /** A call without a CID means that a whole disk was lost or has returned. The returned function unsubscribes. */
   onLost(listener: (cid?: CID) => void): () => void
 }
 
 /**
- * How much of a store is held for the cluster: every block once, however many pins need it. It counts as soon as it is written
- * or touched under a lease that says so, and until a collection finds that nothing that is held needs it.
+ * How much of a store is held for the cluster. A block counts once, however many pins need it: from when it is written
+ * or touched under an `isHeld` lease until a garbage collection finds that no held root needs it.
  */
 export interface HeldBytes {
-  /** Undefined until the first collection in a store that an older program has filled. */
+  /** In a store filled by an older version of potluck, undefined until the first garbage collection. */
   readonly heldBytes: number | undefined
-  /** Bytes that counted and were lost, ever: only grows. */
+  /** The total of held bytes that were ever lost. It never decreases. */
   readonly lostBytes: number
-  /** Size of a block that counts; 0 for one that does not, or is not here. */
+  /** The size of a held block; 0 if the block is not held or not stored. */
   heldSizeOf(cid: CID): number
   /** `begin` is called whenever a collection begins; the returned function stops that. */
   countHeld(begin: () => HeldCount): () => void
@@ -156,13 +156,13 @@ export interface HeldBytes {
 export interface HeldCount {
   /** True for a pinned root that is held. */
   isHeld(root: CID): boolean
-  /** Everything has been counted anew, as it was when the collection began. */
+  /** Called when the recount is complete. It reflects the state at the start of the collection. */
   done(): void
 }
 
-/** A stream of blocks into the store, durable in groups. Disposing of it gives up what is not durable by then. */
+/** Writes blocks to the store and makes them durable in batches. Disposing of it discards those not yet durable. */
 export interface BlockWriter extends AsyncDisposable {
-  /** Memory for the bytes of a block that is going to be put; undefined if there is none now. The caller holds it. */
+  /** Lends a buffer for a block that will be put; undefined if none is free. The caller holds one reference. */
   lend?(sizeBytes: number): LentMemory | undefined
   /** Takes a block; waits while too many bytes are on their way to the disk. Not durable before `flush`. Throws STORE_FULL. */
   put(block: Block, options?: Abortable): Promise<void>
@@ -171,20 +171,20 @@ export interface BlockWriter extends AsyncDisposable {
   /** Records only a location of a block (see References), whether or not the store has a copy. */
   putLocation?(cid: CID, reference: BlockReference, options?: Abortable): Promise<void>
   /**
-   * Keeps a user's file as it is now without a second copy of its bytes; undefined where the disk cannot do that. It stays for as
-   * long as blocks lie in it.
+   * Snapshots a user's file without copying its bytes; undefined if the file system cannot. The clone is kept as long
+   * as it contains stored blocks.
    */
   clone?(path: string): Promise<Clone | undefined>
   /**
-   * Takes a block that lies in a clone of this writer, also in place of another copy of it that is here. The caller has hashed
-   * those very bytes, or written them.
+   * Adds a block located in one of this writer's clones, replacing any other stored copy. The caller must have hashed
+   * or written exactly those bytes.
    */
   putCloned?(cid: CID, range: CloneRange, options?: Abortable): Promise<void>
   /** Brings a block that is already here under this writer's lease; false if it is not here. */
   touch(cid: CID): boolean
   /**
-   * Resolves when everything taken so far is durable (fsync). Throws what made that impossible; nothing is believed then.
-   * `rows` change in the transaction of the last blocks.
+   * Resolves when all blocks added so far are durable (fsync). If it throws, none may be assumed stored. `rows` change
+   * in the transaction of the last blocks.
    */
   flush(options?: Abortable & { rows?: PreparedRows | undefined }): Promise<void>
 }
@@ -220,14 +220,17 @@ export interface TransactionalTable extends Table {
 export interface Channel {
   readonly peer: PeerId
   readonly protocol: string
-  /** True if no memory is shared with the other end: pieces that are read are the reader's, and those of a write that has resolved the writer's. */
+  /**
+   * True if no memory is shared with the other end: the reader owns the chunks that it reads, and the writer may reuse
+   * its chunks once the write has resolved.
+   */
   readonly copies?: boolean
-  /** Aborts when the stream breaks, with the reason: for whatever is being done for it. */
+  /** Aborts with the reason when the stream breaks. Use it to cancel work done for this stream. */
   readonly gone: AbortSignal
   /**
-   * Sends the pieces in order, as one write; resolves when the stream has taken them all. Throws when the stream is gone. One
-   * whose other side takes next to nothing for `times.stallMs` is dropped with NOT_TAKEN; so is one whose write is aborted
-   * half-way, with the reason.
+   * Sends the pieces in order as one write, and resolves when the stream has accepted them all. Throws if the stream is
+   * broken. The stream is dropped with NOT_TAKEN if the other side reads almost nothing for `times.stallMs`, and with
+   * the signal's reason if a write is aborted halfway.
    */
   write(pieces: Uint8Array[], options?: Abortable): Promise<void>
   /** The next bytes, at least one piece; undefined when the other side closed cleanly. Throws when the stream broke. */
@@ -247,12 +250,12 @@ export interface HandlerOptions {
 
 /** `addresses` are those at which the peer can be dialed, as far as that is known. */
 export interface Connected extends PeerInfo {
-  /** The other end of the connection. Where it was dialed from there is no place to dial it. */
+  /** The remote address of the connection. For an inbound connection, the peer cannot be dialed there. */
   remote: string
   direction: 'in' | 'out'
   relayed: boolean
   latencyMs?: number | undefined
-  /** Protocols that identify told. */
+  /** The protocols that the peer reported through libp2p's identify. */
   protocols: string[]
 }
 
@@ -267,7 +270,7 @@ export interface Network {
   open(peer: PeerId | PeerInfo, protocols: string[], options?: Abortable): Promise<Channel>
   /** The streams of a protocol that this peer has opened to another, and that one of the two has not closed yet. */
   openStreams?(peer: PeerId, protocol: string): number
-  /** Serves a protocol; the stream is aborted if the handler throws. Returns the way to stop. */
+  /** Serves a protocol; the stream is aborted if the handler throws. Returns a function that stops serving. */
   handle(
     protocol: string,
     options: HandlerOptions,
@@ -275,11 +278,23 @@ export interface Network {
   ): Promise<() => Promise<void>>
   /** Calls back when a peer's first connection opens (after identify) or its last one closes. */
   onPeer(listen: (event: { peer: PeerId; connected: boolean }) => void): () => void
-  /** Calls back when a peer that was connected through a relay alone has a direct connection too: streams are better there. */
+  /** Calls back when a peer that was only relayed gains a direct connection, which streams should prefer. */
   onDirect(listen: (peer: PeerId) => void): () => void
 }
 
+/** Observes the DHT's servers without sending requests. */
+export interface ServerWatch {
+  /** Calls back when a server appears or disconnects, for as long as the DHT runs. */
+  onChange(listen: () => void): void
+  isConnected(server: PeerId): boolean
+}
+
 export interface Dht {
+  readonly watch?: ServerWatch
+  /** Right after the start: resolves when a bootstrap peer is known as a server, or the first dials have failed. Undefined later. */
+  joining?(options: Abortable): Promise<void> | undefined
+  /** Whether a lookup of the multihash finds this peer as a provider. */
+  listsSelf?(multihash: Uint8Array, options: Abortable): Promise<boolean>
   /** Servers in the routing table. */
   size(): number
   /** The servers nearest to SHA-256(key), nearest first, at most 20. Throws if none is known. */
@@ -288,15 +303,15 @@ export interface Dht {
   addProviders(server: PeerInfo, multihashes: Uint8Array[], options?: Abortable): Promise<void>
   /** Providers as they are found. Ends when the lookup ends. */
   findProviders(cid: CID, options?: Abortable): AsyncIterable<PeerInfo>
-  /** Gives a value to the servers nearest to its key, and keeps it here; to how many it went: none without servers. */
+  /** Stores a value locally and on the servers nearest to its key. Returns the number of servers, which may be 0. */
   putValue(key: Uint8Array, value: Uint8Array, options?: Abortable): Promise<number>
-  /** What the servers nearest to the key keep under it, and this peer: unverified, in no order. */
+  /** The values that the nearest servers and this peer store under the key, unverified and unordered. */
   getValues(key: Uint8Array, options?: Abortable): Promise<Uint8Array[]>
 }
 
-/** Messages to everybody who listens to a topic. Some may be lost or come twice; the author is proven. */
+/** Publish/subscribe by topic. Messages may be lost or duplicated; their author is authenticated. */
 export interface Broadcast {
-  /** Sends to all who listen now; returns to how many peers it went, which may be none. Throws GOSSIP_TOO_LARGE. */
+  /** Sends to the current subscribers. Returns the number of recipients, which may be 0. Throws GOSSIP_TOO_LARGE. */
   publish(topic: string, bytes: Uint8Array): Promise<number>
   /** Calls back for every message of others; the returned function stops that. */
   subscribe(topic: string, listen: (message: { from: PeerId; bytes: Uint8Array }) => void): () => void
@@ -313,8 +328,8 @@ export interface Signer {
 /** Proof that a connected peer holds the cluster's secret. Noise has proven its PeerId. */
 export interface Admission {
   /**
-   * What this peer shows of itself, what the other can most likely check first; undefined when it is no member (a hub that
-   * only relays).
+   * This peer's proofs of membership, starting with the one that `to` can most likely check. Undefined on a hub that
+   * only relays and is not a member.
    */
   proof(to?: PeerId): Uint8Array | undefined
   /** True if the peer has the member key. Takes the same time for any wrong proof. */
@@ -327,7 +342,7 @@ export interface Membership {
   /** Everyone known and not forgotten, this peer included, sorted by PeerId. Peers that left are listed as such. */
   members(): readonly Member[]
   member(peer: PeerId): Member | undefined
-  /** What the ring is made of. The same object until it changes. */
+  /** The members from which the ring is computed. Returns the same object until they change. */
   view(): View
   /** True for a peer that has proven on this connection that it holds the secret, and is not forgotten. */
   proven(peer: PeerId): boolean
@@ -350,9 +365,9 @@ export interface FetchReport {
 }
 
 export interface DagOptions extends Using {
-  /** What was added by reference is copied into the store: it shall outlive that file. */
+  /** Copies blocks that were added by reference into the store, so that they outlive the user's file. */
   copiesReferences?: boolean | undefined
-  /** Is shown raw blocks as they pass, with the very CID that was asked for. Their memory may be used again afterwards. */
+  /** Called for each raw block, with the exact CID that was requested. Its buffer may be reused afterwards. */
   onLeaf?: ((cid: CID, block: Block) => void) | undefined
   rereads?: boolean
   /** Which links to follow, if not all: others are left out with all that is below them. */
@@ -364,8 +379,8 @@ export interface FetchSession extends BlockReader, AsyncDisposable {
   /** From the store, or from peers, then stored. Throws NO_PROVIDERS, STALLED, with a reason people understand. */
   get(cid: CID, options?: Abortable): Promise<Block>
   /**
-   * Brings every block at and below root into the store, durably. What is here already counts as it is listed; with `rereads`
-   * it is read and checked, and fetched if it has rotted or gone.
+   * Stores every block of the DAG durably. Blocks already listed in the store are trusted; with `rereads` they are
+   * verified, and fetched again if corrupt or missing.
    */
   fetchDag(root: CID, options?: DagOptions): Promise<void>
   bringAll(roots: readonly CID[], options?: DagOptions): Promise<void>
@@ -375,9 +390,9 @@ export interface FetchSession extends BlockReader, AsyncDisposable {
 export interface FetchOptions extends Reporting, Abortable {
   /** Peers to ask first, before any search. */
   hints?: PeerInfo[]
-  /** Gives up when nothing has come for so long; `times.lookUpMs` if not said. */
+  /** Gives up after this long without receiving anything. The default is `times.lookUpMs`. */
   patienceMs?: number | undefined
-  /** Nobody waits for it: it keeps to the budget of background fetches, and lets those of people go first. */
+  /** No user is waiting: the fetch stays within the background budget and yields to users' fetches. */
   background?: boolean
   /** Called when bytes of a block arrive, and each second in which this machine holds the fetch back. */
   onMoving?: () => void
@@ -385,8 +400,8 @@ export interface FetchOptions extends Reporting, Abortable {
 
 export interface Fetcher {
   /**
-   * Opens a session for content below `root`, whose providers are those of the root. Blocks live as long as `lease`; without
-   * one nothing that comes is stored, for whoever only wants to look at some blocks.
+   * Opens a session for content below `root`, using the root's providers. Fetched blocks are protected by `lease`.
+   * Without a lease they are not stored, which suits callers that only inspect a few blocks.
    */
   session(root: CID, lease: Lease | undefined, options?: FetchOptions): FetchSession
 }
@@ -396,12 +411,13 @@ export type OnProgress = (progress: Progress) => void
 /** Requests to peers and their answers, of one protocol. */
 export interface Calls extends AsyncDisposable {
   /**
-   * Sends a request and waits for the answer, `timeoutMs` at most (default: `times.callMs`). Throws DIAL_FAILED,
-   * PROTOCOL_UNSUPPORTED, STREAM_BROKEN, CALLS_FULL, TIMED_OUT, FRAME_TOO_LARGE, and CALL_REFUSED with the sentence of a
-   * handler that threw, whose code the cause has. The request must not change before it is answered.
+   * Sends a request and waits up to `timeoutMs` (default: `times.callMs`) for the answer. Throws DIAL_FAILED,
+   * PROTOCOL_UNSUPPORTED, STREAM_BROKEN, CALLS_FULL, TIMED_OUT or FRAME_TOO_LARGE. If the remote handler throws, the
+   * error is CALL_REFUSED with the handler's message, and its `cause` has the handler's code. The request must not
+   * change before it is answered.
    */
   call(peer: PeerId, request: Uint8Array, options?: Abortable & { timeoutMs?: number }): Promise<Uint8Array>
 }
 
-/** Answers a request of a peer. What it throws is told to the caller as a sentence. */
+/** Handles a peer's request. If it throws, the caller receives CALL_REFUSED. */
 export type AnswerCall = (request: Uint8Array, from: PeerId, options: Abortable) => Promise<Uint8Array>

@@ -1,5 +1,5 @@
-// What a long operation tells while it runs, for progress bars and event streams. Only the latest matters: whoever shows
-// it may drop any of them. Figures for people: nothing decides by them.
+// Progress reports of long operations, for progress bars and event streams. Only the latest report matters, so
+// consumers may drop any. The figures are for display, and no logic depends on them.
 
 export type Phase =
   | 'reading'
@@ -30,16 +30,18 @@ export interface Reporting {
   onProgress?: ((progress: Progress) => void) | undefined
 }
 
-/** For work that fetches and writes at the same time: one figure that only grows, where two would take turns. */
-export function fetchingAndWriting(tell: Reporting['onProgress']): Reporting['onProgress'] {
-  if (!tell) return undefined
+/**
+ * Merges the reports of concurrent fetching and writing into one growing figure, so that the bar does not alternate.
+ */
+export function fetchingAndWriting(report: Reporting['onProgress']): Reporting['onProgress'] {
+  if (!report) return undefined
   let fetching: Progress | undefined
   let [done, total] = [0, 0]
   return (progress) => {
     if (progress.phase === 'fetching') fetching = progress
-    else if (progress.phase !== 'writing') return tell(progress)
+    else if (progress.phase !== 'writing') return report(progress)
     done = Math.max(done, progress.done)
     total = Math.max(total, progress.total ?? 0)
-    tell({ ...(fetching ?? progress), done, total: total === 0 ? undefined : Math.max(total, done) })
+    report({ ...(fetching ?? progress), done, total: total === 0 ? undefined : Math.max(total, done) })
   }
 }

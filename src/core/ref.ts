@@ -1,5 +1,5 @@
 // A REF is what people type to say which content they mean: a CID, `CID/a/b`, `/ipfs/CID/a/b` or `ipfs://CID/a/b`.
-// Names, and what they stand for, are the node's affair.
+// Names are not resolved here, but in src/peer.
 
 import { CID } from 'multiformats/cid'
 import { CoreError } from './block.ts'
@@ -10,7 +10,7 @@ export interface Ref {
   root: CID
   /** Names below the root, in order; empty for the root itself. */
   path: string[]
-  /** It was found by what people call a pin: always the same content, also when the pin has gone. */
+  /** Resolved from a pin's label. It keeps referring to the same content, even after the pin is removed. */
   isPinned?: true
 }
 
@@ -31,7 +31,7 @@ export function pathOf(names: string[], whole: string): string[] {
   return path
 }
 
-/** The one that was read last: of the files of a folder or a web site all have the same. */
+/** Caches the last parsed CID, since the REFs of all files in a folder or website have the same root. */
 let last: { text: string; cid: CID } | undefined
 
 /** Throws REF_INVALID. */
@@ -53,7 +53,7 @@ export function formatRef({ root, path }: Ref): string {
   return [root.toString(), ...path].join('/')
 }
 
-/** What a copy of it is called where nobody says otherwise: the last name of a REF or of a name for content. */
+/** The default file name for a download: the last path segment of a REF or name. */
 export function lastName(ref: string): string {
   return (
     normalizeRef(ref)

@@ -1,13 +1,13 @@
-// The rendezvous as text: its setting, and the address at which a machine is found there. Pure. An address names the machine's
-// key and the bootstrap nodes, so an invite or a recovery kit needs nothing else.
+// Parses and formats the rendezvous setting and rendezvous addresses. An address contains the machine's key and the
+// bootstrap nodes, so an invite or a recovery kit needs nothing else to find the machine. Pure.
 
 /** `public`, or `HOST:PORT,...`: the bootstrap nodes of a DHT. */
 export type RendezvousNodes = string
 
 const nodesMax = 16
-/** An address must fit into a member's record and a recovery kit. The longest node fits. */
+/** The length of an address, which must fit into a member's claim and a recovery kit. One node always fits. */
 const charactersMax = 200
-// Earlier releases cannot read a multiaddr with a new protocol. They pass on a memory address, and never dial it.
+// Addresses use the `/memory` protocol, which older versions forward but never dial. They cannot parse a new protocol.
 const prefix = '/memory/rendezvous:'
 const form = /^\/memory\/rendezvous:([\w-]{43})@([^/]+)(\/p2p\/[^/]+)?$/
 
@@ -50,7 +50,9 @@ export function nodesIn(addresses: readonly string[]): RendezvousNodes | undefin
   return addresses.map(parseRendezvous).find((parsed) => parsed !== undefined)?.nodes
 }
 
-/** The addresses as a machine with this setting dials them: `off` allows no rendezvous, and its own nodes replace others. */
+/**
+ * Applies this machine's setting to addresses: `off` drops rendezvous addresses, and other values replace their nodes.
+ */
 export function underSetting(addresses: readonly string[], setting: string | undefined): string[] {
   return addresses.flatMap((address) => {
     const parsed = parseRendezvous(address)
@@ -59,7 +61,7 @@ export function underSetting(addresses: readonly string[], setting: string | und
   })
 }
 
-/** What the user agrees to. */
+/** The privacy notice that the user accepts when enabling the rendezvous. */
 export function disclosureOf(nodes: RendezvousNodes): string {
   const who =
     nodes === 'public'

@@ -1,5 +1,5 @@
-// Roles, as the components that check them see them. A cluster has no roles until an admin first restricts somebody; until then
-// every member is an admin. src/rights keeps the signed statements that the answers come from.
+// Roles, and the actions that each role permits. A cluster has no roles until an admin first restricts a member; until
+// then every member is an admin. src/network/rights implements `Rights` from the signed statements in the ledger.
 import { CoreError } from './block.ts'
 import type { PeerId } from './peer.ts'
 
@@ -11,7 +11,7 @@ export interface Rights {
   readonly hasRoles: boolean
   /** True if some machine that takes part in this component is not an admin. */
   readonly isRestricted: boolean
-  /** Undefined for a peer without an admission. */
+  /** Undefined for a peer that has not been admitted to the cluster. */
   roleOf(peer: PeerId): Role | undefined
   /** True for an admin, and for a former one that lost the role after this wall time. */
   wasAdmin(peer: PeerId, atMs: number): boolean
@@ -29,14 +29,14 @@ export const equalRights: Rights = {
 }
 
 export interface Permission {
-  /** The lowest role that may do it. */
+  /** The lowest role that may perform the action. */
   least: 'admin' | 'member'
   /** Completes "only an admin can …". */
   text: string
-  /** An operation that is refused before it starts; with `option`, only if that is set. */
+  /** The API operation that checks this permission before it starts; with `option`, only if that option is set. */
   operation?: string
   option?: string
-  /** Keys of records that receivers take only from such an author: any write, or only a removal. */
+  /** Keys of records that receivers accept only from a permitted author: for any write, or only for removals. */
   writes?: RegExp
   removes?: RegExp
 }
@@ -66,7 +66,7 @@ const table = {
 } satisfies Record<string, Permission>
 export type Action = keyof typeof table
 
-/** Who may do what. The operations' guard, the components and the receivers of records all go by it. */
+/** The role that each action requires. Operations, components and receivers of records all check this table. */
 export const permissions: Readonly<Record<Action, Permission>> = table
 export const actions = Object.keys(table) as Action[]
 

@@ -1,41 +1,47 @@
-// When a machine may stop keeping blocks. Garbage collection deletes only blocks that are below no root, so the decision to delete
-// is the release or replacement of a root. Each one has a reason from this file and passes one gate, `GcRoots.change`, which
-// refuses a reason that the root does not permit, and lets locks and custody take over the blocks first. It also
-// logs the release of every copy (copy-log.ts).
+// The rules for when a machine may stop keeping blocks. Garbage collection deletes only blocks that are below no root,
+// so the decision to delete is the release or replacement of a root. Every such change has a `Reason` and goes through
+// `GcRoots.change`, which refuses a reason that the root does not permit, lets locks and custody take over the blocks
+// first, and logs the release of every copy (copy-log.ts).
 import type { CID } from 'multiformats/cid'
 import type { PeerId } from './peer.ts'
 import type { BlockWriter, Deferrable, PreparedRows } from './ports.ts'
 
 export type Reason =
-  /** These holders have just proven their copies of `root`. For a written group, this machine may be one of them. `isExcluded`: it may not be one. */
+  /**
+   * `provers` have just proven their copies of `root`. For a group that was written here they may include this machine.
+   * `isExcluded`: this machine is not allowed to be a holder.
+   */
   (
     | { kind: 'proven'; root: CID; provers: readonly PeerId[]; isExcluded?: boolean }
-    /** Groups list the same blocks, and either have proven copies or have a root here until they do. */
+    /** The root's blocks are now in groups, which either have proven copies or are kept here until they do. */
     | { kind: 'grouped'; provers?: readonly PeerId[] }
     /** The records show that the pin or folder was removed, and its time in the trash is over or its space is needed. */
     | { kind: 'ended' }
-    /** Its period has passed in proven time. */
+    /** The period for which the root was kept has passed in proven time. */
     | { kind: 'expired' }
-    /** An admin has released it. */
+    /** An admin has released the content. */
     | { kind: 'released' }
     /** A link, an upload or a request that was made on this machine has ended or failed. */
     | { kind: 'withdrawn' }
-    /** A later revision replaces it. `isExtension`: that has all its blocks, and keeps them here. */
+    /** A later revision replaces the root. `isExtension`: that revision includes all its blocks and keeps them here. */
     | { kind: 'superseded'; by?: CID; isExtension?: boolean }
     /** A replica that was never complete cannot be completed here. */
     | { kind: 'unfinished' }
-    /** It can be rebuilt or fetched again. */
+    /** The content can be rebuilt or fetched again. */
     | { kind: 'cache' }
     /** The root block cannot be read, so it protects nothing. */
     | { kind: 'damaged' }
-    /** It has no row: this machine has left its cluster, or a release before 0.4.0 crashed between two writes. */
+    /**
+     * The component that set the root has no table entry for it: this machine has left its cluster, or potluck before
+     * 0.4.0 crashed between writing the root and the entry.
+     */
     | { kind: 'leftover' }
   ) & {
-    /** This machine's user has asked for it, so it does not rest on a record that could be forged. */
+    /** This machine's user has asked for the release, so it does not depend on a record that could be forged. */
     isVoluntary?: boolean
   }
 
-/** By prefix of the name, the only reasons for which such a root may go. */
+/** The only reasons for which a root may be released, by the prefix of its name. */
 const permitted: Record<string, readonly Reason['kind'][]> = {
   lock: ['expired', 'released', 'superseded', 'leftover'],
   custody: ['expired', 'released', 'leftover'],
@@ -47,15 +53,15 @@ export function isPermitted(name: string, { kind }: Reason): boolean {
   return !Object.hasOwn(permitted, prefix) || permitted[prefix]!.includes(kind)
 }
 
-/** What takes over the blocks of a copy before its root goes. */
+/** How locks and custody take over the blocks of a copy before its root is released. */
 export interface Protection {
-  /** The locks in its record get roots of their own. */
+  /** The locks in the copy's record get roots of their own. */
   locks: boolean
-  custody?: /** It keeps the root. */
+  custody?: /** Custody keeps the root. */
     | { rule: 'always' }
-    /** It keeps the root if `next` lacks any of its blocks. */
+    /** Custody keeps the root if `next` lacks any of its blocks. */
     | { rule: 'unlessContained'; next: CID }
-    /** It keeps the root unless the provers are too many to have conspired. */
+    /** Custody keeps the root unless the provers are too many to have conspired. */
     | { rule: 'unlessMoved'; provers: readonly PeerId[] }
 }
 
@@ -78,25 +84,25 @@ export function protectionOf(copy: 'replica' | 'own' | 'written', root: CID, rea
 export interface RootEdit {
   /** A CID stands for the pin of that CID, which is a root without a name. */
   name: string | CID
-  /** Undefined releases it. The blocks must be leased until the change is durable. */
+  /** Undefined releases the current root. The blocks of a new root must be leased until the change is durable. */
   root: CID | undefined
   /** Keeps only the blocks that can have links, and none of the raw blocks that hold file data. */
   metadataOnly?: boolean | undefined
 }
 
-/** Everything in it becomes durable together, or nothing does. */
+/** An atomic change of roots and table rows: all of it becomes durable, or none. */
 export interface RootsChange extends Deferrable {
   edits: readonly RootEdit[]
   /** Applies to the roots that the edits release, replace or reduce to metadata. */
   reason: Reason
-  /** For the log: the CID of the pin that these roots belong to, which the name of a group does not tell. */
+  /** For the log: the CID of the pin that these roots belong to, which a group's name does not contain. */
   subject?: string | undefined
   rows?: PreparedRows | undefined
-  /** It is flushed, and its last blocks share the transaction unless that is deferred. */
+  /** A writer to flush. Its last blocks are committed in the same transaction, unless the change is deferred. */
   writer?: Pick<BlockWriter, 'flush'> | undefined
 }
 
-/** Called before a root goes, which waits for the result. If that rejects, the root stays. */
+/** Called and awaited before a root is released. If it rejects, the root is kept. */
 export type Guard = (name: string | CID, root: CID, reason: Reason) => Promise<void> | undefined
 
 export const superseded: Reason = { kind: 'superseded' }
@@ -107,7 +113,7 @@ export abstract class NamedRoots {
   abstract names(prefix: string): string[]
   /** Durable when it resolves. */
   abstract change(change: RootsChange): Promise<void>
-  /** Applies until the returned function is called. */
+  /** Installs a guard. The returned function removes it. */
   abstract guard(guard: Guard): () => void
 
   /** Keeps a root under a name. It supersedes the one that was there, and the one under the name `drops`. */

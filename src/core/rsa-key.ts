@@ -1,5 +1,5 @@
-// Signatures of RSA keys, with which other programs publish older IPNS names. The name is the hash of the key, so whoever shows a
-// signature brings the key along. Format: https://github.com/libp2p/specs/blob/master/peer-ids/peer-ids.md#keys
+// Verifies RSA signatures, which other programs use for older IPNS names. The name is only the key's hash, so the key
+// must accompany the signature. Format: https://github.com/libp2p/specs/blob/master/peer-ids/peer-ids.md#keys
 
 import { createPublicKey, verify } from 'node:crypto'
 import { base58btc } from 'multiformats/bases/base58'
@@ -19,7 +19,7 @@ export function isHashOfKey(name: PeerId): boolean {
   return name.startsWith('Qm')
 }
 
-/** True if this is the key that the name is the hash of, and has signed these bytes. */
+/** True if `key` hashes to `name` and has signed these bytes. */
 export function isSignedWith(key: Uint8Array, name: PeerId, bytes: Uint8Array, signature: Uint8Array): boolean {
   const hash = base58btc.baseDecode(name).subarray(2)
   if (!equals(sha256(key), hash)) return false

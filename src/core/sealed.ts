@@ -62,7 +62,7 @@ export class FolderKey {
     }
   }
 
-  /** `digest` must be the SHA-256 of `plain`: with another one a key would be used twice. */
+  /** Encrypts a block. `digest` must be the SHA-256 of `plain`, or one key could encrypt two different texts. */
   seal(plain: Uint8Array, digest: Uint8Array = sha256(plain)): Uint8Array {
     const parts = this.#partsOf(plain, digest)
     const sealed = Buffer.concat(parts)
@@ -70,7 +70,7 @@ export class FolderKey {
     return sealed
   }
 
-  /** The CID and label of what `seal` gives, without keeping that in memory. */
+  /** The CID and label of the block that `seal` would return, without keeping its ciphertext in memory. */
   nameOf(plain: Uint8Array, digest: Uint8Array): { cid: CID; label: Uint8Array } {
     const [label, text, tag] = this.#partsOf(plain, digest)
     const cid = sealedCid(createHash('sha256').update(label).update(text).update(tag).digest())
@@ -90,7 +90,7 @@ export class FolderKey {
     } catch {
       return undefined
     }
-    // Whoever has the key could seal other bytes under this hash.
+    // Check the hash too: any holder of the key could seal other bytes under it.
     return sameBytes(sha256(plain), digest) ? { plain, digest } : undefined
   }
 

@@ -1,20 +1,20 @@
-// What members send each other and keep on disk is declared once, as a shape: it has the type, turns a value into what DAG-CBOR
-// encodes, and checks it in both directions, field by field, each of bounded length. Pure.
+// A shape is the schema of a message or a stored value. It provides the TypeScript type, converts values for DAG-CBOR,
+// and validates each field and its length on both encoding and decoding. Pure.
 //
-// Shapes may grow: a field added at the end, and `maybe` there, is passed over by older peers and undefined from them.
+// To extend a shape, append a `maybe` field. Older peers ignore it, and it is undefined in their messages.
 
 import { CID } from 'multiformats/cid'
 import { decodeCbor, encodeCbor } from './cbor.ts'
 import { limits } from './limits.ts'
 import type { PeerId } from './peer.ts'
 
-/** Makes the error for what is wrong: "a bad incarnation". */
+/** Creates the validation error from a phrase such as "a bad incarnation". */
 export type Refuse = (what: string) => Error
 
 export interface Shape<T> {
-  /** As DAG-CBOR has it: lists, maps, bytes, text, numbers, true, false and null. */
+  /** Converts a value to DAG-CBOR's types: lists, maps, bytes, text, numbers, booleans and null. */
   pack(value: T): unknown
-  /** Checks what was decoded. Throws what `refuse` makes. */
+  /** Validates a decoded value. Throws the error that `refuse` creates. */
   read(packed: unknown, refuse: Refuse): T
 }
 
@@ -25,12 +25,12 @@ export type Fields = Readonly<Record<string, Shape<never> | Shape<unknown>>>
 /** The type of an object with these fields. */
 export type ObjectOf<F> = { readonly [K in keyof F]: TypeOf<F[K]> }
 
-/** An object with a word that says which of several it is, and the fields of that one. */
+/** A discriminated union: the field `Key` names the variant, which determines the other fields. */
 export type VariantOf<Key extends string, V> = {
   [W in keyof V]: { readonly [K in Key | keyof V[W]]: K extends keyof V[W] ? TypeOf<V[W][K]> : W }
 }[keyof V]
 
-/** A shape of a value that DAG-CBOR has itself. */
+/** The shape of a value that DAG-CBOR encodes without conversion. */
 function plain<T>(what: string, isGood: (value: unknown) => boolean): Shape<T> {
   return {
     pack: (value) => value,
@@ -51,7 +51,7 @@ export const exactBytes = (what: string, length: number): Shape<Uint8Array> =>
 export const text = <T extends string = string>(what: string, charactersMax: number): Shape<T> =>
   plain(what, (value) => typeof value === 'string' && value.length <= charactersMax)
 
-/** A whole number from 0. */
+/** A non-negative integer. */
 export const count = (what: string, most = Number.MAX_SAFE_INTEGER): Shape<number> =>
   plain(what, (value) => Number.isSafeInteger(value) && (value as number) >= 0 && (value as number) <= most)
 
@@ -72,13 +72,13 @@ export const peerId: Shape<PeerId> = plain(
   (value) => typeof value === 'string' && value.length <= limits.peerIdCharactersMax && base58.test(value),
 )
 
-/** Text for people: what is too long is cut, not refused, since sentences quote each other. */
+/** A message for people. Long text is truncated instead of refused, since messages may quote other messages. */
 export function sentence(what: string, charactersMax: number): Shape<string> {
   const shape = text(what, charactersMax)
   return { pack: (value) => value.slice(0, charactersMax), read: shape.read }
 }
 
-/** Null is a value. */
+/** Also accepts null, and decodes it as null. */
 export function nullable<T>(shape: Shape<T>): Shape<T | null> {
   return {
     pack: (value) => (value === null ? null : shape.pack(value)),
@@ -86,7 +86,7 @@ export function nullable<T>(shape: Shape<T>): Shape<T | null> {
   }
 }
 
-/** Undefined travels as null, or not at all at the end of a row. */
+/** An optional value. Undefined is encoded as null, and a missing field at the end of a row decodes as undefined. */
 export function maybe<T>(shape: Shape<T>): Shape<T | undefined> {
   return {
     pack: (value) => (value === undefined ? null : shape.pack(value)),
@@ -104,14 +104,14 @@ export function list<T>(what: string, item: Shape<T>, lengthMax: number): Shape<
   }
 }
 
-/** An object that travels as the list of its values: short, and in the order of the declaration. */
+/** An object encoded compactly as the list of its values, in declaration order. */
 export function row<const F extends Fields>(what: string, fields: F): Shape<ObjectOf<F>> {
   const shapes = Object.entries(fields) as [string, Shape<unknown>][]
   return {
     pack: (value) => shapes.map((field) => field[1].pack(value[field[0]])),
     read(values, refuse) {
       if (!Array.isArray(values)) throw refuse(`a bad ${what}`)
-      // A plain loop: this reads whatever comes in.
+      // A plain loop for speed, since this runs for every incoming message.
       const object: Record<string, unknown> = {}
       for (let at = 0; at < shapes.length; at++) object[shapes[at]![0]] = shapes[at]![1].read(values[at], refuse)
       return object as ObjectOf<F>
@@ -119,7 +119,7 @@ export function row<const F extends Fields>(what: string, fields: F): Shape<Obje
   }
 }
 
-/** An object that travels as a map, with the names of its fields. */
+/** An object encoded as a map, with the names of its fields. */
 export function map<const F extends Fields>(what: string, fields: F): Shape<ObjectOf<F>> {
   const shapes = Object.entries(fields) as [string, Shape<unknown>][]
   return {
@@ -141,7 +141,7 @@ function isMap(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array)
 }
 
-/** Objects whose values travel in one list: `[{ a: 1, b: 2 }, { a: 3, b: 4 }]` is `[1, 2, 3, 4]`. */
+/** Objects encoded as one flat list: `[{ a: 1, b: 2 }, { a: 3, b: 4 }]` is `[1, 2, 3, 4]`. */
 export function flat<const F extends Fields>(
   what: string,
   fields: F,
@@ -181,7 +181,7 @@ export function tuple<const T extends readonly unknown[]>(
 
 type Variants = Readonly<Record<string, Fields>>
 
-/** One of several objects, each a row that begins with its word: `{ kind: 'ask', peer }` is `['ask', peer]`. */
+/** A union whose variants are encoded as rows that start with the tag: `{ kind: 'ask', peer }` is `['ask', peer]`. */
 export function rows<Key extends string, const V extends Variants>(
   what: string,
   key: Key,
@@ -190,7 +190,7 @@ export function rows<Key extends string, const V extends Variants>(
   return variants(what, key, each, row, (values) => (Array.isArray(values) ? values[0] : undefined))
 }
 
-/** One of several objects, each a map that has its word too: `{ type: 'ask', peer }` stays as it is. */
+/** A union whose variants are encoded as maps that include the tag: `{ type: 'ask', peer }` is unchanged. */
 export function maps<Key extends string, const V extends Variants>(
   what: string,
   key: Key,
@@ -227,16 +227,16 @@ export function encodedSize<T>(shape: Shape<T>, value: T): number {
 export interface Message<T> {
   /** Throws for every value that `decode` would refuse, with the same error code. */
   encode(value: T): Uint8Array
-  /** Throws what the message's `refuse` makes. */
+  /** Throws the error that `refuse` creates if the bytes are invalid. */
   decode(bytes: Uint8Array): T
 }
 
-/** A shape as bytes, of `bytesMax` at most: what others send must have a bound. */
+/** The encoder and decoder of a shape. Messages from other peers must be bounded with `bytesMax`. */
 export function message<T>(
   shape: Shape<T>,
   { bytesMax = Number.POSITIVE_INFINITY, refuse }: { bytesMax?: number; refuse: Refuse },
 ): Message<T> {
-  // The sentences of `refuse` blame the sender or the disk.
+  // The messages of `refuse` blame the sender or the disk, which is wrong for an encoding error.
   const refuseOwn: Refuse = (what) => Object.assign(refuse(what), { message: `cannot store or send ${what}` })
   return {
     encode(value) {

@@ -133,7 +133,7 @@ export function exactTime(durationMs: number): string {
   return shortest(texts)
 }
 
-/** What people set, as they are likely to have written it: `100GB`, and not 93.1 GiB. */
+/** Formats a configured size as the user probably typed it: 100 GB instead of 93.1 GiB. */
 export function givenSize(sizeBytes: number): string {
   const exact = exactSize(sizeBytes)
   return exact.length <= 7 ? exact.replace(/(?=[a-zA-Z])/, ' ') : formatSize(sizeBytes)
@@ -153,10 +153,10 @@ export function formatTime(durationMs: number): string {
   return `${Math.floor(seconds / unit)} ${whole}${rest === 0 ? '' : ` ${rest} ${part}`}`
 }
 
-/** The last moment that a Date can say, in milliseconds since 1970. */
+/** The latest time that a Date can represent, in milliseconds since 1970. */
 export const lastDateMs = 8.64e15
 
-/** A time in ISO 8601. One that is too late for a Date, as another member may have written it, becomes the last moment. */
+/** A time in ISO 8601, clamped to `lastDateMs` since another member may have written a larger value. */
 export function timeOf(atMs: number): string {
   return new Date(Math.min(atMs, lastDateMs)).toISOString()
 }

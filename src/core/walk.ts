@@ -20,7 +20,7 @@ export interface WalkDeps {
 }
 
 export interface WalkOptions extends Abortable {
-  /** What is below this root may be skipped. */
+  /** The root of the earlier DAG, whose blocks may be skipped. */
   base?: CID | undefined
   /** Gets the chance to fetch nodes that are not here, before they are read. */
   fetch?: (nodes: CID[]) => Promise<void>
@@ -29,7 +29,7 @@ export interface WalkOptions extends Abortable {
 /** `unreadable`: a node whose links are unknown. */
 export type Visit = (cid: CID, kind: Kind | 'unreadable') => Promise<void> | undefined
 
-/** Visits parents first and in depth; each node once, a raw block once for each link to it. */
+/** Visits depth-first, parents before children: each node once, and a raw block once for each link to it. */
 export async function walkBlocks(deps: WalkDeps, root: CID, visit: Visit, options: WalkOptions = {}): Promise<void> {
   const { base, fetch, signal } = options
   const breaks = new Breaks(deps.clock)
@@ -68,12 +68,12 @@ export async function hasAllBlocks(deps: WalkDeps, root: CID, options: Abortable
   return hasAll
 }
 
-/** Older profiles keep file data in dag-pb nodes without links. */
+/** A block without links is data unless it is DAG-CBOR: older import profiles keep file data in dag-pb leaves. */
 export function kindOf({ code }: CID, links: readonly CID[]): Kind {
   return links.length === 0 && code !== codecs.dagCbor ? 'data' : 'index'
 }
 
-/** Goes down both DAGs level by level, into the nodes that only one of them has, and marks the nodes of `base` on the way. */
+/** Adds nodes of `base` to `seen`. It descends both DAGs level by level, only into nodes that they do not share. */
 async function markShared(
   deps: WalkDeps,
   { base, root, seen, breaks, signal }: Abortable & { base: CID; root: CID; seen: BlockIndex; breaks: Breaks },
@@ -119,7 +119,7 @@ async function linksAt(
   try {
     return linksOf(block)
   } catch {
-    // Whoever wrote it may have made it wrongly. It is still a block to keep.
+    // The block may be malformed, but must still be kept.
     return []
   }
 }

@@ -1,7 +1,7 @@
-// Distance in Kademlia: the bitwise XOR of two positions in the keyspace, read as a number. Positions are SHA-256 hashes, all of
-// one length. Who asks whom for what is decided elsewhere.
+// Kademlia's distance: the bitwise XOR of two positions in the keyspace, read as a number. Positions are SHA-256
+// hashes, so all have the same length.
 
-/** How many bits two positions begin with in common: the more, the nearer. */
+/** The length in bits of the common prefix of two positions. A longer prefix means a smaller distance. */
 export function sharedBits(a: Uint8Array, b: Uint8Array): number {
   for (let at = 0; at < a.byteLength; at++) {
     const difference = a[at]! ^ b[at]!

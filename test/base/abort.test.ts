@@ -22,7 +22,7 @@ test('work that ends in time gives its result and leaves nothing behind', async 
   assert.equal(listeners(signal), 0)
 })
 
-test('work that takes too long is told so, and so is the caller, even if the work does not listen', async () => {
+test('a timeout aborts the work and rejects the call, even if the work ignores its signal', async () => {
   const clock = new VirtualClock()
   const { signal } = new AbortController()
   let told: unknown
@@ -41,7 +41,7 @@ test('work that takes too long is told so, and so is the caller, even if the wor
   assert.equal(listeners(signal), 0)
 })
 
-test('the caller’s signal ends it with the caller’s reason', async () => {
+test('aborting rejects with the reason of the caller’s signal', async () => {
   const clock = new VirtualClock()
   const controller = new AbortController()
   const reason = new Error('changed my mind')
@@ -57,7 +57,7 @@ test('the caller’s signal ends it with the caller’s reason', async () => {
   assert.equal(began, false, 'what was called off does not begin')
 })
 
-test('what the work throws comes through, now or later', async () => {
+test('synchronous and asynchronous errors of the work reach the caller', async () => {
   const clock = new VirtualClock()
   const failing = async () => {
     throw new Error('broken')
@@ -70,7 +70,7 @@ test('what the work throws comes through, now or later', async () => {
   assert.equal(clock.pendingTimers, 0)
 })
 
-test('abortable lets go of the signal, and a promise left behind may fail unheard', async () => {
+test('abortable removes its listener, and an abandoned promise causes no unhandled rejection', async () => {
   const controller = new AbortController()
   const { signal } = controller
   assert.equal(await abortable(Promise.resolve(1), signal), 1)
@@ -110,7 +110,7 @@ test('a sleep ends in time or with the signal, and leaves neither timer nor list
   assert.equal(clock.pendingTimers, 0)
 })
 
-test('shared work outlives whoever is impatient, and ends when nobody waits for it', async () => {
+test('shared work continues when one caller aborts, and ends when all have', async () => {
   const { promise, resolve } = Promise.withResolvers<string>()
   let given: AbortSignal | undefined
   const work = new SharedWork((signal) => {

@@ -75,7 +75,7 @@ test('a frame over the limit is refused before any of it is read', async () => {
   await assert.rejects(readerOf(framed([new Uint8Array(11)]), []).frame(10), withCode('FRAME_TOO_LARGE'))
 })
 
-test('numbers survive the way through bytes, from a buffer and from a stream', async () => {
+test('varints round-trip through a buffer and through a stream', async () => {
   await fc.assert(
     fc.asyncProperty(number, fc.array(fc.nat(), { maxLength: 4 }), fc.nat(5), async (value, cuts, offset) => {
       const written = varintBytes(value)
@@ -86,7 +86,7 @@ test('numbers survive the way through bytes, from a buffer and from a stream', a
   )
 })
 
-test('numbers are as multiformats has them', () => {
+test('varints are encoded as in multiformats', () => {
   assert.deepEqual([...varintBytes(0)], [0])
   assert.deepEqual([...varintBytes(127)], [0x7f])
   assert.deepEqual([...varintBytes(128)], [0x80, 0x01])

@@ -10,10 +10,10 @@ import { shellWord } from '../../src/base/shell-word.ts'
 import { makeLink, moveNew } from '../../src/content/files/system/disk.ts'
 import { areInUse } from '../../src/content/files/system/in-use.ts'
 import { requireEntryName } from '../../src/content/files/write/names.ts'
-import { Home } from '../../src/peer/home/home.ts'
 import { Catalog } from '../../src/content/store/catalog.ts'
 import { commitFlusher } from '../../src/content/store/commit-flush.ts'
 import { spaceOf } from '../../src/content/store/disk-space.ts'
+import { Home } from '../../src/peer/home/home.ts'
 import { withFolder } from '../content/store/stores.ts'
 import { platformReads } from '../tidy/platform.ts'
 import { VirtualClock } from '../twins/clock.ts'
@@ -146,7 +146,7 @@ test('lsof finds writers, whatever the files are called', { skip: !hasLsof && 'n
 )
 
 test('the tidy check finds each way to read the platform', () => {
-  const found = (text) => platformReads([{ path: 'src/node/a.ts', text }]).length
+  const found = (text) => platformReads([{ path: 'src/peer/node/a.ts', text }]).length
   const texts = [
     'process.platform',
     'const { env, platform } = process',

@@ -42,7 +42,7 @@ test('uses what can be disposed, synchronously or not', async () => {
   assert.deepEqual(closed, ['stream', 'handle'])
 })
 
-test('an opener that succeeds hands over, one that fails closes', async () => {
+test('resources are transferred when opening succeeds, and closed when it fails', async () => {
   const closed: string[] = []
   const open = async (fails: boolean) => {
     await using scope = new Scope()

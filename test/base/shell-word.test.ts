@@ -4,7 +4,9 @@ import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
 import { shellWord } from '../../src/base/shell-word.ts'
 
-test('a shell takes a name for one argument, whatever is in it', () => {
+const skip = process.platform === 'win32' && 'needs a POSIX shell'
+
+test('a shell takes a name for one argument, whatever is in it', { skip }, () => {
   for (const name of [
     'photos',
     'Été à la mer',

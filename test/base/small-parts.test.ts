@@ -1,4 +1,4 @@
-// The smaller parts of base: errors, log lines, the map that forgets, chance, and the clocks, real and virtual.
+// The smaller parts of base: errors, logging, the LRU cache, randomness, and the real and virtual clocks.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -17,7 +17,7 @@ test('errors carry their code, their cause, and whether trying again helps', () 
   assert.deepEqual([plain.retryable, 'cause' in plain], [false, false])
 })
 
-test('anything thrown has a sentence, and a code if it has one', () => {
+test('any thrown value yields a message, and its code if it has one', () => {
   assert.equal(codeOf(new BaseError('TIMED_OUT', 'x')), 'TIMED_OUT')
   assert.equal(codeOf(Object.assign(new Error('x'), { code: 'ENOENT' })), 'ENOENT')
   for (const odd of [undefined, null, 'text', 5, { code: 7 }]) assert.equal(codeOf(odd), undefined)
@@ -26,7 +26,7 @@ test('anything thrown has a sentence, and a code if it has one', () => {
   assert.equal(sentenceOf(undefined), 'undefined')
 })
 
-test('the log prints what is at least as grave as asked for', () => {
+test('the log prints messages at or above its level', () => {
   const lines: string[] = []
   const log = lineLog('info', (line) => lines.push(line))
   log.debug('a')
@@ -36,7 +36,7 @@ test('the log prints what is at least as grave as asked for', () => {
   assert.deepEqual(lines, ['b', 'warn: c', 'error: d'])
 })
 
-test('the map that forgets behaves like a list that is searched and cut, whatever its entries weigh', () => {
+test('the LRU cache matches a simple list model for any weights', () => {
   const step = fc.record({ key: fc.nat(8), weight: fc.nat(4), what: fc.constantFrom('set', 'get', 'delete') })
   const weighing = fc.constantFrom<[(weight: number) => number, ((weight: number) => number)?]>(
     [() => 1],
@@ -66,7 +66,7 @@ test('the map that forgets behaves like a list that is searched and cut, whateve
   )
 })
 
-test('seeded chance repeats itself and is spread evenly; real chance does not repeat', () => {
+test('seeded randomness is repeatable and uniform; system randomness does not repeat', () => {
   const draw = (seed: number) => {
     const random = seededRandom(seed)
     return [random.unit(), random.unit(), ...random.bytes(8)]
@@ -82,7 +82,7 @@ test('seeded chance repeats itself and is spread evenly; real chance does not re
   assert.ok(value >= 0 && value < 1)
 })
 
-test('the system clock fires, can be told not to, and takes delays that Node.js does not', async () => {
+test('system timers fire, can be cancelled, and accept delays that Node.js does not', async () => {
   await new Promise<void>((resolve) => {
     const keepAlive = setInterval(() => {}, 1_000)
     const done = () => {
@@ -102,7 +102,7 @@ test('the system clock fires, can be told not to, and takes delays that Node.js 
   assert.ok(systemClock.nowMs() > Date.UTC(2020, 0, 1))
 })
 
-test('a delay that is over is due now, without a warning on the terminal of the user', async () => {
+test('a negative delay fires at once, without a warning', async () => {
   const warnings: string[] = []
   const note = ({ name }: Error) => warnings.push(name)
   process.on('warning', note)

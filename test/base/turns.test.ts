@@ -1,4 +1,4 @@
-// Waiting and taking turns: small, and used everywhere.
+// Backoff delays, and the queues that run tasks one at a time, globally or for each key.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -6,7 +6,7 @@ import { backOffMs, withJitter } from '../../src/base/backoff.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { Turns, TurnsByKey } from '../../src/base/turns.ts'
 
-test('the wait doubles with each failure, up to the most', () => {
+test('the backoff doubles with each failure, up to the maximum', () => {
   const waits = [0, 1, 2, 3, 4, 5, 2_000].map((failures) => backOffMs(failures, { firstMs: 10, mostMs: 70 }))
   assert.deepEqual(waits, [10, 10, 20, 40, 70, 70, 70])
   const random = seededRandom(1)
@@ -55,7 +55,7 @@ test('turns never overlap and keep their order, whatever fails', async () => {
   )
 })
 
-test('by key only work on the same key waits', async () => {
+test('TurnsByKey serializes only tasks with the same key', async () => {
   await fc.assert(
     fc.asyncProperty(lengths, async (given) => {
       const turns = new TurnsByKey<number>()

@@ -28,7 +28,7 @@ function setUp(step: Step) {
   return { clock, loop, steppedMs, lines, wake: () => wake() }
 }
 
-test('steps follow each other, wait as long as they say, and end when they say so', async () => {
+test('the result of each step decides when the next one runs, or ends the loop', async () => {
   const script: StepResult[] = [{ next: 'now' }, { next: 'later', delayMs: 500 }, { next: 'now' }, { next: 'never' }]
   const { clock, loop, steppedMs } = setUp((count) => script[count - 1]!)
   loop.start()
@@ -81,7 +81,7 @@ test('waking ends a wait, from outside and from the worker, even if it comes dur
   assert.equal(clock.pendingTimers, 0)
 })
 
-test('a stop ends a wait at once, tells a running step, and waits for it', async () => {
+test('stopping ends a wait at once, aborts a running step, and waits for it', async () => {
   const waiting = setUp(() => ({ next: 'later', delayMs: 60_000 }))
   waiting.loop.start()
   await waiting.clock.settle()
@@ -108,7 +108,7 @@ test('a loop that never started can be stopped', async () => {
   assert.deepEqual(steppedMs, [])
 })
 
-test('a worker need not take the way to wake it', () => {
+test('a worker need not implement onWork', () => {
   const worker: Worker = { name: 'plain', status: () => '', step: async () => ({ next: 'never' }) }
   new WorkerLoop({ worker, clock: new VirtualClock(), log: silentLog }).wake()
 })

@@ -1,4 +1,4 @@
-// Blocks: bytes are believed only if they are what their CID says, whole and with a hash that cannot be forged.
+// Block verification: bytes are accepted only if they match the full digest of a supported, secure hash.
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
@@ -44,7 +44,7 @@ test('one flipped bit anywhere is a mismatch', () => {
   }
 })
 
-test('CIDs are those of everyone else', () => {
+test('CIDs match those of other implementations', () => {
   assert.equal(
     Block.of(codecs.raw, Buffer.from('hello world')).cid.toString(),
     'bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e',
@@ -81,7 +81,7 @@ test('a truncated digest is refused: it would make forgery cheap', () => {
   assert.throws(() => Block.verify(cidOf(0x12, longer), some), withCode('MISMATCH'))
 })
 
-test('a hash that we do not know is refused, not believed', () => {
+test('an unknown hash function is refused', () => {
   for (const code of [0x11, 0xd5, 0x22, 0xb214, 0xb260]) {
     const cid = cidOf(code, new Uint8Array(32))
     assert.throws(() => Block.verify(cid, Buffer.from('x')), withCode('HASH_UNSUPPORTED'))
@@ -101,7 +101,7 @@ test('an identity CID is its own content, up to a limit', () => {
   assert.equal(inlineBytes(Block.of(codecs.raw, some).cid), undefined)
 })
 
-test('the bytes of identity CIDs and of hashes of nothing follow from the CID, no others do', () => {
+test('only identity CIDs and hashes of empty input imply their bytes', () => {
   const some = Buffer.from('tiny')
   assert.deepEqual(Buffer.from(impliedBytes(cidOf(0x00, some))!), some)
   for (const [code, name] of [
@@ -121,7 +121,7 @@ test('a block over the limit is refused before it is hashed', () => {
   assert.throws(() => Block.verify(cid, new Uint8Array(limits.blockBytesMax + 1)), withCode('BLOCK_TOO_LARGE'))
 })
 
-test('the DHT knows SHA-256 by its multihash, all else also by the SHA-256 of it', () => {
+test('the DHT key is the multihash, with a SHA-256 fallback key for other hashes', () => {
   const { multihash } = Block.of(codecs.raw, Buffer.from('x')).cid
   assert.deepEqual(dhtKeys(multihash), [multihash.bytes])
   for (const code of [sealedCode, hiddenCode])

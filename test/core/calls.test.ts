@@ -81,7 +81,7 @@ test('two peers that call each other from within their answers do not wait for e
   assert.deepEqual(new Set((await peers.clock.until(Promise.all(both))).map(text)), new Set(['end']))
 })
 
-test('what a handler throws reaches the caller as a sentence and a code; a bug tells nothing', async () => {
+test('the caller gets the message and code of a handler’s error, but no details of a bug', async () => {
   class Grumpy extends CodedError<'GRUMPY'> {}
   await using peers = await pair({
     b: async (request) => {
@@ -135,7 +135,7 @@ test('a signal ends a call and leaves nothing on the signal', async () => {
   await peers.clock.until(Promise.resolve(peers.b[Symbol.asyncDispose]()))
 })
 
-test('a broken stream fails what is on it in a way that may be tried again; the next call opens another', async () => {
+test('a broken stream fails its calls as retryable, and the next call opens a new one', async () => {
   let stuck = true
   await using peers = await pair({ b: (request) => (stuck ? new Promise(() => {}) : Promise.resolve(request)) })
   const asked = [1, 2, 3].map((n) =>
@@ -150,7 +150,7 @@ test('a broken stream fails what is on it in a way that may be tried again; the 
   await peers.clock.until(Promise.resolve(peers.b[Symbol.asyncDispose]()))
 })
 
-test('a peer that cannot be reached fails all that wait for it, and opening has a limit', async () => {
+test('all calls to an unreachable peer fail, and opening a stream has a timeout', async () => {
   await using peers = await pair()
   const nobody = 'nobody' as PeerId
   for (const asked of [peers.a.call(nobody, bytes('x')), peers.a.call(nobody, bytes('y'))])
@@ -176,7 +176,7 @@ test('a stream that is silent for too long is dropped for a new one', async () =
   assert.equal(peers.netA.opened.length, 2)
 })
 
-test('no more run at a time than allowed, and those that wait have a limit too', async () => {
+test('running and queued calls are both limited', async () => {
   let running = 0
   let most = 0
   let release = () => {}
@@ -222,7 +222,7 @@ test('large requests that are being answered stop the reading of more', async ()
   assert.equal(running, 20)
 })
 
-test('answers that nobody takes stop the reading of requests', async () => {
+test('unread answers pause the reading of requests', async () => {
   let answered = 0
   await using peers = await pair({
     b: async () => {
@@ -252,7 +252,7 @@ test('a request or answer that is too large is refused where it is made', async 
   await assert.rejects(peers.a.call(peers.toB, bytes('x')), { code: 'CALL_REFUSED', message: /over the limit/ })
 })
 
-test('closing fails what is unanswered, tells running handlers, and refuses what comes after', async () => {
+test('closing fails pending calls, aborts running handlers, and refuses new calls', async () => {
   let told = false
   await using peers = await pair({
     b: (_request, _from, { signal }) =>

@@ -1,5 +1,5 @@
-// The short way to and from DAG-CBOR says what the library says, of good and of bad bytes: equal content must have equal hashes in
-// every release.
+// The fast DAG-CBOR codec must agree with the library on valid and invalid input, since equal content must have equal
+// hashes in every release.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decode, encode } from '@ipld/dag-cbor'
@@ -44,11 +44,11 @@ function assertSame(given: unknown): void {
   assert.deepEqual(read, expected)
 }
 
-test('values have the bytes that the library gives them, and come back in memory of their own', () => {
+test('values are encoded as by the library, and decoded without sharing memory', () => {
   fc.assert(fc.property(value, assertSame), { numRuns: 2_000 })
 })
 
-test('so do those that end about where the room for drafts does', () => {
+test('values near the size of the draft buffer are encoded as by the library', () => {
   for (let length = 128 * 1024 - 60; length < 128 * 1024 + 5; length++)
     for (const last of [2 ** 40, 'some text', 'é'.repeat(9), Block.of(codecs.raw, Uint8Array.of(1)).cid])
       assertSame([new Uint8Array(length).fill(7), last])
@@ -73,6 +73,6 @@ test('bytes that were changed or cut are read, or refused, as by the library', (
   )
 })
 
-test('what DAG-CBOR does not have is refused', () => {
+test('values that DAG-CBOR cannot represent are refused', () => {
   for (const given of [undefined, [Number.NaN], { a: undefined }, () => {}]) assert.throws(() => encodeCbor(given))
 })

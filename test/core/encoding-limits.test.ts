@@ -5,22 +5,27 @@ import { test } from 'node:test'
 import { decode, encode } from '@ipld/dag-cbor'
 import fc from 'fast-check'
 import { readVarint } from '../../src/base/frames.ts'
+import { carOf } from '../../src/content/files/read/car.ts'
+import { decodePin, encodePin } from '../../src/content/pins/pin.ts'
+import { BatchSigner } from '../../src/content/records/batch-signer.ts'
+import { decodeSet, decodeWrite, encodeSet, signWrites } from '../../src/content/records/encoding.ts'
+import { recordLimits } from '../../src/content/records/limits.ts'
 import { Block, codecs } from '../../src/core/block.ts'
 import { limits } from '../../src/core/limits.ts'
 import * as shapes from '../../src/core/shapes.ts'
-import { decodeQuestion, encodeQuestion } from '../../src/network/exchange/blocks-protocol.ts'
-import { carOf } from '../../src/content/files/read/car.ts'
+import { folderLimits } from '../../src/folders/limits.ts'
 import { decodeState, encodeState, nodes } from '../../src/folders/map/encoding.ts'
 import { emptyRow } from '../../src/folders/map/entries.ts'
 import { emptyState } from '../../src/folders/map/join.ts'
 import { mapLimits } from '../../src/folders/map/limits.ts'
 import { pathFault } from '../../src/folders/map/names.ts'
 import { addressBytesMax, formatKitKey, parseKitKey } from '../../src/folders/private/kit-key.ts'
+import { decodeQuestion, encodeQuestion } from '../../src/network/exchange/blocks-protocol.ts'
+import { exchangeLimits } from '../../src/network/exchange/limits.ts'
 import { decodeEntry, signClaim } from '../../src/network/members/claim.ts'
+import { memberLimits } from '../../src/network/members/limits.ts'
 import { decodeInvite, encodeInvite, encodeTicket } from '../../src/network/p2p/secrets/invite.ts'
-import { decodePin, encodePin } from '../../src/content/pins/pin.ts'
-import { BatchSigner } from '../../src/content/records/batch-signer.ts'
-import { decodeSet, decodeWrite, encodeSet, signWrites } from '../../src/content/records/encoding.ts'
+import { rotationLimits } from '../../src/network/p2p/secrets/limits.ts'
 import { fileOf, Machine } from '../folders/machines.ts'
 
 const { cid } = Block.of(codecs.raw, new Uint8Array())
@@ -91,7 +96,7 @@ const write = (more) => signWrites(signer, [parts(more)])[0]
 const claim = (more) =>
   signClaim(signer, { peer: 'a', incarnation: 1, state: 'joined', zone: 'z', capacity: 0, addresses: [], ...more })
     .bytes
-const pin = (more) => encodePin({ cid: `${cid}`, sizeBytes: 0, wishes: [], ended: [], holders: [], ...more })
+const pin = (more) => encodePin({ cid: `${cid}`, sizeBytes: 0, pinRequests: [], ended: [], holders: [], ...more })
 /** It has fewer characters than bytes. */
 const textOf = (bytes) => `文${'x'.repeat(bytes - 3)}`
 
@@ -107,13 +112,13 @@ for (const [what, limit, encodeWith, read] of [
   ],
   [
     'the versions of a file',
-    limits.folderVersionsLast + limits.folderVersionsMax,
+    mapLimits.versionsLast + mapLimits.versionsMax,
     (size) => node({ past: Array(size).fill({ ...entry(), untilMs: 1 }) }),
     nodes.decode,
   ],
   [
     'the writers of a folder',
-    limits.folderWritersMax,
+    folderLimits.writersMax,
     (size) => encodeState({ ...emptyState, vector: vectorOf(size) }),
     decodeState,
   ],
@@ -121,7 +126,7 @@ for (const [what, limit, encodeWith, read] of [
   ['a value', limits.recordValueBytesMax, (size) => write({ value: new Uint8Array(size) }).bytes, decodeWrite],
   [
     'the stores of a record',
-    limits.recordStoresMax,
+    recordLimits.storesMax,
     (size) => encodeSet({ seen: vectorOf(size), siblings: [], past: [] }),
     (bytes) => decodeSet('k', bytes),
   ],
@@ -135,14 +140,14 @@ for (const [what, limit, encodeWith, read] of [
   ['a zone', limits.zoneBytesMax, (size) => claim({ zone: textOf(size) }), decodeEntry],
   [
     'the addresses of a member',
-    limits.claimAddressesMax,
+    memberLimits.claimAddressesMax,
     (size) => claim({ addresses: many(size, String) }),
     decodeEntry,
   ],
   ['the holders of a pin', limits.membersMax, (size) => pin({ holders: Array(size).fill('a') }), decodePin],
   [
     'a request for blocks',
-    limits.blocksRequestWantsMax,
+    exchangeLimits.blocksRequestWantsMax,
     (size) => encodeQuestion('want', Array(size).fill(cid)),
     (frame) => [...decodeQuestion(frame.subarray(readVarint(frame, 0).next)).cids],
   ],
@@ -174,7 +179,7 @@ test('a name is admitted to a folder if and only if it can be encoded, and then 
 
 test('no path is stored that is too deep to be merged', async () => {
   const [deepest, deeper] = [0, 1].map((more) =>
-    Array(limits.folderLevelsMax + more)
+    Array(folderLimits.levelsMax + more)
       .fill('d')
       .join('/'),
   )
@@ -205,7 +210,10 @@ test("a folder's whole name, which earlier releases stored as a label, is read a
 
 test('no invite is printed that is too long to be read', () => {
   const key = { kind: 'member', bytes: new Uint8Array(32) }
-  const sizes = fc.integer({ min: 0.75 * limits.inviteCharactersMax - 200, max: 0.75 * limits.inviteCharactersMax })
+  const sizes = fc.integer({
+    min: 0.75 * rotationLimits.inviteCharactersMax - 200,
+    max: 0.75 * rotationLimits.inviteCharactersMax,
+  })
   const property = fc.property(sizes, fc.boolean(), (size, isTicket) => {
     const addresses = [`/dns4/${'x'.repeat(size)}/tcp/1`]
     const line = () =>

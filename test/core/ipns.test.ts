@@ -139,7 +139,7 @@ test('forged, oversized and random bytes are refused, and nothing else is thrown
   )
 })
 
-test('the ipns package takes our records, and we take its', async () => {
+test('the ipns package accepts our records, and we accept its records', async () => {
   const theirKey = privateKeyFromProtobuf(identity)
   const routingKey = multihashToIPNSRoutingKey(theirKey.publicKey.toMultihash())
   assert.deepEqual(new Uint8Array(ipnsKeyOf(signer.self)), routingKey)
@@ -161,7 +161,7 @@ test('the ipns package takes our records, and we take its', async () => {
   await assert.rejects(async () => verify(marshalIPNSRecord(stranger)), { code: 'IPNS_INVALID' })
 })
 
-test('of two records the higher sequence is newer, then the longer life; the ipns package says the same', async () => {
+test('records are ordered by sequence and then by expiry, as in the ipns package', async () => {
   const part = fc.record({ sequence: fc.bigInt(0n, 3n), validUntilMs: fc.constantFrom(farMs, farMs + 1, farMs + 2) })
   await fc.assert(
     fc.asyncProperty(part, part, async (a, b) => {
@@ -193,7 +193,7 @@ test('a name is read in all its forms, and written in one', () => {
   assert.equal(ipnsPeerOf(Buffer.from('/pk/x')), undefined)
 })
 
-test('a record of an RSA key is good if it brings the key that its name is the hash of', async () => {
+test('an RSA record is valid if it contains the key that hashes to its name', async () => {
   const signedBy = async (bits: number) => {
     const { privateKey, publicKey } = generateKeyPairSync('rsa', { modulusLength: bits })
     const key = Buffer.concat([

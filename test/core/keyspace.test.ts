@@ -1,4 +1,4 @@
-// A key lies in the same partition however it is given, and however often others were asked for meanwhile.
+// A key has the same partition as text and as bytes, whether or not its partition is cached.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { partitionOf, positionOf } from '../../src/core/keyspace.ts'

@@ -1,4 +1,4 @@
-// The guarded network: members are served, those who prove themselves a little later too, and others never.
+// The members-only network serves proven members, waits for late proofs, and never serves other peers.
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import { membersOnly } from '../../src/core/members-only.ts'
@@ -20,7 +20,7 @@ async function served({ isMember = true } = {}) {
   return { clock, proven, self: here.self, ask }
 }
 
-test('a member is answered at once, and one who proves it in time is answered then', async () => {
+test('a proven member is served at once, and another as soon as its proof arrives', async () => {
   const { clock, proven, self, ask } = await served()
   const early = ask()
   await clock.advance(times.proofMs / 2)
@@ -30,13 +30,13 @@ test('a member is answered at once, and one who proves it in time is answered th
   assert.equal(clock.pendingTimers, 0)
 })
 
-test('who proves nothing is dropped, and hears nothing', async () => {
+test('the stream of an unproven peer is dropped without an answer', async () => {
   const { clock, ask } = await served()
   await assert.rejects(clock.until(ask()), { code: 'STREAM_BROKEN' })
   assert.equal(clock.monotonicMs(), times.proofMs)
 })
 
-test('a machine that is no member does not speak it, and nobody waits for it', async () => {
+test('a non-member does not serve the protocol, so callers fail at once', async () => {
   const { clock, ask } = await served({ isMember: false })
   await assert.rejects(ask(), /cannot be reached/)
   assert.equal(clock.monotonicMs(), 0)

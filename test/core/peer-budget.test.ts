@@ -1,4 +1,4 @@
-// The budget that peers share: whatever they do, no more is taken than there is, and whoever waits gets a turn.
+// The memory budget that peers share is never exceeded, and no waiting request starves.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -14,7 +14,7 @@ const step = fc.record({
   does: fc.constantFrom('takes', 'tries', 'gives back', 'gives up'),
 })
 
-test('never more is taken than there is, and everybody who waits gets it in the end', () =>
+test('the budget is never exceeded, and every waiting request is eventually admitted', () =>
   fc.assert(
     fc.asyncProperty(fc.array(step, { maxLength: 60 }), async (steps) => {
       const budget = new PeerBudget({ most: 100, each: 50 })
@@ -57,14 +57,14 @@ test('never more is taken than there is, and everybody who waits gets it in the 
     }),
   ))
 
-test('some that take all they can get leave something for the next', async () => {
+test('greedy peers leave room for the next peer', async () => {
   const budget = new PeerBudget({ most: 1_000, each: 500 })
   for (let index = 0; index < 20; index++) while (budget.tryTake(`hog ${index}` as PeerId, 1));
   assert.ok(budget.tryTake('newcomer' as PeerId, 10))
   assert.ok(budget.takenBy('hog 0' as PeerId) > budget.takenBy('hog 19' as PeerId))
 })
 
-test('what is left of a share goes back when the work for a peer ends, however it ends', async () => {
+test('the rest of a share is released when its task ends, however it ends', async () => {
   const budget = new PeerBudget({ most: 1_000, each: 50 })
   {
     using share = budget.share('a' as PeerId)

@@ -1,4 +1,4 @@
-// PeerIds as other programs write them, and texts that are none.
+// Parsing PeerIds in the spellings that other programs use, and rejecting all other texts.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -23,7 +23,7 @@ test('ids of all keys are read in every spelling', () => {
   }
 })
 
-test('other texts are none, and nothing is thrown', () => {
+test('other texts give undefined without throwing', () => {
   const [key] = ids
   const raw = CID.createV1(0x55, Digest.decode(base58btc.baseDecode(key!)))
   const short = base58btc.baseEncode(Uint8Array.of(0x00, 0x03, 1, 2, 3))

@@ -1,4 +1,4 @@
-// A bar that is told of fetching and of writing neither jumps back nor begins anew.
+// Progress that combines reports of fetching and writing never decreases or restarts.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fetchingAndWriting } from '../../src/core/progress.ts'

@@ -1,4 +1,4 @@
-// Shapes: what is declared comes back as it was sent, what is not is refused, and both sides may be of another release.
+// Shapes round-trip valid values, refuse invalid ones, and stay compatible between releases.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encode } from '@ipld/dag-cbor'
@@ -19,7 +19,7 @@ const request = rows('request', 'kind', {
 })
 const requests = message(request, { bytesMax: 200, refuse })
 
-test('what is declared comes back', () => {
+test('valid values round-trip', () => {
   const ask = { kind: 'ask', places: [{ name: 'a', state: 'away', why: undefined }], again: true } as const
   assert.deepEqual(requests.decode(requests.encode(ask)), ask)
   const tell = { kind: 'tell', hash: new Uint8Array([1, 2]), at: 7 } as const
@@ -28,7 +28,7 @@ test('what is declared comes back', () => {
   assert.deepEqual(requests.encode(tell), encode(['tell', new Uint8Array([1, 2]), 7]))
 })
 
-test('a sentence that is too long is cut, anything else is refused with its name', () => {
+test('a long sentence is truncated, and other invalid fields are refused by name', () => {
   const long = { kind: 'ask', places: [{ name: 'a', state: 'held', why: 'because' }], again: false } as const
   const read = requests.decode(requests.encode(long))
   assert.equal(read.kind === 'ask' && read.places[0]?.why, 'becau')
@@ -58,7 +58,7 @@ test('peers of other releases understand each other', () => {
   })
 })
 
-test('whatever comes in is read or refused, and nothing else happens', () => {
+test('arbitrary input is either decoded or refused', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (noise) => {
       try {

@@ -3,11 +3,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { codeOf } from '../../src/base/errors.ts'
+import { storeLimits } from '../../src/content/store/limits.ts'
 import { Block, type CoreErrorCode, codecs } from '../../src/core/block.ts'
 import { limits } from '../../src/core/limits.ts'
 import { formatRef, parseRef } from '../../src/core/ref.ts'
-import { times } from '../../src/core/times.ts'
 import { formatSize, formatTime, parseSize, parseTime } from '../../src/core/units.ts'
+import { exchangeLimits } from '../../src/network/exchange/limits.ts'
+import { networkLimits } from '../../src/network/p2p/limits.ts'
+import { routingTimes } from '../../src/network/routing/limits.ts'
 
 const withCode = (code: CoreErrorCode) => (error: unknown) => codeOf(error) === code
 const cid = Block.of(codecs.raw, Buffer.from('x')).cid.toString()
@@ -43,7 +46,7 @@ test('times are read as people write them; a bare number is seconds', () => {
     assert.throws(() => parseTime(text), withCode('TIME_INVALID'))
 })
 
-test('no text makes them do anything but answer or refuse', () => {
+test('arbitrary text is either parsed or refused', () => {
   fc.assert(
     fc.property(fc.string(), (text) => {
       for (const [parse, code] of [[parseSize, 'SIZE_INVALID'] as const, [parseTime, 'TIME_INVALID'] as const]) {
@@ -86,7 +89,7 @@ test('a REF is a CID with or without a path, however it is written', () => {
   assert.equal(parseRef('QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn').root.version, 0)
 })
 
-test('what is no REF is refused with a sentence that shows it', () => {
+test('an invalid REF is refused with a message that quotes it', () => {
   for (const text of ['', '/', '/ipfs/', 'hello', `${cid}x`, 'https://example.org', '/ipns/name'])
     assert.throws(() => parseRef(text), withCode('REF_INVALID'), text)
   for (const text of [`${cid}/..`, `${cid}/a/../b`, `${cid}/./a`])
@@ -109,9 +112,12 @@ test('what is no REF is refused with a sentence that shows it', () => {
 })
 
 test('limits agree with each other', () => {
-  assert.ok(limits.blockBytesMax < limits.writeBytesMax)
+  assert.ok(limits.blockBytesMax < storeLimits.writeBytesMax)
   assert.ok(limits.inlineBytesMax < limits.blockBytesMax)
-  assert.ok(limits.blockBytesMax < limits.bitswapMessageBytesMax)
-  assert.ok(limits.gossipBytesMax < limits.gossipPacketBytesMax)
-  assert.ok(2 * times.announceEveryMs < 48 * 3_600_000, 'one cycle may fail: records in the DHT live for 48 hours')
+  assert.ok(limits.blockBytesMax < exchangeLimits.bitswapMessageBytesMax)
+  assert.ok(networkLimits.gossipBytesMax < networkLimits.gossipPacketBytesMax)
+  assert.ok(
+    2 * routingTimes.announceEveryMs < 48 * 3_600_000,
+    'one cycle may fail: records in the DHT live for 48 hours',
+  )
 })

@@ -1,6 +1,6 @@
-// The twin of the DHT: any number of simulated servers that know one another perfectly. A lookup gives the true nearest
-// ones, a server keeps the records it is told, and servers can be made to refuse, to hang or to vanish. What was asked is
-// counted, so that a test can say what announcing costs.
+// A fake DHT of any number of servers with perfect routing. A lookup returns the truly nearest servers, which store the
+// records they receive and can be made to refuse, hang or vanish. Requests are counted, so that tests can check the
+// cost of announcing.
 
 import { base58btc } from 'multiformats/bases/base58'
 import type { CID } from 'multiformats/cid'
@@ -91,6 +91,7 @@ export class SimulatedDht {
         if (server.hangs) await new Promise<never>(() => {})
         for (const multihash of multihashes) this.#record(server, multihash, self)
       },
+      listsSelf: async (key) => this.nearest(key).some(({ peer }) => this.toldMs(peer, key, self) !== undefined),
       findProviders: (cid) => this.#findProviders(cid),
       putValue: async (key, value) => {
         const servers = this.nearest(key).filter(({ refuses }) => !refuses)

@@ -1,12 +1,13 @@
-// A gateway over a real socket with content in memory behind it, and that content: small blocks, and ways to make more.
+// A gateway on a real socket that serves content from memory, with fixtures of small blocks and functions to build
+// more.
 import assert from 'node:assert/strict'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../src/base/abort.ts'
+import { defaultProfile as profile } from '../../src/content/files/unixfs/profiles.ts'
+import { directoryBlock, fileBlock, partOf } from '../../src/content/files/unixfs/unixfs.ts'
 import { Block, codecs } from '../../src/core/block.ts'
 import type { Passing } from '../../src/core/ports.ts'
 import { parseRef } from '../../src/core/ref.ts'
-import { defaultProfile as profile } from '../../src/content/files/unixfs/profiles.ts'
-import { directoryBlock, fileBlock, partOf } from '../../src/content/files/unixfs/unixfs.ts'
 import { type Gateway, type GatewayDeps, openGateway } from '../../src/interfaces/gateway/server.ts'
 import { VirtualClock } from './clock.ts'
 import { MemoryBlocks } from './memory-blocks.ts'
@@ -39,11 +40,11 @@ export const state = { asked: 0, waiting: 0, lent: 0 }
 async function lent(cid: CID): Promise<Block> {
   const bytes = new Uint8Array((await blocks.get(cid)).bytes)
   state.lent++
-  const letGo = () => {
+  const release = () => {
     state.lent--
     bytes.fill(0)
   }
-  return Block.known(cid, bytes, { bytes, hold: () => assert.fail('nobody keeps it'), letGo })
+  return Block.known(cid, bytes, { bytes, hold: () => assert.fail('nobody keeps it'), release })
 }
 
 const content = {

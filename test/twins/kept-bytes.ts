@@ -1,4 +1,4 @@
-// How much memory is in use by what can still be reached.
+// Measures the memory used by reachable objects.
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 

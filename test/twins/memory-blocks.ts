@@ -1,5 +1,5 @@
-// Blocks in a Map: the reader and the writer at their plainest, for tests of what stands above a store. It promises what
-// the ports promise and nothing about disks. `asked` tells which blocks were read, in order.
+// An in-memory block reader and writer, for testing code that uses a store. It implements the ports without modeling a
+// disk. `asked` lists the blocks that were read, in order.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../src/base/abort.ts'
 import { CodedError } from '../../src/base/errors.ts'

@@ -1,5 +1,5 @@
-// The twin of the network: peers in this process, with streams whose bytes arrive a turn later. A test can make the writer
-// wait, cut streams, cut the wire in odd places, and look at how many writes were made.
+// An in-process fake network whose streams deliver bytes asynchronously. A test can apply backpressure, abort streams,
+// split the bytes at arbitrary points, and count writes.
 import type { Abortable } from '../../src/base/abort.ts'
 import { abortable } from '../../src/base/abort.ts'
 import { CoreError } from '../../src/core/block.ts'

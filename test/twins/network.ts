@@ -1,5 +1,5 @@
-// Peers on the fabric of the simulation, for tests of one part: they know each other by name, and all that a test does not
-// slow down takes no time. What they send can stall or be garbled (`uplink`), and their `machine` can be off or refuse.
+// Named peers on the simulated network, for testing one component. There is no latency unless a test adds it. A peer's
+// `uplink` can stall or corrupt data, and its `machine` can be off or refuse connections.
 import { seededRandom } from '../../src/base/random.ts'
 import type { PeerId, PeerInfo } from '../../src/core/peer.ts'
 import type { PeerClock } from '../../src/lab/sim/clock.ts'
@@ -57,7 +57,7 @@ export class PeerTwin extends SimulatedNetwork {
 
   /** Its open streams. */
   get channels(): Set<Stream> {
-    return new Set([...this.#fabric.linesOf(this)].flatMap(({ streams }) => [...streams]))
+    return new Set([...this.#fabric.connectionsOf(this)].flatMap(({ streams }) => [...streams]))
   }
 
   /** Its connections break, and nobody can dial it. */

@@ -1,4 +1,4 @@
-// Ports that a test can release and take again. Any other process may be given one that the system picked.
+// TCP ports that a test can release and bind again. An ephemeral port could be given to another process in between.
 import { mkdirSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'

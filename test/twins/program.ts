@@ -72,7 +72,8 @@ export class Program implements AsyncDisposable {
       !input && canReuseProcess(this.#root, args, peers.get(home)?.killed === false)
         ? await runInReusedProcess(this.#root, all, this.#children)
         : await this.#runInNewProcess(all, input)
-    const documents = ran.stdout.trimStart().startsWith('{') ? ran.stdout.split('\n').filter(Boolean) : []
+    // The random bytes that `cat` prints may begin with a brace too.
+    const documents = /^\s*\{(".+":|\}\n)/.test(ran.stdout) ? ran.stdout.split('\n').filter(Boolean) : []
     return { ...ran, lines: documents.map((line) => JSON.parse(line)) }
   }
 

@@ -1,5 +1,5 @@
-// Machines at which somebody types: each has a home folder, a shell and the program on its PATH, and its peer listens on free ports of
-// loopback. What would change the machine that the test runs on (services, containers, a browser) is played.
+// Test machines for running shell commands. Each has a user's home directory, potluck on its PATH, and free loopback
+// ports. Commands that would change the host (services, containers, a browser) are mocked.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { chmod, mkdir, readFile, rm, writeFile } from 'node:fs/promises'

@@ -1,5 +1,5 @@
-// The twin of the durable Table: an ordered map in memory. What was written survives as long as the object does, so a
-// test restarts a component by opening it again over the same table. `failWrites` plays a disk that gives up.
+// An in-memory `Table`. Its data lasts as long as the object, so a test restarts a component by reopening it on the
+// same table. `failWrites` simulates a failing disk.
 import { compareByCodePoint, firstAtLeast } from '../../src/base/code-points.ts'
 import type { Table, TableOperation } from '../../src/core/ports.ts'
 

@@ -1,5 +1,5 @@
-// Waiting in tests of real sockets: for what should happen, not for time to pass. The deadline is far beyond what any
-// machine needs, and only turns a hang into a failure that says what was waited for.
+// Waits for a condition instead of a fixed time, in tests with real sockets. The generous deadline only turns a hang
+// into a failure that names the condition.
 import { sleep, systemClock } from '../../src/base/clock.ts'
 
 const pollMs = 5

@@ -1,6 +1,6 @@
-// Requests to peers and their answers, for one protocol. Between two peers there is at most one stream for each direction of
-// asking, it stays open, and many requests share it; it is opened by the first request and again by the next one after it
-// broke. A request is never sent twice by itself: whether that is safe only the caller knows.
+// Request/response calls between peers for one protocol. All requests from one peer to another share one long-lived
+// stream, which is opened on demand and reopened by the next request if it breaks. Requests are never retried
+// automatically, since only the caller knows whether that is safe.
 import type { Clock } from '../../base/clock.ts'
 import { sleep } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -9,9 +9,9 @@ import { limits } from '../limits.ts'
 import type { PeerId } from '../peer.ts'
 import type { AnswerCall, Calls, Channel, Network } from '../ports.ts'
 import { times } from '../times.ts'
-import { CallAnswers } from './server.ts'
+import { CallClient } from './client.ts'
 import { checkPayload } from './frames.ts'
-import { CallLine } from './client.ts'
+import { CallServer } from './server.ts'
 
 export interface CallsDeps {
   network: Network
@@ -25,7 +25,9 @@ export interface CallsOptions {
   answer: AnswerCall
 }
 
-/** Serves a protocol and calls others on it. Closing fails what is unanswered, and waits a while for running handlers. */
+/**
+ * Serves a protocol and calls other peers on it. Closing fails pending calls and waits briefly for running handlers.
+ */
 export async function openCalls(deps: CallsDeps, options: CallsOptions): Promise<Calls> {
   const calls = new StreamCalls(deps, options)
   await calls.serve()
@@ -35,7 +37,7 @@ export async function openCalls(deps: CallsDeps, options: CallsOptions): Promise
 class StreamCalls implements Calls {
   readonly #deps: CallsDeps
   readonly #options: CallsOptions
-  readonly #lines = new Map<PeerId, CallLine>()
+  readonly #lines = new Map<PeerId, CallClient>()
   readonly #served = new Map<Channel, Promise<void>>()
   #stopServing = async () => {}
   #closed: Promise<void> | undefined
@@ -49,7 +51,7 @@ class StreamCalls implements Calls {
     const { protocol, answer } = this.#options
     const { network, log } = this.#deps
     const handle = (channel: Channel) => {
-      const serving = new CallAnswers({ channel, log }, answer).serve()
+      const serving = new CallServer({ channel, log }, answer).serve()
       this.#served.set(channel, serving)
       return serving.finally(() => this.#served.delete(channel))
     }
@@ -67,25 +69,25 @@ class StreamCalls implements Calls {
     return this.#closed
   }
 
-  #lineTo(peer: PeerId): CallLine {
+  #lineTo(peer: PeerId): CallClient {
     const known = this.#lines.get(peer)
     if (known) return known
     const { network, clock } = this.#deps
-    const line: CallLine = new CallLine(
+    const client: CallClient = new CallClient(
       { clock, open: (options) => network.open(peer, [this.#options.protocol], options) },
       {
         peer,
         onEnd: () => {
-          if (this.#lines.get(peer) === line) this.#lines.delete(peer)
+          if (this.#lines.get(peer) === client) this.#lines.delete(peer)
         },
       },
     )
-    this.#lines.set(peer, line)
-    return line
+    this.#lines.set(peer, client)
+    return client
   }
 
   async #close(): Promise<void> {
-    for (const line of [...this.#lines.values()]) line.end(stopped())
+    for (const client of [...this.#lines.values()]) client.end(stopped())
     await this.#stopServing()
     const serving = [...this.#served]
     for (const [channel] of serving) channel.abort(stopped())

@@ -1,6 +1,6 @@
-// The caller's end of a line between two peers: it sends requests over one long-lived stream and matches answers to them by
-// id. It never stops reading answers, so two peers that call each other cannot lock each other out. Deadlines cost one timer
-// for the line, set for the request that is due first, not one for each.
+// The client side of a call stream. It sends requests over one long-lived stream and matches answers to them by ID. It
+// never stops reading answers, so two peers that call each other cannot deadlock. All deadlines share one timer, which
+// is set for the earliest.
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { BaseError, sentenceOf } from '../../base/errors.ts'
@@ -20,17 +20,17 @@ interface OpenCall {
   sent: boolean
   resolve: (answer: Uint8Array) => void
   reject: (reason: unknown) => void
-  /** Lets go of the caller's signal. */
+  /** Removes the listener from the caller's signal. */
   detach: (() => void) | undefined
 }
 
-export class CallLine {
+export class CallClient {
   readonly #peer: PeerId
   readonly #clock: Clock
   readonly #onEnd: () => void
-  /** Unanswered, in the order of their ids. */
+  /** The unanswered calls, in the order of their IDs. */
   readonly #calls = new Map<number, OpenCall>()
-  /** Those of them that have not been sent. */
+  /** The calls that have not been sent yet. */
   #unsent: OpenCall[] = []
   #inFlight = 0
   #nextId = 0
@@ -39,10 +39,10 @@ export class CallLine {
   #ended: Error | undefined
   #sweepMs = Number.POSITIVE_INFINITY
   #cancelSweep: (() => void) | undefined
-  /** When the first request was made that was followed by no byte from the other side. */
+  /** Since when requests have been waiting without any byte from the other peer. */
   #silentSinceMs: number | undefined
 
-  /** `open` opens the stream. `onEnd` is called once, when this line can carry no more calls. */
+  /** `open` opens the stream. `onEnd` is called once, when the stream can carry no more calls. */
   constructor(
     deps: { clock: Clock; open: (options: Abortable) => Promise<Channel> },
     { peer, onEnd }: { peer: PeerId; onEnd: () => void },
@@ -70,7 +70,7 @@ export class CallLine {
     })
   }
 
-  /** Ends the line; everything unanswered fails with the reason. */
+  /** Aborts the stream and rejects all pending calls with the reason. */
   end(reason: Error): void {
     if (this.#ended) return
     this.#ended = reason
@@ -111,7 +111,7 @@ export class CallLine {
       for (let frame = cutter.next(); frame; frame = cutter.next()) {
         const { id, kind, payload } = frame
         if (id >= this.#nextId || kind === frameKinds.request) throw garbled('an answer that nobody asked for')
-        // What was given up meanwhile is not here any more.
+        // The call may have timed out or been cancelled.
         const call = this.#calls.get(id)
         if (!call) continue
         this.#forget(call)
@@ -175,7 +175,7 @@ export class CallLine {
       this.#forget(call)
       call.reject(this.#late(call))
     }
-    // A stream that has said nothing for so long may be dead without knowing: the next call shall have another.
+    // A stream that has been silent this long may be dead. End it, so that the next call opens a new one.
     if (late && nowMs - (this.#silentSinceMs ?? nowMs) >= times.stallMs) this.end(this.#stalled())
     if (soonestMs < Number.POSITIVE_INFINITY) this.#sweepBy(soonestMs)
     this.#pump()

@@ -1,6 +1,6 @@
-// Requests and answers as bytes: a frame is a varint length, a varint id, a byte that says what it is, and a payload. Frames
-// are cut out of whatever pieces the wire delivers, and gathered into few writes, since a write costs a system call and a
-// small frame nearly nothing. Nothing here knows what the payloads mean.
+// The wire format of calls: a frame is a varint length, a varint ID, a kind byte and an opaque payload. Incoming frames
+// may be split at any byte. Outgoing frames are batched, since each write costs a system call and a small frame almost
+// nothing.
 import { BaseError, CodedError, sentenceOf } from '../../base/errors.ts'
 import { readVarint, varintBytes } from '../../base/frames.ts'
 import { CoreError } from '../block.ts'
@@ -17,9 +17,9 @@ export interface CallFrame {
   payload: Uint8Array
 }
 
-/** Most bytes of a frame besides its payload, the length not counted: an id of 2^53 and the kind. */
+/** The largest header after the length prefix: an ID of up to 2^53 and the kind byte. */
 const headBytesMax = 9
-/** A varint of a length that is allowed. */
+/** The size of the length prefix of the largest allowed frame. */
 const lengthBytesMax = 4
 
 /** Throws FRAME_TOO_LARGE for a request or answer that the other side would not take. */
@@ -31,11 +31,11 @@ export function checkPayload(payload: Uint8Array, what: 'request' | 'answer'): v
     )
 }
 
-/** Cuts frames out of the pieces of a stream, whole or broken anywhere. */
+/** Extracts frames from the chunks of a stream, wherever the chunk boundaries fall. */
 export class FrameCutter {
   #held: Uint8Array[] = []
   #heldBytes = 0
-  /** Below this many bytes there is no frame to be had. */
+  /** Bytes that must be buffered before parsing can continue. */
   #neededBytes = 1
   #at = 0
 
@@ -46,7 +46,7 @@ export class FrameCutter {
     }
   }
 
-  /** The next frame; undefined until more has come. Throws STREAM_BROKEN for what is none. */
+  /** The next frame, or undefined until more bytes arrive. Throws STREAM_BROKEN for an invalid frame. */
   next(): CallFrame | undefined {
     if (this.#heldBytes - this.#at < this.#neededBytes) return undefined
     const bytes = this.#joined()
@@ -59,7 +59,7 @@ export class FrameCutter {
     const frame = frameOf(bytes.subarray(start, end))
     this.#at = end
     this.#neededBytes = 1
-    // A line that is idle now shall not keep the packet alive that it was last given.
+    // An idle stream must not keep its last chunk in memory.
     if (end === this.#heldBytes) this.#drop()
     return frame
   }
@@ -103,7 +103,7 @@ function frameOf(bytes: Uint8Array): CallFrame {
     throw garbled('a message of an unknown kind')
   const payload = bytes.subarray(next + 1)
   if (payload.byteLength > limits.callBytesMax) throw garbled(`a message of ${payload.byteLength} bytes`)
-  // A view of a small one would keep the whole piece that it came in alive.
+  // Copy a small payload, since a view would keep its whole chunk in memory.
   return { id, kind, payload: payload.byteLength < limits.callCopiedBytesMax ? new Uint8Array(payload) : payload }
 }
 
@@ -115,7 +115,7 @@ function read(bytes: Uint8Array, at: number): { value: number; next: number } {
   }
 }
 
-/** A refusal as bytes: whether trying again may help, the code, and the sentence after a line break. */
+/** Encodes a refusal: a digit for whether it is retryable, the error code, a line break and the message. */
 export function refusalBytes(error: unknown): Uint8Array {
   const ours = error instanceof CodedError
   const code = ours ? error.code : 'INTERNAL'
@@ -124,7 +124,7 @@ export function refusalBytes(error: unknown): Uint8Array {
   return new TextEncoder().encode(text.slice(0, limits.refusalCharactersMax))
 }
 
-/** The caller's error; its cause carries the code that the handler's error had. */
+/** Decodes a refusal into CALL_REFUSED. Its `cause` has the code of the remote handler's error. */
 export function refusalOf(payload: Uint8Array): CoreError {
   const text = new TextDecoder().decode(payload).slice(0, limits.refusalCharactersMax)
   const cut = text.indexOf('\n')
@@ -133,14 +133,14 @@ export function refusalOf(payload: Uint8Array): CoreError {
   return new CoreError('CALL_REFUSED', sentence, { retryable: text.startsWith('1'), cause })
 }
 
-/** What a peer sent that no peer should. */
+/** The error for a protocol violation by the other peer. */
 export function garbled(what: string): CoreError {
   return new CoreError('STREAM_BROKEN', `the other peer sent ${what}`, { retryable: true })
 }
 
 /**
- * Writes frames to a channel, as many in one write as are there. Payloads must not change before they are written. `room`
- * is called when frames have left, `broken` once when a write failed; nothing is written after that.
+ * Writes frames to a channel in batches. Payloads must not change before they are written. `room` is called after each
+ * write. `broken` is called once if a write fails, and nothing is written after that.
  */
 export class FrameWriter {
   readonly #channel: Channel
@@ -193,8 +193,8 @@ export class FrameWriter {
     }
   }
 
-  // Each turn of the promise queue lets everything that can go on do one step: answers that came in one packet lead to
-  // requests that leave in one. A timer would do the same for a millisecond, which is longer than a round trip.
+  // Yields to the microtask queue until no more frames are added, so that the requests triggered by one packet of
+  // answers are sent in one packet. A timer would add a millisecond, which is longer than a round trip.
   async #gather(): Promise<void> {
     let quiet = 0
     for (let turn = 0; turn < gatherTurnsMax && quiet < quietTurns; turn++) {
@@ -215,11 +215,13 @@ export class FrameWriter {
   }
 }
 
-/** Turns without a new frame after which what is there is written: chains of promises between two frames are shorter. */
+/**
+ * A batch is written after this many microtask turns without a new frame. Promise chains between frames are shorter.
+ */
 const quietTurns = 8
 const gatherTurnsMax = 64
 
-/** Small frames as one piece, large ones with their payloads as they are. */
+/** Copies a small batch into one buffer. The payloads of a large batch are not copied. */
 export function encodeFrames(frames: CallFrame[], payloadBytes: number): Uint8Array[] {
   if (payloadBytes > limits.callBatchBytes) return frames.flatMap((frame) => [headOf(frame), frame.payload])
   const target = Buffer.allocUnsafe(payloadBytes + frames.length * (lengthBytesMax + headBytesMax))

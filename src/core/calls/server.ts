@@ -1,6 +1,6 @@
-// The answering end of a line between two peers: it runs the handler for each request that comes over one stream, many at a
-// time, and writes the answers in the order in which they are ready. A peer that asks for more than is allowed is told so at
-// once; one that does not take its answers is not read from until it does.
+// The server side of a call stream. It runs the handler concurrently for the requests on one stream, and writes answers
+// as they become ready. Requests over the limit are refused at once. If the peer does not read its answers, reading of
+// its requests pauses.
 import { CodedError, sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { CoreError } from '../block.ts'
@@ -8,7 +8,7 @@ import { limits } from '../limits.ts'
 import type { AnswerCall, Channel } from '../ports.ts'
 import { checkPayload, FrameCutter, FrameWriter, frameKinds, garbled, refusalBytes } from './frames.ts'
 
-export class CallAnswers {
+export class CallServer {
   readonly #channel: Channel
   readonly #log: Log
   readonly #answer: AnswerCall
@@ -39,7 +39,7 @@ export class CallAnswers {
       await this.#channel.close(this.#until)
     } catch (error) {
       this.#end(error)
-      // Those that still run hold what the owner of this line is about to close.
+      // Wait for running handlers: they use resources that the owner of this stream is about to close.
       while (this.#running > 0) await this.#change()
       throw error
     }

@@ -9,7 +9,7 @@ export function parseEditedJson(text: string): unknown {
   }
 }
 
-/** Strings are matched first so that nothing inside them changes. */
+/** Replaces comments, unusual spaces and trailing commas with spaces. Strings are matched first, and left unchanged. */
 function withoutExtras(text: string): string {
   const blank = (token: string): string => (token.startsWith('"') ? token : token.replace(/[^\n]/g, ' '))
   return text

@@ -12,7 +12,10 @@ type Day = [year: number, month: number, day: number]
 const months = 'January February March April May June July August September October November December'.split(' ')
 const weekdays = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' ')
 
-/** Milliseconds since 1970. A day without a time means its start in the past, its end in the future. Throws TIME_INVALID. */
+/**
+ * Returns milliseconds since 1970. A day without a time means the day's start if `direction` is `past`, and its end
+ * otherwise. Throws TIME_INVALID.
+ */
 export function parseMoment(text: string, direction: Direction, nowMs: number): number {
   const value = normalizeValue(text)
   const atMs = relativeMoment(value, direction, nowMs) ?? absoluteMoment(value, direction, nowMs)

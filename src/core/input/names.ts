@@ -1,4 +1,4 @@
-// Reads the names of folders and machines as people type them. Names that were already valid keep their meaning.
+// Normalizes, validates and compares the names of folders and machines as people type them.
 
 /** Removes what shell completion adds to a name: `./photos/` is `photos`. A valid name is never changed. */
 export function folderName(text: string): string {
@@ -7,12 +7,12 @@ export function folderName(text: string): string {
 
 const label = /^[\p{L}\p{N}\p{So}][\p{L}\p{M}\p{N}\p{So}\p{Pd} ._'‘’´()[\]&+,#@!:・-]*$/u
 
-/** The characters of a machine or zone name: no control characters, markup or path separators. */
+/** True for a valid machine or zone name: no control characters, markup or path separators. */
 export function isLabel(text: string): boolean {
   return label.test(text) && text === text.trim()
 }
 
-/** A machine name reduced to the characters that every release accepts: `Anna's MacBook` is `Annas MacBook`. */
+/** A machine name reduced to the characters that older versions accept: `Anna's MacBook` is `Annas MacBook`. */
 export function basicMachineName(name: string): string {
   return (
     name

@@ -25,7 +25,7 @@ function gatewayRef(text: string): string | undefined {
   return /^\/name\/(.+)/s.exec(path)?.[1] ?? /\/ip[fn]s\/.+/s.exec(path)?.[0]
 }
 
-/** Browsers show some URLs already decoded, so a stray `%` stays. */
+/** Decodes percent escapes. A stray `%` is kept, because browsers show some URLs already decoded. */
 function percentDecoded(path: string): string {
   return path.replace(/(%[0-9a-f]{2})+/gi, (run) => Buffer.from(run.replaceAll('%', ''), 'hex').toString())
 }

@@ -32,7 +32,7 @@ export function sizeWarning(text: string, unit: 'MB' | 'GB'): string | undefined
   return bits ? `'${text}' means ${bits}B/s; for bits write ${bits}bit/s` : decimalPointWarning(text)
 }
 
-/** In much of the world `1.500` is fifteen hundred. */
+/** Warns about a number such as `1.500`, which in much of the world means fifteen hundred. */
 function decimalPointWarning(value: string): string | undefined {
   const [, number, unit] = /^([1-9]\d{0,2}\.\d{3})( ?[a-z/]+)$/i.exec(value) ?? []
   if (number === undefined) return undefined
