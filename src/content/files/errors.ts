@@ -1,4 +1,5 @@
-// What can go wrong between a user's files and a DAG: names, permissions, full disks, and data that lies about itself.
+// The errors of converting between users' files and DAGs: invalid names, denied permissions, full disks and malformed
+// data.
 
 import { CodedError, codeOf, sentenceOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
@@ -34,7 +35,7 @@ export type FilesErrorCode =
 
 export class FilesError extends CodedError<FilesErrorCode> {}
 
-/** An error of the file system as one of ours; `doing` completes "cannot … 'path'". */
+/** Converts a file system error to a `FilesError`. `doing` is the verb in "cannot … 'path'". */
 export function diskError(error: unknown, doing: string, path: string): FilesError {
   const failed = (code: FilesErrorCode, reason: string, retryable = false) =>
     new FilesError(code, `cannot ${doing} '${path}': ${reason}`, { cause: error, retryable })
@@ -44,7 +45,7 @@ export function diskError(error: unknown, doing: string, path: string): FilesErr
       return failed('NOT_FOUND_PATH', 'there is no such file or folder')
     case 'EACCES':
     case 'EPERM':
-      return failed('PERMISSION', `you do not have permission${windowsHint(error)}`)
+      return failed('PERMISSION', `you do not have permission${permissionHint(error)}`)
     case 'EROFS':
       return failed('PERMISSION', 'the disk is read-only')
     case 'ENOSPC':
@@ -69,8 +70,11 @@ export function diskError(error: unknown, doing: string, path: string): FilesErr
   }
 }
 
-/** Windows has two more reasons to deny access. */
-function windowsHint(error: unknown): string {
+/** A suffix for a permission error that names the likely cause on macOS or Windows. */
+function permissionHint(error: unknown): string {
+  // On macOS, the privacy rules cause EPERM, while permission bits cause EACCES.
+  if (platform.name === 'darwin' && codeOf(error) === 'EPERM')
+    return `; unless it is locked, allow ${process.execPath} (or your terminal) in System Settings > Privacy & Security > Full Disk Access`
   if (!platform.hasSharingViolations) return ''
   const isLink = (error as NodeJS.ErrnoException).syscall === 'symlink'
   return isLink ? '; symbolic links need Developer Mode' : ', or another program has it open'

@@ -1,5 +1,6 @@
-// Tasks side by side, a limited number at a time. One producer starts them; the first failure cancels the others and is
-// what the producer gets, after all of them have ended: nothing runs on in the background.
+// Runs tasks concurrently in a limited number of slots, called lanes. A single producer starts them. The first failure
+// cancels the other tasks and is thrown to the producer. Disposal waits for all tasks, so none keeps running in the
+// background.
 import { type Abortable, linkedController } from '../../base/abort.ts'
 
 export class Lanes implements AsyncDisposable {
@@ -16,7 +17,7 @@ export class Lanes implements AsyncDisposable {
     this.#detach = detach
   }
 
-  /** Aborted by the caller's signal, or by the first failure, with it as the reason. */
+  /** Aborts with the caller's signal, or when a task fails. The task's error is then the abort reason. */
   get signal(): AbortSignal {
     return this.#controller.signal
   }

@@ -1,5 +1,5 @@
-// Someone else's stream of bytes, pulled piece by piece. A source that never answers must not keep a cancelled operation
-// waiting, which `for await` would.
+// Reads a caller's byte stream piece by piece, with cancellation. With `for await`, a source that never answers would
+// keep a cancelled operation waiting.
 import { type Abortable, abortable } from '../../base/abort.ts'
 
 export class Source {

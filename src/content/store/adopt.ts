@@ -1,20 +1,20 @@
-// A home whose catalog was lost still has the files of its large blocks, and their names hold the multihashes: each is
-// hashed and, if it is what its name says, taken into the new catalog. Small blocks and pins were in the catalog and are
-// gone; the log says so.
+// Rebuilds a lost catalog from the files of large blocks, whose names contain their multihashes. Each file is hashed
+// and, if it matches its name, added to the new catalog. Small blocks and pins were stored in the catalog and cannot be
+// recovered; a warning in the log says so.
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { codeOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { Block, codecs, matches } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
 import { type BlockFiles, type FileName, isClone, type Place } from './block-files.ts'
 import type { Catalog } from './catalog.ts'
 import { decodePack } from './disks/packs.ts'
 import { isPack } from './file-ids.ts'
+import { storeLimits } from './limits.ts'
 
 export interface StorePlace {
   directory: string
-  /** It must have a catalog already. */
+  /** True if the store has been used before, so that a missing catalog means that it was lost. */
   wasUsed?: boolean
 }
 
@@ -41,8 +41,8 @@ export async function adoptFiles(
 }
 
 /**
- * Lists the blocks of a file that are whole, and of which there is no other copy. False if there are none, so that it may go; what the
- * disk cannot read now it may read another day.
+ * Adds a file's intact blocks to the catalog, unless they have another copy. Returns false if there are none, so that
+ * the file may be deleted. A file with a read error is kept, because the disk may be able to read it later.
  */
 export async function adopt(catalog: Catalog, files: BlockFiles, name: FileName): Promise<boolean> {
   if (isPack(name.fileId)) return await adoptPack(catalog, files, name)
@@ -50,7 +50,7 @@ export async function adopt(catalog: Catalog, files: BlockFiles, name: FileName)
   const { key, fileId } = name
   const bytes = await readable(files, name)
   if (bytes === 'unreadable') return true
-  if (!bytes || !isWhole(key, bytes) || catalog.entry(key)) return false
+  if (!bytes || !isIntact(key, bytes) || catalog.entry(key)) return false
   // Its writer may have been killed before it synced the file.
   await files.syncShards([name])
   const { generation } = catalog
@@ -65,7 +65,7 @@ async function adoptPack(catalog: Catalog, files: BlockFiles, name: FileName): P
   const pack = await readable(files, name)
   if (pack === 'unreadable') return true
   const all = pack ? decodePack(pack) : []
-  const found = all.filter(({ key, bytes }) => !catalog.entry(key) && isWhole(key, bytes))
+  const found = all.filter(({ key, bytes }) => !catalog.entry(key) && isIntact(key, bytes))
   if (found.length === 0) return false
   await files.syncShards([name])
   const { generation } = catalog
@@ -77,14 +77,14 @@ async function adoptPack(catalog: Catalog, files: BlockFiles, name: FileName): P
   return true
 }
 
-/** Nothing says which blocks lay in a clone: it is cut as files are that are added. */
+/** A clone does not record its block boundaries, so it is split at the default chunk size of `add`. */
 async function adoptClone(catalog: Catalog, files: BlockFiles, name: FileName): Promise<boolean> {
   const { fileId } = name
   const found: { key: Uint8Array; offset: number; sizeBytes: number }[] = []
   const wholeBytes = (await files.sizeOf(name)) ?? 0
   let isUnreadable = wholeBytes > 0
-  for (let offset = 0; offset < wholeBytes; offset += limits.clonedBlockBytes) {
-    const bytes = await readable(files, name, { offset, sizeBytes: limits.clonedBlockBytes })
+  for (let offset = 0; offset < wholeBytes; offset += storeLimits.clonedBlockBytes) {
+    const bytes = await readable(files, name, { offset, sizeBytes: storeLimits.clonedBlockBytes })
     if (bytes === 'unreadable') continue
     isUnreadable = false
     if (!bytes?.byteLength) break
@@ -100,7 +100,7 @@ async function adoptClone(catalog: Catalog, files: BlockFiles, name: FileName): 
   return found.length > 0 || isUnreadable
 }
 
-/** Nothing else has to wait for what lies in a bad sector. */
+/** Returns 'unreadable' for an I/O error, so that a bad sector does not stop the recovery of other blocks. */
 async function readable(
   files: BlockFiles,
   name: FileName,
@@ -114,7 +114,7 @@ async function readable(
   }
 }
 
-function isWhole(key: Uint8Array, bytes: Uint8Array): boolean {
+function isIntact(key: Uint8Array, bytes: Uint8Array): boolean {
   try {
     return matches(CID.createV1(codecs.raw, Digest.decode(key)), bytes)
   } catch {

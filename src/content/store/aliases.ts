@@ -1,6 +1,7 @@
-// Which sealed blocks this machine can make from plaintext that it stores. A reader of a private folder keeps only the plaintext,
-// under hidden names, and encrypts it when another machine asks. Each alias was checked against the ciphertext when it was added.
-// Garbage collection follows aliases, so a manifest keeps the plaintext of the blocks that it lists.
+// An alias maps a sealed block to the local plaintext from which this machine can recreate it. A reader of a private
+// folder stores only the plaintext, under a separate *hidden* CID, and encrypts it when another machine asks. Each
+// alias was checked against the ciphertext when it was added. Garbage collection follows aliases, so a manifest keeps
+// the plaintext of the blocks that it lists.
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type { Abortable } from '../../base/abort.ts'
@@ -36,15 +37,15 @@ export class Aliases {
     return value ? decode(value) : this.#waiting.get(row)
   }
 
-  /** Visible at once. */
+  /** The alias is visible to `get` at once, and written by the next `flush`. */
   add(sealed: CID, alias: Alias): void {
     if (this.get(sealed)?.hidden.equals(alias.hidden)) return
     this.#waiting.set(rowOf(sealed), alias)
-    // A flush copies the keys that wait, so one for every alias of a backlog would be quadratic.
+    // A flush copies all pending keys, so starting one for every alias of a backlog would take quadratic time.
     if (this.#waiting.size >= limits.tableBatchMax && !this.#writing) this.flush().catch(() => {})
   }
 
-  /** They are durable with the next commit, and so before any root that needs them. */
+  /** Writes the pending aliases. They are durable with the next commit, and so before any root that needs them. */
   async flush(): Promise<void> {
     const rows = [...this.#waiting.keys()]
     while (rows.some((row) => this.#waiting.has(row))) {

@@ -1,9 +1,9 @@
-// Files of large blocks: `blocks/SHARD/HASH-ID`. The id is new for every write, so that a file which is being deleted can
-// never be one that was just written for the same block. For the same reason bytes go straight to the final name: a file
-// counts only once the catalog names it, and one that no entry names is an orphan, with which `adoptOrphans` deals.
+// Files of large blocks: `blocks/SHARD/HASH-ID`. Every write gets a new ID, so deleting an old file can never remove
+// one that was just written for the same block. No temporary name is needed: a file counts only once the catalog refers
+// to it. A file without a catalog entry is an orphan, which `adoptOrphans` adopts or deletes.
 //
-// Beside them are clones, `blocks/clones/ID`: files of users as they were at a moment, whose bytes lie on the disk once where the file
-// system can do that (btrfs, XFS and ZFS on Linux). Each holds many blocks; see clones.ts.
+// Clones, `blocks/clones/ID`, are copy-on-write copies of users' files. They share disk space with the originals, which
+// btrfs, XFS and ZFS support on Linux. Each holds many blocks; see clones.ts.
 //
 // An added disk has the same layout in its own directory, and also packs, `packs-SHARD/ID`.
 
@@ -13,6 +13,7 @@ import { dirname, join } from 'node:path'
 import { boundedCalls, type DiskCalls, onDisk, unbounded } from '../../base/disk-calls.ts'
 import { codeOf } from '../../base/errors.ts'
 import { whenFree } from '../../base/open-files.ts'
+import { platform } from '../../base/platform.ts'
 import type { Random } from '../../base/random.ts'
 import { sharingRetry } from '../../base/sharing-retry.ts'
 import { limits } from '../../core/limits.ts'
@@ -22,15 +23,16 @@ import { DurableFiles } from './durable-files.ts'
 import { StoreError, writeError } from './errors.ts'
 import { homeTag, isPack, newFileId, tagOf } from './file-ids.ts'
 import type { HomeWatch } from './home-watch.ts'
+import { storeLimits } from './limits.ts'
 import { syncDirectory } from './sync-directory.ts'
 
-/** Where a block's file lies: its key in the catalog and its id. */
+/** Identifies a block's file by the block's catalog key and the file's ID. */
 export interface FileName {
   key: Uint8Array
   fileId: string
 }
 
-/** A clone has an id alone: it holds many blocks. */
+/** A clone holds many blocks, so its name has an empty key. */
 export function cloneName(fileId: string): FileName {
   return { key: new Uint8Array(0), fileId }
 }
@@ -39,34 +41,34 @@ export function isClone({ key }: FileName): boolean {
   return key.byteLength === 0
 }
 
-/** Where in a clone a block lies. */
+/** The byte range of a block within a clone or pack. */
 export interface Place {
   offset: number
   sizeBytes: number
 }
 
 export interface BlockFiles {
-  /** What is to be written had better lie here. */
+  /** The buffer pool for blocks. Blocks in its buffers can be written without an extra copy. */
   readonly memory: BlockMemory
   /** Writes a file, which is durable after `syncShards`. Returns the id of the file. An empty key makes it a pack. */
   write(key: Uint8Array, bytes: Uint8Array): Promise<string>
   /**
-   * Copies a user's file so that both share their bytes, until one of them is changed. Its name is durable after `syncShards`.
-   * Undefined where the disk cannot do that.
+   * Makes a copy-on-write clone of a user's file. The clone's name is durable after `syncShards`. Undefined if the file
+   * cannot be cloned.
    */
   clone(path: string): Promise<Clone | undefined>
   /** Makes written files and their names durable. */
   syncShards(names: FileName[]): Promise<void>
-  /** The files are in the catalog, or given up. */
+  /** Marks files as no longer in flight, because they are in the catalog or have been abandoned. */
   settle(names: FileName[]): void
   /** Bytes of the file; undefined if there is none. */
   sizeOf(name: FileName): Promise<number | undefined>
-  /** All of it, or what is at a place in it. Undefined if there is no such file. */
+  /** Reads the whole file, or the range `place`. Undefined if there is no such file. */
   read(name: FileName, place?: Place): Promise<Uint8Array | undefined>
-  /** Fills memory with what is there from `offset` on. Gives when the file was changed; undefined if it does not have as much. */
+  /** Fills `bytes` from `offset` on. Returns the file's change time, or undefined if the file is too short. */
   readInto(bytes: Uint8Array, name: FileName, offset: number): Promise<number | undefined>
   remove(names: FileName[]): Promise<void>
-  /** Moves a damaged file out of the way, for whoever wants to look at it. */
+  /** Moves a damaged file to the quarantine directory, where the user can inspect it. */
   quarantine(name: FileName): Promise<void>
   /** Every file that is there, shard by shard. */
   list(): AsyncIterable<FileName[]>
@@ -74,7 +76,10 @@ export interface BlockFiles {
   isUnderway(name: FileName): boolean
 }
 
-/** The file system has no clones, or the two are on different ones. Other failures may concern one file alone. */
+/**
+ * Error codes that rule out cloning for a whole file system: it is unsupported, or source and target are on different
+ * ones. Other errors may concern only one file.
+ */
 const cannotClone = ['ENOTSUP', 'EOPNOTSUPP', 'EXDEV', 'ENOTTY', 'ENOSYS']
 
 const retry = sharingRetry()
@@ -84,6 +89,8 @@ export interface DiskFilesDeps {
   home: HomeWatch
   /** Shared by all disks of a store. */
   memory?: BlockMemory
+  /** Makes files and directories durable with one flush of the drive, or returns false. */
+  trySyncWithOneFlush?: ((paths: string[]) => Promise<boolean>) | undefined
 }
 
 export class DiskFiles implements BlockFiles {
@@ -94,24 +101,26 @@ export class DiskFiles implements BlockFiles {
   readonly #tag: string
   readonly memory: BlockMemory
   readonly #durable: DurableFiles
-  /** Nothing goes on without the home, so only an added disk is bounded. */
+  readonly #syncTogether: DiskFilesDeps['trySyncWithOneFlush']
+  /** Limits concurrent calls to an added disk, in case it hangs. The home has no limit: nothing works without it. */
   readonly #calls: DiskCalls
   readonly #shards = new Map<string, Promise<void>>()
-  /** Makes the names of all shards durable that have been used so far; undefined while some is not. */
+  /** The sync that makes the names of all shards used so far durable; undefined if a new sync is needed. */
   #shardNamesSynced: Promise<void> | undefined
-  /** Written and not yet in the catalog: no orphans. */
+  /** IDs of files that are written but not yet in the catalog, and must not be taken for orphans. */
   readonly #underway = new Set<string>()
-  /** Disks whose files cannot be cloned to here. */
-  readonly #strange = new Set<number>()
+  /** Device numbers of the file systems whose files cannot be cloned to this disk. */
+  readonly #uncloneableDevices = new Set<number>()
 
-  /** `blocks` is there already. The directory of an `added` disk is never created here. */
+  /** The directory `blocks` must exist already. The directory of an `added` disk is never created here. */
   constructor(deps: DiskFilesDeps, home: string, added?: { directory: string; tag: string }) {
     this.#directory = added?.directory ?? join(home, 'blocks')
     this.#quarantine = join(added?.directory ?? home, 'quarantine')
     this.#tag = added?.tag ?? homeTag
-    this.memory = deps.memory ?? new BlockMemory(limits.fileWritesMax)
+    this.memory = deps.memory ?? new BlockMemory(storeLimits.fileWritesMax)
     this.#calls = added ? boundedCalls() : unbounded
     this.#durable = new DurableFiles(this.memory)
+    this.#syncTogether = platform.syncFlushesDrive ? deps.trySyncWithOneFlush : undefined
     this.#random = deps.random
     this.#home = deps.home
   }
@@ -134,7 +143,7 @@ export class DiskFiles implements BlockFiles {
       await this.#durable.write(path, bytes)
     } catch (error) {
       if (codeOf(error) !== 'ENOENT') throw error
-      // Somebody has deleted the folder. What was in it is found missing by whoever looks for it.
+      // The shard directory was deleted, so recreate it. Later reads and checks detect the loss of its files.
       this.#shards.clear()
       await this.#makeShard(shard)
       await this.#durable.write(path, bytes)
@@ -143,7 +152,7 @@ export class DiskFiles implements BlockFiles {
 
   async clone(path: string): Promise<Clone | undefined> {
     const disk = (await onDisk(path, () => lstat(path)).catch(() => undefined))?.dev
-    if (disk === undefined || this.#strange.has(disk)) return undefined
+    if (disk === undefined || this.#uncloneableDevices.has(disk)) return undefined
     return await this.#calls(() => this.#clone(path, disk))
   }
 
@@ -160,8 +169,8 @@ export class DiskFiles implements BlockFiles {
       await file.sync()
       return { fileId, path: to }
     } catch (error) {
-      // Whatever it was: to read and write the bytes will do, or tell why not.
-      if (cannotClone.includes(codeOf(error) ?? '')) this.#strange.add(disk)
+      // On any error the caller falls back to an ordinary copy, which either succeeds or reports the cause.
+      if (cannotClone.includes(codeOf(error) ?? '')) this.#uncloneableDevices.add(disk)
       await rm(to, { force: true }).catch(() => {})
       this.#underway.delete(fileId)
       return undefined
@@ -171,13 +180,13 @@ export class DiskFiles implements BlockFiles {
   async syncShards(names: FileName[]): Promise<void> {
     try {
       const written = names.filter((name) => !isClone(name) || isPack(name.fileId))
-      await this.#durable.sync(
-        written.map((name) => this.#path(name)),
-        this.#calls,
-      )
+      const paths = written.map((name) => this.#path(name))
+      const shards = Array.from(new Set(names.map(shardOf)), (shard) => join(this.#directory, shard))
+      const together = paths.length > 1 && this.#syncTogether
+      if (together && (await this.#calls(() => together([...paths, ...shards, this.#directory])))) return
+      await this.#durable.sync(paths, this.#calls)
       await this.#syncShardNames()
-      const shards = new Set(names.map(shardOf))
-      await Promise.all(Array.from(shards, (shard) => this.#calls(() => syncDirectory(join(this.#directory, shard)))))
+      await Promise.all(shards.map((shard) => this.#calls(() => syncDirectory(shard))))
     } catch (error) {
       if (codeOf(error) !== 'ENOENT') throw writeError(error, this.#directory)
       this.#home.requireBlocks()
@@ -208,7 +217,7 @@ export class DiskFiles implements BlockFiles {
     try {
       await using file = await retry(() => whenFree(() => open(this.#path(name), 'r')))
       const { size } = await file.stat()
-      // One that has grown past any block has rotted, and reading some of it shows that as well.
+      // A file larger than any block is corrupt, and a truncated read is enough to fail the hash check.
       const bytes = Buffer.allocUnsafeSlow(place?.sizeBytes ?? Math.min(size, limits.blockBytesMax + 1))
       const { bytesRead } = await file.read(bytes, 0, bytes.byteLength, place?.offset ?? 0)
       return bytes.subarray(0, bytesRead)
@@ -225,14 +234,14 @@ export class DiskFiles implements BlockFiles {
 
   async #readInto(bytes: Uint8Array, name: FileName, offset: number): Promise<number | undefined> {
     await using file = await retry(() => whenFree(() => open(this.#path(name), 'r')))
-    // Before the bytes: what changes them later has another time.
+    // Read the times first, so that any later change of the bytes results in a different time.
     const { ctimeMs, mtimeMs } = await file.stat()
     const { bytesRead } = await file.read(bytes, 0, bytes.byteLength, offset)
     return bytesRead === bytes.byteLength ? Math.max(ctimeMs, mtimeMs) : undefined
   }
 
   async remove(names: FileName[]): Promise<void> {
-    // Those of another home are not ours to delete.
+    // If the home directory was replaced, the files belong to another home and must not be deleted.
     if (names.length > 0) this.#home.requireBlocks()
     for (let at = 0; at < names.length; at += 64)
       await Promise.all(
@@ -247,10 +256,10 @@ export class DiskFiles implements BlockFiles {
         if (codeOf(error) !== 'ENOENT') throw error
         return 'gone'
       })
-    if ((await move()) === 'gone' && (await makeFolder(this.#quarantine))) await move()
+    if ((await move()) === 'gone' && (await makeDirectory(this.#quarantine))) await move()
   }
 
-  // Files with other names are not ours and are passed over.
+  // Files whose names do not follow the store's pattern are skipped.
   async *list(): AsyncGenerator<FileName[]> {
     for (const shard of await this.#calls(() => namesIn(this.#directory))) {
       const names = shard === 'quarantine' ? [] : await this.#calls(() => namesIn(join(this.#directory, shard)))
@@ -274,8 +283,8 @@ export class DiskFiles implements BlockFiles {
   #makeShard(shard: string): Promise<void> {
     let made = this.#shards.get(shard)
     if (!made) {
-      made = this.#makeFolders(join(this.#directory, shard)).then(() => {
-        // Also for one that was there: whoever made it may have died before its name was durable.
+      made = this.#makeDirectories(join(this.#directory, shard)).then(() => {
+        // Sync an existing shard too: the process that created it may have died before its name was durable.
         this.#shardNamesSynced = undefined
       })
       made.catch(() => this.#shards.delete(shard))
@@ -284,11 +293,11 @@ export class DiskFiles implements BlockFiles {
     return made
   }
 
-  // Never the home itself: where that is gone, another one must not appear.
-  async #makeFolders(shard: string): Promise<void> {
+  // Never creates the home directory itself: if that is gone, an empty one must not appear in its place.
+  async #makeDirectories(shard: string): Promise<void> {
     this.#home.requireBlocks()
-    if (this.#tag === homeTag && (await makeFolder(this.#directory))) await syncDirectory(dirname(this.#directory))
-    await makeFolder(shard)
+    if (this.#tag === homeTag && (await makeDirectory(this.#directory))) await syncDirectory(dirname(this.#directory))
+    await makeDirectory(shard)
   }
 
   #path(name: FileName): string {
@@ -296,7 +305,7 @@ export class DiskFiles implements BlockFiles {
   }
 }
 
-// The multihash itself may begin alike for all blocks (its code and length), so the shard comes from its end.
+// Multihashes share a prefix (hash code and length), so the shard is taken from the last byte.
 function shardOf({ key, fileId }: FileName): string {
   if (key.byteLength > 0) return Buffer.from(key.subarray(-1)).toString('hex')
   return isPack(fileId) ? `packs-${fileId.at(-1)}` : 'clones'
@@ -312,14 +321,14 @@ function parseFileName(text: string, tag: string): FileName | undefined {
   return match ? { key: new Uint8Array(Buffer.from(match[1] ?? '', 'base64url')), fileId: tag + match[2]! } : undefined
 }
 
-/** Makes the folder for blocks if it is missing. */
-export async function makeBlocksFolder(home: string): Promise<void> {
+/** Creates the directory for blocks if it is missing. */
+export async function makeBlocksDirectory(home: string): Promise<void> {
   await mkdir(join(home, 'blocks'), { recursive: true, mode: 0o700 })
   await syncDirectory(home)
 }
 
-/** False if it is there already. */
-async function makeFolder(path: string): Promise<boolean> {
+/** Returns false if the directory already exists. */
+async function makeDirectory(path: string): Promise<boolean> {
   try {
     await mkdir(path, { mode: 0o700 })
     return true
@@ -329,7 +338,7 @@ async function makeFolder(path: string): Promise<boolean> {
   }
 }
 
-/** Names in a folder; none if it is gone, or is a file. */
+/** The names in a directory; empty if the path is missing or is a file. */
 async function namesIn(folder: string): Promise<string[]> {
   try {
     return await whenFree(() => readdir(folder))

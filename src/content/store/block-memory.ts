@@ -1,8 +1,9 @@
-// Memory for blocks on their way to the disk, used again and again: memory that is new for each block has to be mapped, which
-// costs more than writing it. It is aligned as direct writes want it: WebAssembly memory is the one kind that JavaScript has
-// whose address is known to be.
+// A pool of reusable buffers for blocks. Fresh memory for each block would have to be mapped, which costs more than
+// writing it to the disk. Direct I/O needs aligned buffers, so the pool uses WebAssembly memory, the only kind in
+// JavaScript that is known to be page-aligned.
 import type { LentMemory } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
+import { storeLimits } from './limits.ts'
 
 const slotBytes = 1024 * 1024
 
@@ -11,22 +12,24 @@ export class BlockMemory {
   readonly #lent: number
   readonly #make: (sizeBytes: number) => ArrayBufferLike | undefined
   #buffer: ArrayBufferLike | undefined
-  /** Slots that nobody holds; the last one first, so that few are ever touched while few are enough. */
+  /** Unused slots. They form a stack, so that a light load touches only a few of them. */
   #free: Uint8Array[] | undefined
   readonly #waiting: ((slot: Uint8Array) => void)[] = []
 
-  /** So many slots are never lent: they are for `take`, whose users give them back soon. */
+  /** `reserved` slots are never lent. They are kept for `take`, whose callers return them quickly. */
   constructor(
     reserved: number,
     make: (sizeBytes: number) => ArrayBufferLike | undefined = aligned,
-    lent: number = limits.lentBlocksMax,
+    lent: number = storeLimits.lentBlocksMax,
   ) {
     this.#reserved = reserved
     this.#lent = lent
     this.#make = make
   }
 
-  /** Memory for a block that is going to be written; undefined if there is none now. The caller holds it. */
+  /**
+   * A reference-counted buffer for a block, of which the caller holds one reference; undefined if none is available.
+   */
   lend(sizeBytes: number): LentMemory | undefined {
     const free = this.#slots()
     if (sizeBytes > slotBytes || sizeBytes <= limits.inlineBytesMax || free.length <= this.#reserved) return undefined
@@ -38,19 +41,19 @@ export class BlockMemory {
         if (holders === 0) throw new Error('this memory may be in use by somebody else')
         holders++
       },
-      letGo: () => {
+      release: () => {
         if (holders === 0) throw new Error('this memory was let go before')
         if (--holders === 0) this.give(slot)
       },
     }
   }
 
-  /** True for bytes in memory that was lent. */
+  /** True if the bytes are in this pool's memory. */
   has(bytes: Uint8Array): boolean {
     return bytes.buffer === this.#buffer
   }
 
-  /** A slot of 1 MiB, when one is free; undefined where there is no such memory. To be given back soon. */
+  /** Waits for a free slot of 1 MiB, which must be returned soon. Undefined if the pool could not be allocated. */
   async take(): Promise<Uint8Array | undefined> {
     const free = this.#slots()
     if (!this.#buffer || free.length > 0) return free.pop()
@@ -79,7 +82,7 @@ function aligned(sizeBytes: number): ArrayBufferLike | undefined {
   try {
     return new WebAssembly.Memory({ initial: sizeBytes / 65_536 }).buffer
   } catch {
-    // It reserves gigabytes of address space, without using them, which a process may be forbidden to do.
+    // WebAssembly reserves gigabytes of address space, which a process limit may forbid.
     return undefined
   }
 }

@@ -1,7 +1,7 @@
-// Bounds the space taken by content that is only read. Such blocks are stored until the cache is full, and pass through without
-// being stored after that. The next garbage collection empties the cache: no lease protects these blocks, so one long read holds
-// back nothing. There is no other eviction, because only a collection knows whether a root has come to need a cached block.
-// What mounts read has its own bound, and outlasts collections (recent-blocks.ts).
+// Bounds the space taken by content that is only read. Such blocks are stored until the cache is full, and pass through
+// without being stored after that. The next garbage collection empties the cache: no lease protects these blocks, so
+// even a long read does not keep them. There is no other eviction, because only a collection knows whether a root has
+// come to need a cached block. What mounts read has its own bound, and outlasts collections (recent-blocks.ts).
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Block } from '../../core/block.ts'
@@ -22,7 +22,7 @@ export class Cache {
     this.recent = new RecentBlocks(deps)
   }
 
-  /** Cached since the last collection. */
+  /** Bytes cached since the last collection. */
   get bytes(): number {
     return this.#counts.cachedBytes
   }
@@ -65,7 +65,7 @@ export class Cache {
     }
   }
 
-  // Counted before the commit that stores the block, which makes the count durable.
+  // Counts a block against the limit; false if it does not fit. The commit that stores the block persists the count.
   #admit({ bytes }: Block): boolean {
     const costBytes = bytes.byteLength + storeLimits.entryBytes
     const fits = this.bytes + costBytes <= this.bytesMax

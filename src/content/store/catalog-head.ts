@@ -1,6 +1,7 @@
-// The head of the catalog's file, looked at before the database maps it into memory: mapped, a head that is garbage or a file
-// that was cut ends the whole process with a signal. Two pages at the start say by turns where the roots of the trees
-// are. This finds what they can tell; damage further in is told by the database when it gets there.
+// Validates the header of the catalog's file before LMDB maps it into memory. Once the file is mapped, a corrupt header
+// or a truncated file kills the process with a signal. The first two pages are meta pages, which are written
+// alternately and point to the roots of the B-trees. Only those pages and the roots are checked here; LMDB reports
+// deeper damage when it reaches it.
 //
 // Source: MDB_meta, MDB_db and the page header in lmdb's mdb.c, format 2, on machines of 64 bits.
 import { type FileHandle, open } from 'node:fs/promises'
@@ -11,7 +12,7 @@ const formatVersion = 2
 /** A page begins with its number, its transaction and its flags. */
 const headerBytes = 24
 const headBytes = headerBytes + 136
-/** Greater than any; stands for the root of an empty tree. */
+/** The largest page number, which LMDB uses as the root of an empty tree. */
 const noPage = 2n ** 64n - 1n
 
 interface Head {
@@ -22,8 +23,8 @@ interface Head {
 }
 
 /**
- * What is wrong with the file; undefined if nothing that can be seen, or if there is no file yet. A file that ends before
- * its last page is made longer: that page may be unused, and if it is not, the database finds nothing there and says so.
+ * Describes the damage to the file; undefined if none is found or the file does not exist. A file that ends before its
+ * last page is extended with zeros: that page may be unused, and otherwise LMDB reports an error on reading it.
  */
 export async function headProblem(path: string): Promise<string | undefined> {
   try {
@@ -39,7 +40,7 @@ export async function headProblem(path: string): Promise<string | undefined> {
       if (root >= pages) return 'its end is missing'
       if (!(await isNode(file, root, pageBytes))) return 'a root of its trees is damaged'
     }
-    // Unused pages at the end are few.
+    // Only a few pages at the end can be unused, so a much shorter file has been truncated.
     if (lastPage >= 2n * pages) return 'most of it is missing'
     if (lastPage >= pages) await file.truncate(Number(lastPage + 1n) * pageBytes)
     return undefined
@@ -49,7 +50,7 @@ export async function headProblem(path: string): Promise<string | undefined> {
   }
 }
 
-/** True if the page is what its place says, and the branch or the leaf of a tree. */
+/** True if the page's stored number matches its position, and it is a branch or leaf page. */
 async function isNode(file: FileHandle, page: bigint, pageBytes: number): Promise<boolean> {
   const { buffer } = await file.read(Buffer.alloc(headerBytes), 0, headerBytes, Number(page) * pageBytes)
   return buffer.readBigUInt64LE(0) === page && [1, 2].includes(buffer.readUInt16LE(18))

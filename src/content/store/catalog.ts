@@ -1,15 +1,15 @@
 // The catalog: one database that says which blocks exist, where their bytes are, and what is pinned. A block exists
 // when the catalog says so, and the catalog says so only after its bytes are on the disk. Every change goes through
-// `change`, which runs alone in a transaction and resolves when the result is durable. Rows and roots can be deferred instead.
+// `change`, which runs alone in a transaction and resolves when the result is durable. Changes to table rows and roots
+// can instead be deferred until the next commit.
 
 import { mkdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { open } from 'lmdb'
 import { textOf } from '../../base/bytes.ts'
+import { withExitDeferred } from '../../base/exit.ts'
 import { readVarint, varintBytes } from '../../base/frames.ts'
-import { asOne } from '../../base/exit.ts'
 import { platform } from '../../base/platform.ts'
-import { limits } from '../../core/limits.ts'
 import { headProblem } from './catalog-head.ts'
 import { Clones } from './clones.ts'
 import { commitFlusher } from './commit-flush.ts'
@@ -18,11 +18,12 @@ import { withoutCommitTraces } from './commit-traces.ts'
 import { DeferringMap } from './deferring-map.ts'
 import { decodeEntry, type Entry, encodeEntry, ownBytesOf } from './entry.ts'
 import { catalogDamaged, openError, StoreError, writeError } from './errors.ts'
+import { guardExit } from './exit-guard.ts'
 import { diskTags, homeTag, tagOf } from './file-ids.ts'
 import { DiskHomeWatch, type HomeWatch, noHome } from './home-watch.ts'
 import { InlineBlocks, versionWithSlots } from './inline-blocks.ts'
 import { storeLimits } from './limits.ts'
-import { Locations } from './locations.ts'
+import { FileLocations } from './locations.ts'
 import { prepareLockFile } from './lock-file.ts'
 import { binaryKeys, textKeys } from './memory-map.ts'
 import type { OrderedMap } from './ordered-map.ts'
@@ -33,13 +34,13 @@ export interface Counts {
   inlineBytes: number
   fileBytes: number
   referencedBytes: number
-  /** Of all these, what is held for the cluster. */
+  /** The part of the bytes above that is held for the cluster. */
   heldBytes: number
-  /** What was held for the cluster and has been lost, ever. */
+  /** The running total of bytes that were lost while held for the cluster. */
   lostBytes: number
-  /** Bytes stored since the last collection, and those that only leases kept from it. */
+  /** Bytes stored since the last collection, plus those that survived it only because of a lease. */
   uncollectedBytes: number
-  /** The part of those that was only read (cache.ts). */
+  /** The part of `uncollectedBytes` that was only cached for reading (cache.ts). */
   cachedBytes: number
 }
 
@@ -62,7 +63,7 @@ const countNames = [
 ] as const
 /** Version 2 added clones; version 3 added metadata-only roots, loss records and locations. Earlier versions open in place. */
 const formatVersion = 3
-/** Written only once a disk is added, so that earlier releases refuse such a home and open every other. */
+/** The format version once a disk is added. An older potluck then refuses this home, but still opens others. */
 const versionWithDisks = 4
 const [registryRow, diskPrefix] = ['disks/registry', 'disk:']
 
@@ -89,7 +90,7 @@ export class Catalog implements AsyncDisposable {
   readonly tables: DeferringMap<string>
   readonly inline: InlineBlocks
   readonly clones: Clones
-  readonly locations: Locations
+  readonly locations: FileLocations
   /** The tags of disks that cannot be read now. Their blocks stay listed, but `has` and `entry` do not show them. */
   readonly absentDisks = new Set<string>()
   /** By tag, the bytes of the blocks on each added disk. */
@@ -111,12 +112,15 @@ export class Catalog implements AsyncDisposable {
   /** Grows with every collection and every loss. */
   generation: number
   readonly counts: Counts
-  /** False until a collection has found out what is held: an older program has written here, which does not say so. */
+  /**
+   * False after an older potluck that does not track held blocks has written here, until a collection has recounted
+   * them.
+   */
   knowsHeld: boolean
-  /** What entries of earlier generations say of being held is void. */
+  /** The `held` flag of an entry is ignored if it was set before this generation. */
   #heldSince: number
 
-  /** `directory` is where errors say that it lies. Throws HOME_TOO_NEW. */
+  /** `directory` is the path shown in error messages. Throws HOME_TOO_NEW. */
   constructor(root: Environment, directory: string, home: HomeWatch = noHome, flush?: () => Promise<void>) {
     const binary = { encoding: 'binary', keyEncoding: 'binary' } as const
     this.directory = directory
@@ -139,7 +143,7 @@ export class Catalog implements AsyncDisposable {
     this.inline = new InlineBlocks(map('inline'), this.#meta, () => this.counts.blocks)
     this.pins = new DeferringMap(map('pins'), binaryKeys, this.#queue)
     this.clones = new Clones(map('clones'))
-    this.locations = new Locations(map('locations'))
+    this.locations = new FileLocations(map('locations'))
     this.#losses = map('losses')
     const tables = new ReadableMap(root.openDB<Uint8Array, string>({ name: 'tables', encoding: 'binary' }), directory)
     this.tables = new DeferringMap(tables, textKeys, this.#queue)
@@ -168,15 +172,16 @@ export class Catalog implements AsyncDisposable {
       await prepareLockFile(path).catch((error) => {
         throw writeError(error, path)
       })
-      // What a failed commit does to lmdb's batches by turn and to its overlapping syncs: promises are rejected that
-      // nobody can catch, and others never settle. Without both, one promise says whether a change is durable.
+      // With `eventTurnBatching` or `overlappingSync`, a failed commit rejects promises that cannot be caught and
+      // leaves others pending forever. With both off, a single promise reports whether a change is durable.
       const root = open({
         path,
         maxDbs: 12,
         eventTurnBatching: false,
         overlappingSync: false,
-        mapSize: limits.catalogMappedBytes,
+        mapSize: storeLimits.catalogMappedBytes,
       })
+      guardExit(root)
       const lastTransaction = () => (root.getStats() as { lastTxnId: number }).lastTxnId
       const flush = platform.commitNeedsFlush ? commitFlusher(join(path, 'data.mdb')) : undefined
       return new Catalog(root, path, new DiskHomeWatch(directory, lastTransaction), flush)
@@ -216,7 +221,7 @@ export class Catalog implements AsyncDisposable {
     })
   }
 
-  /** The entry, also if its disk is absent. */
+  /** Like `entry`, but also returns an entry whose disk is absent. */
   listed(key: Uint8Array): Entry | undefined {
     const bytes = this.#index.get(key)
     return bytes && decodeEntry(bytes)
@@ -256,13 +261,19 @@ export class Catalog implements AsyncDisposable {
     await this.#root.transaction(() => {})
   }
 
-  /** The same for work that only puts and removes rows of tables. The thread that writes need not wait for this one then. */
+  /**
+   * Like `change`, for work that only puts and removes table rows. LMDB's writer thread then need not wait for
+   * JavaScript.
+   */
   async changeTables(work: () => void): Promise<void> {
     if (!this.#isCurrent) return await this.change(work)
     await this.#commit(() => this.#queue.commit(work, { reads: false }))
   }
 
-  /** For work that only puts and removes this many rows or roots. They are visible at once, and durable with the next commit. */
+  /**
+   * Defers work that only puts and removes `count` rows or roots. They are visible at once, and durable with the next
+   * commit.
+   */
   async defer(work: () => void, count: number): Promise<void> {
     if (!this.#isCurrent || this.#queue.length + count > storeLimits.deferredMax) return await this.change(work)
     this.pins.defers = this.tables.defers = true
@@ -283,10 +294,10 @@ export class Catalog implements AsyncDisposable {
     using _quiet = withoutCommitTraces()
     let isCommitted = false
     try {
-      const done = await asOne(transaction)
+      const done = await withExitDeferred(transaction)
       isCommitted = true
       if (this.#flush) await this.#flush().finally(() => this.home.requireCatalog())
-      // Durable, but perhaps in a file that nobody will find again.
+      // The commit is durable, but worthless if the catalog's file has been deleted or replaced.
       this.home.requireCatalog()
       return done
     } catch (error) {
@@ -299,7 +310,7 @@ export class Catalog implements AsyncDisposable {
     if ((this.#meta.get('version') ?? 1) < version) this.#meta.put('version', version)
   }
 
-  // What is there already is not written again: it would take two more pages to the disk.
+  // Unchanged values are skipped, because writing them would add two pages to the commit.
   #putMeta(): void {
     const held = { heldSince: this.#heldSince, heldOf: this.knowsHeld ? this.counts.blocks : -1 }
     const all = {
@@ -312,7 +323,10 @@ export class Catalog implements AsyncDisposable {
     for (const [name, value] of Object.entries(all)) if (this.#meta.get(name) !== value) this.#meta.put(name, value)
   }
 
-  /** Within `change`: sets an entry and keeps the counts; `old` is what was there, if that is known. Inline bytes are put before. */
+  /**
+   * Within `change`: sets an entry and updates the counts. Pass the previous entry as `old` if it is known. Inline
+   * bytes must be stored first.
+   */
   set(key: Uint8Array, entry: Entry, { old } = { old: this.listed(key) }): void {
     if (old) this.#count(old, -1)
     this.#count(entry, 1)
@@ -324,7 +338,9 @@ export class Catalog implements AsyncDisposable {
     if (old?.kind === 'inline' && (entry.kind !== 'inline' || entry.slot !== old.slot)) this.inline.remove(key, old)
   }
 
-  /** Within `change`: removes an entry with its inline bytes. Unless it is lost, nobody needs the block any more. */
+  /**
+   * Within `change`: removes an entry with its inline bytes. Unless `isLost` is set, the block is taken to be garbage.
+   */
   remove(key: Uint8Array, { isLost = false } = {}): void {
     const entry = this.listed(key)
     if (!entry) return
@@ -334,7 +350,7 @@ export class Catalog implements AsyncDisposable {
     if (entry.kind === 'cloned') this.clones.leave(key, { fileId: entry.fileId, isUnneeded: !isLost, isLost })
   }
 
-  /** Within `change`: removes the entry of a block that has rotted, or whose file is gone. */
+  /** Within `change`: removes the entry of a block that is corrupt or whose file is gone, and records the loss. */
   lose(key: Uint8Array): void {
     const { heldBytes } = this.counts
     this.remove(key, { isLost: true })
@@ -342,7 +358,10 @@ export class Catalog implements AsyncDisposable {
     this.recordLoss(key)
   }
 
-  /** Within `change`: records a loss, and starts a generation so that later blocks can be told from the children of this one. */
+  /**
+   * Within `change`: records a loss. It starts a new generation, which distinguishes blocks stored later from possible
+   * children of the lost one.
+   */
   recordLoss(key: Uint8Array): void {
     void this.#losses.put(key, varintBytes(this.generation++))
   }
@@ -376,12 +395,12 @@ export class Catalog implements AsyncDisposable {
     return held !== undefined && held.generation >= this.#heldSince
   }
 
-  /** Keeps a block from collection until it is let go as often. */
+  /** Protects a block from garbage collection. Calls are counted, and each needs a matching release. */
   hold(name: string): void {
     this.#held.set(name, (this.#held.get(name) ?? 0) + 1)
   }
 
-  letGo(name: string): void {
+  release(name: string): void {
     const left = (this.#held.get(name) ?? 0) - 1
     if (left > 0) this.#held.set(name, left)
     else this.#held.delete(name)
@@ -397,13 +416,13 @@ export class Catalog implements AsyncDisposable {
   }
 }
 
-// A failed commit tells why in a second promise, which must be heard lest it end the process.
+// lmdb reports the cause of a failed commit in a second promise, whose unhandled rejection would end the process.
 async function reasonOf(error: unknown): Promise<unknown> {
   const { commitError } = error as { commitError?: Promise<never> }
   return commitError ? await commitError.catch((reason) => reason) : error
 }
 
-/** Without this check, either limit would be reported as a damaged catalog. */
+/** Throws on a 32-bit system or for an overlong path, either of which would otherwise look like a damaged catalog. */
 function requireSupported(home: string): void {
   if (!/64|s390x/.test(process.arch))
     throw new StoreError('STORE_FAILED', `potluck needs a 64-bit Node.js; this one is for ${process.arch}`)

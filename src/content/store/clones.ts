@@ -1,14 +1,14 @@
-// Which blocks lie in which clones. A clone is a copy of a user's file that shares its bytes with it until the file is changed. It
-// holds many blocks, and goes when none of them lies there any more. Where only some have left, that is noted, and `tidyClones`
-// decides whether the rest is worth its room.
+// The index of which blocks are stored in which clones. A clone is a copy of a user's file that shares disk space with
+// it until the file is changed. It holds many blocks, and is deleted when the catalog lists none of them in it. A clone
+// that has lost only some blocks is flagged, and `tidyClones` decides whether the rest justify its space.
 import type { OrderedMap } from './ordered-map.ts'
 
-/** A clone that some of its blocks have left. */
+/** A clone that contains blocks which the catalog no longer lists in it. */
 export interface Thinned {
   fileId: string
-  /** True if something in it is needed by nobody, and so must not stay. */
+  /** True if the clone contains garbage, whose bytes must be removed from the disk. */
   isUnneeded: boolean
-  /** True if something in it could not be read. Whatever is neither is kept elsewhere by now. */
+  /** True if a block in the clone was unreadable. With neither flag, the unlisted blocks have moved elsewhere. */
   isLost: boolean
 }
 
@@ -29,7 +29,7 @@ export class Clones {
     this.note(thinned)
   }
 
-  /** It has bytes that the catalog does not list. */
+  /** Flags a clone as containing bytes that the catalog does not list. */
   note({ fileId, isUnneeded, isLost }: Thinned): void {
     const note = noteKey(fileId)
     const before = this.#map.get(note)?.[0]
@@ -54,17 +54,17 @@ export class Clones {
     }))
   }
 
-  /** Somebody has looked at it. */
-  looked(fileId: string): void {
+  /** Clears a clone's flags once `tidyClones` has handled it. */
+  clearNote(fileId: string): void {
     void this.#map.remove(noteKey(fileId))
   }
 }
 
 const idLength = 12
 const none = new Uint8Array(1)
-/** What a note says, as bits. */
+/** The flag bits in the value of a note. */
 const [unneeded, lost] = [1, 2]
-/** Notes come before all clones: ids are text. */
+/** Keys of notes begin with a zero byte, so they sort before keys of blocks, which begin with a textual file ID. */
 const firstBlock = Uint8Array.of(1)
 
 function noteKey(fileId: string): Uint8Array {

@@ -7,7 +7,8 @@
 //   - any other block stays only if it is marked or loose, was recently read by a mount, may be below a lost node, or was rescued
 //     after the loss of the catalog.
 //
-// A block counts as held for the cluster if it is loose, a held root reaches it, or a lease for held content protects it.
+// A *loose* block is kept on its own, without a root (see `LooseBlocks`). A block counts as held for the cluster if it
+// is loose, a held root reaches it, or a lease for held content protects it.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -45,11 +46,14 @@ export interface CollectDeps extends MarkingDeps {
 }
 
 export interface CollectOptions extends Abortable, Reporting {
-  /** The user has asked for it. Only then are loose blocks deleted, and those whose roots were lost with a catalog. */
+  /**
+   * True if the user requested the collection. Only then does it delete loose blocks, and blocks whose roots were lost
+   * with a catalog.
+   */
   isOrdered?: boolean
 }
 
-/** What leases kept from a collection. */
+/** Describes the blocks that leases protected from a collection. */
 export interface Leased {
   /** Bytes that only a lease kept. */
   bytes: number
@@ -59,7 +63,7 @@ export interface Leased {
   collection: number
 }
 
-/** Begins the counts of all who hold something in the store; undefined if nobody does. */
+/** Starts a count for every component that holds content, and combines them; undefined if there is none. */
 export function jointCount(counters: Iterable<() => HeldCount>): HeldCount | undefined {
   const counts = Array.from(counters, (begin) => begin())
   if (counts.length <= 1) return counts[0]
@@ -76,15 +80,16 @@ export async function collect(deps: CollectDeps, options: CollectOptions): Promi
   const { catalog, pins, count } = deps
   const collection = ++catalog.generation
   const threshold = Math.min(collection, deps.oldestLease() ?? collection)
-  // Before the commit, which waits for the changes of roots that are dropped from this list.
+  // Reset the list of recently set roots (`takeLate`). The commit below waits for earlier changes of roots, so
+  // marking sees those anyway.
   pins.takeLate()
   await catalog.change(() => {})
   const marking = new Marking(deps, seededHash(collection), options)
   const incomplete = await markRoots(deps, marking)
   await updateLosses(deps, marking, threshold)
-  // Rescued blocks are older than every generation.
+  // Blocks recovered after the loss of the catalog have `since` 0.
   if (catalog.isRecovered && !options.isOrdered) marking.protectedUpTo = Math.max(marking.protectedUpTo, 0)
-  const sweep = new Sweep(deps, marking, threshold)
+  const sweep = new BlockSweep(deps, marking, threshold)
   await sweep.run(options)
   if ((count && !catalog.knowsHeld) || (catalog.isRecovered && options.isOrdered)) {
     catalog.knowsHeld ||= count !== undefined
@@ -116,7 +121,7 @@ async function updateLosses({ catalog }: CollectDeps, marking: Marking, threshol
     await catalog.change(() => {
       for (const key of marking.unrecordedLosses.values()) catalog.recordLoss(key)
     })
-  // One lost node may hide another.
+  // Keep all loss records while a needed node is lost, because other lost nodes may be below it.
   if (marking.protectedUpTo >= 0) return
   for (let after: Uint8Array | undefined; ; ) {
     const keys = catalog.losses(after, storeLimits.collectBatchBlocks)
@@ -131,11 +136,11 @@ async function updateLosses({ catalog }: CollectDeps, marking: Marking, threshol
 
 type Action = 'keep' | 'keep for lease' | 'delete' | 'set held' | 'clear held'
 
-class Sweep {
+class BlockSweep {
   readonly #deps: CollectDeps
   readonly #marking: Marking
   readonly #threshold: number
-  /** Gathered across batches, since every transaction rewrites the upper pages of the catalog. */
+  /** Keys to delete or update, gathered across batches because every transaction rewrites the catalog's upper pages. */
   readonly #changing: Uint8Array[] = []
   blocks = 0
   bytes = 0

@@ -1,5 +1,6 @@
-// Decides when to collect garbage. A collection reads the metadata of all roots, so it runs only after an explicit release or when
-// enough has been written to pay for it. Replacing a named root or ending a lease, as every edit in a folder does, is neither.
+// Decides when to collect garbage. A collection reads the metadata of all roots, so it runs after an explicit release,
+// when enough has been written to justify the cost, or when the read cache is full. Replacing a named root, as every
+// edit in a folder does, leads to a collection only when space is short.
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
@@ -10,19 +11,19 @@ import { cacheBound } from './cache.ts'
 import type { Collected } from './collect.ts'
 import type { DiskSpace } from './disk-space.ts'
 import type { Garbage } from './garbage.ts'
-import { storeLimits } from './limits.ts'
+import { storeLimits, storeTimes } from './limits.ts'
 import type { Store } from './open.ts'
 
 export interface CollectingDeps {
   store: Pick<Store, 'gc' | 'stats' | 'garbage' | 'cache'>
-  /** Of the disk that the store lies on. */
+  /** Measures the space of the store's disk. */
   space: () => Promise<DiskSpace>
   clock: Clock
   log: Log
 }
 
 export interface CollectingOptions {
-  /** Bytes that the store may have of its own; 0 or undefined: as many as the disk has room for. */
+  /** The most bytes that the store may use, not counting references; 0 or undefined for no limit but the disk. */
   capacity?: number | undefined
   'cache.size'?: number
 }
@@ -37,9 +38,9 @@ export interface Usage {
 /** The last collection, or the start of the peer if there was none. */
 export interface LastCollection {
   endedMs: number
-  /** Undefined if there was none. */
+  /** Undefined if no collection has run yet. */
   tookMs: number | undefined
-  /** As it was when the collection began. */
+  /** The garbage estimate when the collection began. */
   garbage: Garbage
 }
 
@@ -48,7 +49,7 @@ export class Collecting extends WakeableWorker {
   readonly #deps: CollectingDeps
   #capacity = Number.POSITIVE_INFINITY
   #last: LastCollection
-  /** A collection is wanted from this time on, however much room there is. */
+  /** When an explicitly requested collection is due, regardless of free space. */
   #wantedMs: number | undefined
   #running = false
   #doing = 'about to check how full the store is'
@@ -62,7 +63,7 @@ export class Collecting extends WakeableWorker {
     this.#last = { endedMs: deps.clock.monotonicMs(), tookMs: undefined, garbage: deps.store.garbage() }
   }
 
-  /** Bytes that the store may have; 0 and undefined: as many as the disk has. */
+  /** The most bytes that the store may use; 0 or undefined for no limit but the disk. */
   set capacity(bytes: number | undefined) {
     this.#capacity = bytes || Number.POSITIVE_INFINITY
     this.#deps.store.cache.bytesMax = cacheBound(this.#capacity, Number.POSITIVE_INFINITY)
@@ -78,7 +79,10 @@ export class Collecting extends WakeableWorker {
     return this.#doing
   }
 
-  /** Pins were removed, or something came in part: what nothing keeps any more goes in some seconds, together with what is removed by then. */
+  /**
+   * Requests a collection after pins were removed or a fetch ended incomplete. It runs a few seconds later, so that it
+   * also covers removals that follow.
+   */
   soon(): void {
     if (this.#wantedMs !== undefined && !this.#running) return
     this.#wantedMs = this.#deps.clock.monotonicMs() + times.collectSoonMs
@@ -99,7 +103,7 @@ export class Collecting extends WakeableWorker {
       this.#wantedMs === undefined ? 'much was written since the last collection' : 'content was released'
     if (waitMs <= 0) await this.#collect(why ?? otherwise, garbage, signal)
     else this.#doing = this.#describe(why)
-    const delayMs = waitMs <= 0 ? times.collectPollMs : Math.min(waitMs, times.collectPollMs)
+    const delayMs = waitMs <= 0 ? storeTimes.collectPollMs : Math.min(waitMs, storeTimes.collectPollMs)
     return whileActive(delayMs, { unless: Number.isFinite(waitMs) })
   }
 
@@ -135,7 +139,7 @@ export class Collecting extends WakeableWorker {
   }
 }
 
-/** Why there should be more room, for people; undefined if there is enough. Pure. */
+/** A message that says why space is short; undefined if there is enough. Pure. */
 export function pressure(ownBytes: number, capacity: number, { freeBytes, totalBytes }: DiskSpace): string | undefined {
   if (ownBytes > capacity * limits.highWaterPart)
     return `the store has ${formatSize(ownBytes)} of ${formatSize(capacity)}`
@@ -155,19 +159,22 @@ export function nextCollectionMs(last: LastCollection, usage: Usage, wantedMs: n
   const haveRootsChanged = garbage.rootsReplaced > last.garbage.rootsReplaced
   return Math.min(
     wantedMs === undefined ? never : Math.max(wantedMs, after(times.collectSoonMs)),
-    isWorthwhile ? after(times.collectEveryMs) : never,
+    isWorthwhile ? after(storeTimes.collectEveryMs) : never,
     garbage.isCacheFull
-      ? after(Math.max(times.collectEveryMs, (last.tookMs ?? 0) / storeLimits.cacheCollectingPart))
+      ? after(Math.max(storeTimes.collectEveryMs, (last.tookMs ?? 0) / storeLimits.cacheCollectingPart))
       : never,
-    isUnderPressure && haveRootsChanged ? last.endedMs + times.collectMostMs : never,
+    isUnderPressure && haveRootsChanged ? last.endedMs + storeTimes.collectMostMs : never,
   )
 }
 
-/** Proportional to the size of the store, so that the cost of collections is proportional to the bytes written. */
+/**
+ * The estimated garbage that justifies a collection. It grows with the store, so that the cost of collections is
+ * proportional to the bytes written.
+ */
 function worthwhileBytes({ ownBytes, capacity, isUnderPressure }: Usage): number {
   if (!isUnderPressure) return Math.max(storeLimits.garbageWithoutPressureBytes, ownBytes / 2)
   const halfOfHeadroom = (capacity * (1 - limits.highWaterPart)) / 2
-  return Math.max(ownBytes / limits.collectPart, Math.min(storeLimits.garbageUnderPressureBytes, halfOfHeadroom))
+  return Math.max(ownBytes / storeLimits.collectPart, Math.min(storeLimits.garbageUnderPressureBytes, halfOfHeadroom))
 }
 
 function outcome({ blocks, bytes, incomplete }: Collected): string {

@@ -4,7 +4,7 @@
 export interface Transactions {
   /** Runs the work alone, at some later time; all of its changes are made, or none. */
   transaction<T>(work: () => T): Promise<T>
-  /** The same for work that reads nothing: it runs at once, and its changes are made later, by another thread. */
+  /** Like `transaction`, for work that reads nothing. The work runs at once, and another thread applies its changes. */
   batch?(work: () => void): Promise<unknown>
 }
 
@@ -12,12 +12,12 @@ interface Queued {
   work: () => void
   reads: boolean
   onCommitted: () => void
-  /** A deferred change has none. It is retried with the next commit. */
+  /** Absent for a deferred change, which is retried with the next commit instead. */
   onFailed?: (error: unknown) => void
 }
 
 export class CommitQueue {
-  /** Of all catalogs of this process, for benchmarks. */
+  /** The number of commits by all catalogs of this process, for benchmarks. */
   static commits = 0
   readonly #database: Transactions
   readonly #queued: Queued[] = []
@@ -31,7 +31,7 @@ export class CommitQueue {
     return this.#queued.length
   }
 
-  /** Work that throws fails alone, and keeps the changes that it has made. */
+  /** If `work` throws, only this call rejects, and the changes that it has already made are still committed. */
   commit<T>(work: () => T, { reads }: { reads: boolean }): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     let settle: () => void
@@ -48,7 +48,7 @@ export class CommitQueue {
     return promise
   }
 
-  /** The work must read nothing, and may run more than once. */
+  /** Queues work for the next commit without starting one. The work must read nothing, and may run more than once. */
   defer(work: () => void, onCommitted: () => void): void {
     this.#queued.push({ work, reads: false, onCommitted })
   }
@@ -58,7 +58,7 @@ export class CommitQueue {
     await Promise.resolve()
     while (this.#queued.some(({ onFailed }) => onFailed)) {
       let taken: Queued[] | undefined
-      // What arrives while the database prepares the transaction is still part of it.
+      // Changes queued while the database prepares the transaction are included in it.
       const work = (): void => {
         taken = this.#queued.splice(0)
         for (const one of taken) one.work()

@@ -4,12 +4,15 @@
 let commits = 0
 let restore = (): void => {}
 
-/** Each filter has its own target, because an application may wrap or keep the one that it finds. A frozen console stays as it is. */
+/**
+ * Filters `console.error`, unless the console is frozen, and returns a function that restores it. Each filter forwards
+ * to the function that it replaced, because an application may wrap or keep a filter.
+ */
 function filterConsole(): () => void {
   const print = console.error
   const filtered: typeof print = (...given) => {
     const [error] = given
-    // Only lmdb's errors have the system's number as their code.
+    // Only lmdb's errors have a numeric errno as their code.
     const hasNumber = error instanceof Error && 'code' in error && typeof error.code === 'number'
     const isTrace = given.length === 1 && hasNumber && error.constructor === Error
     if (!isTrace || commits === 0) print.apply(console, given)

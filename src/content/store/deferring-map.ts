@@ -17,7 +17,7 @@ export class DeferringMap<Key> implements OrderedMap<Uint8Array, Key> {
   readonly #stored: OrderedMap<Uint8Array, Key>
   readonly #keys: Keys<Key>
   readonly #queue: CommitQueue
-  /** A row without a value is removed. */
+  /** The uncommitted changes. A row without a value stands for a removal. */
   readonly #deferred = new Map<string, Row<Key, Uint8Array | undefined>>()
 
   constructor(stored: OrderedMap<Uint8Array, Key>, keys: Keys<Key>, queue: CommitQueue) {

@@ -1,5 +1,5 @@
-// How much room the disk has on which a store lies: what is free for this user, and what there is in all. A figure of the
-// moment; others write to the disk as well.
+// Measures a disk's total size and the space available to this user. The result is only a snapshot, because other
+// programs write to the disk too.
 import type { StatsFs } from 'node:fs'
 import { stat, statfs } from 'node:fs/promises'
 import { reservedOf, reserves } from '../../core/reserves.ts'
@@ -7,7 +7,7 @@ import { reservedOf, reserves } from '../../core/reserves.ts'
 export interface DiskSpace {
   freeBytes: number
   totalBytes: number
-  /** Of several disks together: the free bytes that are in their reserves. */
+  /** For a sum over several disks: how many of the free bytes belong to their reserves. */
   reserveBytes?: number
 }
 
@@ -38,7 +38,10 @@ export async function isSameDisk(one: string, other: string): Promise<boolean> {
   return both !== undefined && both[0].dev === both[1].dev
 }
 
-/** Counts are in units of `frsize`, which older versions of Node.js lack. `bsize` is larger on Docker Desktop's bind mounts. */
+/**
+ * Converts a `statfs` result to bytes. Its unit is `frsize`, which older versions of Node.js lack. `bsize` is only a
+ * fallback, because it is too large on Docker Desktop's bind mounts.
+ */
 export function spaceOf({ bavail, blocks, bsize, frsize }: StatsFs): DiskSpace {
   const unitBytes = frsize || bsize
   return { freeBytes: bavail * unitBytes, totalBytes: blocks * unitBytes }

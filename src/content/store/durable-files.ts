@@ -1,44 +1,51 @@
-// Writes new files and makes their bytes durable. Where the system allows, bytes go past its page cache: filling
-// the cache with what was only just received costs ten times the CPU of the write itself, and pushes out what the user
-// works with. Such a write wants memory and lengths aligned to pages: what does not lie in such memory is copied to some, and
-// the file is cut to its length afterwards. A file system that does not know direct writes gets ordinary ones.
+// Writes new files and makes their bytes durable. It uses direct I/O where possible: filling the page cache with
+// received data costs ten times the CPU of the write itself, and evicts the user's working set. Direct I/O needs
+// page-aligned buffers and lengths, so unaligned data is copied to an aligned buffer, and the file is truncated to its
+// real length afterwards. File systems without direct I/O get buffered writes.
 //
 // Directly written files are synced later and together, which is cheaper than syncing between writes. Other files are synced at once,
-// because the kernel may forget an error of buffered writing once the file is closed.
+// because the kernel may forget an error of buffered writing once the file is closed. On macOS a sync flushes the whole drive, so
+// files are written with O_SYNC, which reports such errors too, and are synced later.
+
 import { constants, type FileHandle, open, rm } from 'node:fs/promises'
 import { type DiskCalls, unbounded } from '../../base/disk-calls.ts'
 import { codeOf } from '../../base/errors.ts'
 import { whenFree } from '../../base/open-files.ts'
 import { eachOf } from '../../base/parallel.ts'
-import { limits } from '../../core/limits.ts'
+import { platform } from '../../base/platform.ts'
 import type { BlockMemory } from './block-memory.ts'
+import { storeLimits } from './limits.ts'
 
-/** Direct writes begin, end and lie in memory at multiples of this; the sectors of every common disk divide it. */
+/** The alignment of offsets, lengths and buffers for direct I/O. It is a multiple of every common sector size. */
 const pageBytes = 4096
 
 export class DurableFiles {
   readonly #memory: BlockMemory
   readonly #waiting: (() => void)[] = []
   #writing = 0
-  #direct = constants.O_DIRECT !== undefined
+  readonly #writesThrough = platform.syncFlushesDrive
+  #direct = constants.O_DIRECT !== undefined && !this.#writesThrough
   #hasWrittenDirectly = false
 
   constructor(memory: BlockMemory) {
     this.#memory = memory
   }
 
-  /** Makes a file with these bytes. They are durable after `sync`, and its name once the folder is synced. Leaves nothing behind when it throws. */
+  /**
+   * Creates a file. Its bytes are durable after `sync`, and its name once the directory is synced. Leaves no file
+   * behind if it throws.
+   */
   async write(path: string, bytes: Uint8Array): Promise<void> {
-    if (this.#writing >= limits.fileWritesMax) await new Promise<void>((resolve) => this.#waiting.push(resolve))
+    if (this.#writing >= storeLimits.fileWritesMax) await new Promise<void>((resolve) => this.#waiting.push(resolve))
     else this.#writing++
     try {
       if (this.#direct && (await this.#writeDirect(path, bytes))) {
         this.#hasWrittenDirectly = true
         return
       }
-      await create(path, 0, async (file) => {
+      await create(path, this.#writesThrough ? constants.O_SYNC : 0, async (file) => {
         for (let at = 0; at < bytes.byteLength; ) at += (await file.write(bytes, at)).bytesWritten
-        await file.datasync()
+        if (!this.#writesThrough) await file.datasync()
       })
     } finally {
       const next = this.#waiting.shift()
@@ -48,16 +55,16 @@ export class DurableFiles {
   }
 
   async sync(paths: string[], calls: DiskCalls = unbounded): Promise<void> {
-    if (!this.#direct && !this.#hasWrittenDirectly) return
-    await eachOf(paths, limits.fileWritesMax, (path) =>
+    if (!this.#direct && !this.#hasWrittenDirectly && !this.#writesThrough) return
+    await eachOf(paths, storeLimits.fileWritesMax, (path) =>
       calls(async () => {
-        await using file = await whenFree(() => open(path, 'r'))
+        await using file = await whenFree(() => open(path, platform.syncNeedsWriteAccess ? 'r+' : 'r'))
         await file.datasync()
       }),
     )
   }
 
-  /** False if there are no direct writes here. */
+  /** Returns false if direct I/O is unavailable. */
   async #writeDirect(path: string, bytes: Uint8Array): Promise<boolean> {
     const isAligned = this.#memory.has(bytes)
     const slot = isAligned ? undefined : await this.#memory.take()
@@ -84,7 +91,7 @@ export class DurableFiles {
   }
 }
 
-/** Writes bytes at the beginning of a slot, and what follows them up to a whole page. */
+/** Writes bytes that start at the beginning of a slot, padded to a whole page with whatever follows them there. */
 async function writePadded(
   file: FileHandle,
   { buffer, byteOffset, byteLength }: Uint8Array,
@@ -92,7 +99,7 @@ async function writePadded(
 ): Promise<void> {
   const padded = new Uint8Array(buffer, byteOffset, Math.ceil(byteLength / pageBytes) * pageBytes)
   const { bytesWritten } = await file.write(padded, 0, padded.byteLength, at)
-  // A full disk ends a write early; the rest is written again to hear why.
+  // A full disk causes a short write. Writing the remainder raises the actual error.
   if (bytesWritten < padded.byteLength)
     await file.write(padded, bytesWritten, padded.byteLength - bytesWritten, at + bytesWritten)
 }

@@ -5,17 +5,23 @@ import type { BlockReference } from '../../core/ports.ts'
 
 interface Life {
   sizeBytes: number
-  /** The generation in which it was last written or touched. */
+  /** The catalog's generation (a counter of collections and losses) when the block was last written or touched. */
   generation: number
-  /** A generation in which the store already had it. Stored doubled, where earlier releases kept their collection mark. */
+  /**
+   * A generation in which the store already had the block. It is encoded times two, in the field where older versions
+   * kept their garbage collection mark.
+   */
   since: number
-  /** Undefined: it takes no room that this peer gives to its cluster. */
+  /** Set if the block counts against the space that this peer offers to its cluster. */
   held?: Held | undefined
 }
 
 export interface Held {
   generation: number
-  /** Something that is about to be held needs it. Otherwise a collection has reached it from what is held. */
+  /**
+   * True if a lease for content that is about to be held set the flag; false if a collection reached the block from a
+   * held root.
+   */
   isLeased: boolean
 }
 
@@ -26,7 +32,7 @@ export type Entry = Life &
     | { kind: 'file'; fileId: string }
     /** It is only in users' files (references.ts). Before version 3, the entry itself held its one location. */
     | { kind: 'reference'; broken: boolean; legacy?: BlockReference }
-    /** It lies in a clone, a file that holds many blocks. */
+    /** Its bytes are in a clone or pack, a file that holds many blocks. */
     | { kind: 'cloned'; fileId: string; offset: number }
   )
 
@@ -59,7 +65,7 @@ export function encodeEntry(entry: Entry): Uint8Array {
       head.push(new Uint8Array(Float64Array.of(mtimeMs).buffer), utf8.encode(path))
     }
   } else if (entry.kind === 'inline' && entry.slot) head.push(varintBytes(held), varintBytes(entry.slot))
-  // Where programs that know nothing of it do not look.
+  // `held` comes last, where older versions that do not know the field ignore it.
   else if (held > 0) head.push(varintBytes(held))
   return Buffer.concat(head)
 }

@@ -1,5 +1,5 @@
-// What can go wrong between blocks and the disk. Errors of the file system and of the database end here: nobody above
-// sees one.
+// The errors of the store. File system and database errors are translated here, so that higher layers can rely on the
+// store's own codes.
 
 import { statfsSync } from 'node:fs'
 import type { CID } from 'multiformats/cid'
@@ -20,7 +20,7 @@ export type StoreErrorCode =
 
 export class StoreError extends CodedError<StoreErrorCode> {}
 
-/** True for a block that is not there, or not what it was: it can be had again from elsewhere. */
+/** True if a block is missing or no longer matches its hash, so that it should be fetched from elsewhere. */
 export function isUnreadable(error: unknown): boolean {
   return ['NOT_FOUND', 'CORRUPT', 'REFERENCE_CHANGED'].includes(codeOf(error) ?? '')
 }
@@ -34,25 +34,25 @@ export function referenceChanged(cid: CID, path: string | undefined): StoreError
   )
 }
 
-/** What to do about a catalog that cannot be read. */
+/** The error for an unreadable catalog, with advice on recovery. */
 export function catalogDamaged(path: string, why: string, cause?: unknown): StoreError {
   const out = `if the disk is sound, restore it from a backup, or move the folder away: large blocks are then found again by their files, but pins and small blocks are lost`
   return new StoreError('CATALOG_DAMAGED', `the catalog ${path} cannot be read: ${why}; ${out}`, { cause })
 }
 
-/** What the database throws when it meets something that it cannot have written, and whenever it is used after that. */
+/** True for the errors that LMDB throws when it finds corrupt data, and on every use after that. */
 export function isDamage(error: unknown): boolean {
   return /^MDB_(CORRUPTED|PAGE_NOTFOUND|BAD_TXN|PANIC|INVALID|BAD_VALSIZE|PROBLEM)/.test(sentenceOf(error))
 }
 
-/** A failed write as one of ours: a full disk is told apart, because the user can do something about it. */
+/** Converts a failed write to a `StoreError`. A full disk gets its own code, because the user can fix that. */
 export function writeError(error: unknown, directory: string): StoreError {
   if (error instanceof StoreError) return error
   if (isDamage(error)) return catalogDamaged(directory, sentenceOf(error), error)
   const full =
     ['ENOSPC', 'EDQUOT', 'MDB_MAP_FULL'].includes(codeOf(error) ?? '') ||
     /no space left|MDB_MAP_FULL/i.test(sentenceOf(error)) ||
-    // What the database says as well when there was room for a part of what it wrote.
+    // LMDB reports a short write on a full disk as an I/O error.
     (/input\/output error/i.test(sentenceOf(error)) && isFull(directory))
   if (full) {
     const why = `the disk of ${directory} is full; free some space ('potluck gc' may help) and try again`
@@ -61,9 +61,12 @@ export function writeError(error: unknown, directory: string): StoreError {
   return new StoreError('STORE_FAILED', `cannot write to ${directory}: ${sentenceOf(error)}`, { cause: error })
 }
 
-/** Why a catalog did not open. Only its content can be damage: the advice for that would cost an intact home its pins. */
+/**
+ * Converts a failure to open the catalog. System errors are never reported as damage, because following the advice for
+ * damage would cost an intact home its pins.
+ */
 export function openError(error: unknown, path: string): StoreError {
-  // Opening the catalog of an earlier release creates the maps that it lacks.
+  // Opening can fail as a write does, because it creates the maps that the catalog of an older potluck lacks.
   const failure = writeError(error, path)
   if (failure === error || failure.code !== 'STORE_FAILED') return failure
   const { code, syscall } = error as { code?: unknown; syscall?: string }

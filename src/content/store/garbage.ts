@@ -1,5 +1,5 @@
-// Estimates how much garbage the store has, without reading it: at most what was written since the last collection, plus what
-// only leases kept from that collection. Garbage that removed roots leave behind is not included.
+// Estimates the store's garbage without reading any blocks: the bytes written since the last collection, plus those
+// that survived it only because of leases. Garbage that removed roots leave behind is not included.
 import type { Catalog } from './catalog.ts'
 import type { Leased } from './collect.ts'
 

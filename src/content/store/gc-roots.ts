@@ -1,9 +1,9 @@
-// GC roots: the roots that must stay. A pin is found by codec and multihash, so that both versions of a CID name the same one;
-// the codec counts, because what hangs below a node does not hang below the same bytes as a leaf. It remembers the CID as
-// it was given.
+// The roots that garbage collection keeps. A pin is keyed by codec and multihash, so that both versions of a CID name
+// the same pin. The codec matters, because the same bytes have children as a node and none as a raw leaf. The pin
+// stores the CID as it was given.
 //
-// Besides, other components keep one root each under a name of their own. Those are no pins. `change` is the gate that every
-// release or replacement passes; src/core/roots.ts has its rules.
+// Other components also keep named roots here, one root per name. Those are not pins. Every release or replacement goes
+// through `change`; src/core/roots.ts has the rules.
 import { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
 import { readVarint, varintBytes } from '../../base/frames.ts'
@@ -15,7 +15,7 @@ import { CatalogTable } from './table.ts'
 
 export interface Pin {
   cid: CID
-  /** True: everything below too. False: this one block. */
+  /** True to keep the whole DAG, false to keep only this block. */
   recursive: boolean
   /** Raw blocks below it are not kept. */
   metadataOnly?: true
@@ -37,7 +37,7 @@ export class GcRoots extends NamedRoots {
   removed = 0
   /** Named roots replaced or removed since the store was opened. */
   replaced = 0
-  /** By name, what is kept there since `takeLate` was last called. */
+  /** The named roots that have been set since `takeLate` was last called. */
   readonly #late = new Map<string, Root>()
   readonly #guards = new Set<Guard>()
 
@@ -48,7 +48,7 @@ export class GcRoots extends NamedRoots {
     this.log = new CopyLog(new CatalogTable(deps.catalog, 'copy-log'), deps.clock)
   }
 
-  /** Durable when it resolves. The blocks must be held by a lease until then. */
+  /** Pins a CID, durably when this resolves. A lease must protect the blocks until then. */
   async add(cid: CID, { recursive }: { recursive: boolean }): Promise<void> {
     const value = bytesOf(cid, recursive, this.#clock.nowMs())
     await this.#catalog.change(() => void this.#catalog.pins.put(keyOf(cid), value))
@@ -75,13 +75,16 @@ export class GcRoots extends NamedRoots {
     for (const { value } of this.#catalog.pins.getRange({ start: firstPin, snapshot: false })) yield parsePin(value)
   }
 
-  /** Pins, and what is kept under a name. */
+  /** All pins and named roots. */
   *all(): Generator<Root> {
     for (const { key, value } of this.#catalog.pins.getRange({ snapshot: false }))
       yield { ...parsePin(value), isNamed: key[0] === 0 }
   }
 
-  /** Throws STORE_FAILED for a reason that a root does not permit, and what a guard throws. Nothing has changed then. */
+  /**
+   * Sets and releases roots in one transaction. Throws STORE_FAILED if a root may not be released for this reason, and
+   * passes on a guard's error. No root has changed in either case.
+   */
   async change({ edits, reason, subject, rows, writer, isDeferred }: RootsChange): Promise<void> {
     const { pins } = this.#catalog
     const present = edits.flatMap((edit) => this.#present(edit) ?? [])
@@ -89,7 +92,8 @@ export class GcRoots extends NamedRoots {
     for (const { name } of leaving)
       if (typeof name === 'string' && !isPermitted(name, reason))
         throw new StoreError('STORE_FAILED', `the root ${name} may not be released as '${reason.kind}'`)
-    // A new revision can end a lock, or replace the partial root beside a manifest, and leave this root as it is.
+    // When a group's new revision supersedes the old one, the guards also check roots that stay unchanged: the revision
+    // can still end a lock, or replace the root of an incomplete copy that is kept beside the manifest.
     const guarded = reason.kind === 'superseded' && reason.by ? present : leaving
     const guarding = guarded.flatMap(({ name, root }) =>
       [...this.#guards].flatMap((one) => one(name, root, reason) ?? []),
@@ -129,7 +133,7 @@ export class GcRoots extends NamedRoots {
     return () => this.#guards.delete(guard)
   }
 
-  /** The root that an edit meets. `stays`: the edit keeps all that it kept. */
+  /** The current root under an edit's name. `stays` is true if the edit releases none of its content. */
   #present({
     name,
     root,
@@ -141,7 +145,10 @@ export class GcRoots extends NamedRoots {
     return before && { name, root: before.cid, stays: Boolean(stays), hasData: !before.metadataOnly }
   }
 
-  /** What was kept under a name since the last call. One root may go from name to name, past whoever goes through `all` meanwhile. */
+  /**
+   * Returns the named roots set since the last call. A caller that iterates over `all` needs them, because it can miss
+   * a root that moves to another name meanwhile.
+   */
   takeLate(): Root[] {
     const late = [...this.#late.values()]
     this.#late.clear()
@@ -160,7 +167,7 @@ export class GcRoots extends NamedRoots {
   }
 }
 
-/** CIDs begin with their version: names come before all of them. */
+/** The key of a pin begins with the CID version, 1. Keys of named roots begin with 0, and so sort first. */
 const firstPin = Uint8Array.of(1)
 
 function bytesOf(cid: CID, recursive: boolean, addedMs: number, metadataOnly = false): Uint8Array {

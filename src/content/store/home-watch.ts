@@ -1,17 +1,19 @@
-// Whether a home is still where it was opened. The system lets a process go on writing to files that were deleted, or moved
-// away, or that another disk was mounted over: all would seem well, and be gone at the next start. So whoever is about to call
-// something durable asks here first, and so does whoever takes a file for lost or deletes one. A home that was once found
-// gone stays so: what is in memory belongs to the other one.
+// Detects that the home directory is no longer the one that was opened. A process can keep writing to files that were
+// deleted, moved away or hidden by a mount; the writes succeed, but are gone at the next start. The store therefore
+// checks here before it reports a write as durable, treats a file as lost, or deletes one. A failure is permanent,
+// because the state in memory belongs to the original home.
 import { lstatSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { StoreError } from './errors.ts'
 
 export interface HomeWatch {
-  /** Throws HOME_GONE if the catalog that was opened is not the one of the home any more. Cheap. */
+  /** Throws HOME_GONE if the open catalog file is no longer the one in the home directory. Cheap. */
   requireCatalog(): void
-  /** The same, and if another disk than before holds the files of blocks: they are not lost then, only out of sight. */
+  /**
+   * Like `requireCatalog`, and also throws if `blocks` is now on another device: its files are then hidden, not lost.
+   */
   requireBlocks(): void
-  /** The same, and if the catalog was written over in its place, as `cp` restores a backup. */
+  /** Like `requireBlocks`, and also throws if the catalog was overwritten in place, as when `cp` restores a backup. */
   requireAll(): void
   /** Resolves when the home was found gone. */
   readonly gone: Promise<StoreError>
@@ -35,17 +37,20 @@ export class DiskHomeWatch implements HomeWatch {
   #transaction = 0
   readonly #gone = Promise.withResolvers<StoreError>()
   #failure: StoreError | undefined
-  /** Many writes become durable in one turn, and one look is enough for all of them. */
-  #hasLooked = false
+  /** Set until the next microtask, so that writes which finish together share one check. */
+  #wasChecked = false
 
-  /** The catalog is open, and there is a folder for blocks. `lastTransaction` is the number that stands in the catalog's file. */
+  /**
+   * The catalog must be open and `blocks` must exist. `lastTransaction` reads the last transaction ID in the catalog's
+   * file.
+   */
   constructor(home: string, lastTransaction: () => number) {
     this.#lastTransaction = lastTransaction
     this.#home = home
     this.#catalog = join(home, 'catalog', 'data.mdb')
     this.#blocks = join(home, 'blocks')
     this.#catalogFile = fileAt(this.#catalog)
-    this.#blocksDisk = look(this.#blocks)?.dev
+    this.#blocksDisk = tryStat(this.#blocks)?.dev
   }
 
   get gone(): Promise<StoreError> {
@@ -54,20 +59,20 @@ export class DiskHomeWatch implements HomeWatch {
 
   requireCatalog(): void {
     if (this.#failure) throw this.#failure
-    if (this.#hasLooked) return
+    if (this.#wasChecked) return
     if (fileAt(this.#catalog) !== this.#catalogFile)
       this.#fail(`the home ${this.#home} was deleted, moved or replaced while it was in use`)
-    this.#hasLooked = true
+    this.#wasChecked = true
     queueMicrotask(() => {
-      this.#hasLooked = false
+      this.#wasChecked = false
     })
   }
 
   requireBlocks(): void {
     this.requireCatalog()
-    // A folder that is gone was deleted, and is made anew; a link that leads nowhere leads to a disk that is not there.
+    // A missing directory was deleted and will be recreated. A dangling symbolic link means that its disk is absent.
     const isThere = lstatSync(this.#blocks, { throwIfNoEntry: false }) !== undefined
-    if (isThere && look(this.#blocks)?.dev !== this.#blocksDisk)
+    if (isThere && tryStat(this.#blocks)?.dev !== this.#blocksDisk)
       this.#fail(`${this.#blocks} lies on another disk than when this began to use it`)
   }
 
@@ -86,13 +91,16 @@ export class DiskHomeWatch implements HomeWatch {
   }
 }
 
-/** Which file lies at a path. The database keeps it open, so that even a file system that makes up numbers keeps to this one. */
+/**
+ * The device and inode of a file. The database keeps the file open, so they are stable even on file systems that
+ * synthesize inode numbers.
+ */
 function fileAt(path: string): string | undefined {
-  const stats = look(path)
+  const stats = tryStat(path)
   return stats && `${stats.dev} ${stats.ino}`
 }
 
-function look(path: string): { dev: bigint; ino: bigint } | undefined {
+function tryStat(path: string): { dev: bigint; ino: bigint } | undefined {
   try {
     return statSync(path, { bigint: true })
   } catch {

@@ -1,9 +1,10 @@
-// The bytes of small blocks in the catalog. In a large catalog, each write under a hash rewrites its own path of the B-tree, so new
-// blocks get consecutive numbers there, called slots, and those of one transaction share their pages.
+// Stores the bytes of small blocks inside the catalog, at first under their hash. In a large catalog each such write
+// would rewrite its own path of the B-tree, so new blocks are then keyed by consecutive numbers, called slots, and the
+// blocks of one transaction share their pages.
 import { storeLimits } from './limits.ts'
 import type { OrderedMap } from './ordered-map.ts'
 
-/** The catalog version from the first slot on. An earlier release would take such blocks for lost. */
+/** The catalog version that is set when the first slot is used. Older software would treat such blocks as lost. */
 export const versionWithSlots = 5
 
 interface Place {
@@ -26,13 +27,13 @@ export class InlineBlocks {
     return this.#bytes.get(inlineKey(key, place))
   }
 
-  /** Within a transaction, which must also store the result in the block's entry. */
+  /** Stores the bytes. Call it within a transaction, which must also store the result in the block's entry. */
   put(key: Uint8Array, bytes: Uint8Array): Place {
     const place: Place = { kind: 'inline' }
     if (this.#blockCount() >= storeLimits.slotsFromBlocks) {
       place.slot = (this.#meta.get('slots') ?? 0) + 1
       if (place.slot === 1) this.#meta.put('version', versionWithSlots)
-      // At once, because LMDB keeps the changes of work that throws, and a slot must never be used twice.
+      // Save the counter first: LMDB keeps the changes of work that throws, and a slot must never be used twice.
       this.#meta.put('slots', place.slot)
     }
     this.#bytes.put(inlineKey(key, place), bytes)
@@ -45,7 +46,7 @@ export class InlineBlocks {
   }
 }
 
-/** No supported multihash begins with 0xff. */
+/** The key of a block's bytes. Keys of slots begin with 0xff, which no supported multihash does. */
 export function inlineKey(key: Uint8Array, { slot }: Place): Uint8Array {
   if (!slot) return key
   const bytes = Buffer.allocUnsafe(7)

@@ -1,8 +1,10 @@
-// A lease of the store: no collection takes what was written or touched in its generation, or a later one, until it ends. It knows
-// nothing of blocks itself.
+// A lease protects from garbage collection every block written or touched in its generation or a later one, until it
+// ends. The generation is a counter that each collection advances, so a lease need not track individual blocks.
 import type { Lease, LeaseOptions } from '../../core/ports.ts'
 
-/** Every request to a gateway takes one: an object with parts of its own would cost it more than reading a small file. */
+/**
+ * Kept minimal: every gateway request takes a lease, and further allocations would cost more than reading a small file.
+ */
 export class StoreLease implements Lease {
   readonly reason: string
   readonly generation: number

@@ -1,32 +1,39 @@
-// Limits of garbage collection, the cache and references, each with its reason. Those that other components share are in
-// src/core/limits.ts.
+// The limits and durations of the store, each with its reason. Those that other components share are in
+// src/core/limits.ts and src/core/times.ts.
+const KiB = 1024
 const MiB = 1024 * 1024
 
 export const storeLimits = {
-  /** Deferred rows and roots. Every read of a range looks at all of them. */
+  /** The most changes of rows and roots that can wait in memory for a later commit. Every range read scans them all. */
   deferredMax: 64,
-  /** From this many blocks on, a write under a hash rewrites branch pages of its own, so small blocks are appended instead. */
+  /**
+   * From this many blocks on, small blocks are appended to the catalog in numbered slots, because each write under a
+   * hash would rewrite its own B-tree branch pages.
+   */
   slotsFromBlocks: 16_384,
   /** Entries that a collection reads before it lets other work run, and the most that it changes in one transaction. */
   collectBatchBlocks: 1_000,
   /** When space is short, less garbage than this is not worth reading all metadata for. */
   garbageUnderPressureBytes: 16 * MiB,
-  /** The same when there is enough space. */
+  /** When space is ample, less garbage than this does not trigger a collection. */
   garbageWithoutPressureBytes: 256 * MiB,
-  /** Content that is only read: enough for a web site or an album, and little on any disk. */
+  /** The size of the cache for content that is only read: enough for a web site or an album, and small on any disk. */
   cacheBytesMax: 256 * MiB,
   /** The default of `cache.size`: a film or some hundred photos, and under 2% of a small laptop's disk. */
   recentBytes: 2e9,
-  /** A block that a mount has read counts as at least this, which bounds their index in memory to about 1% of `cache.size`. */
+  /** The least size that a block counts as in the mounts' cache. This bounds its index to about 1% of `cache.size`. */
   recentBlockBytesMin: 16 * 1024,
-  /** Eviction begins before that cache is full, so that reads need not wait, and frees enough to pay for a collection. */
+  /**
+   * Eviction from the mounts' cache begins at the first fill level, so that reads need not wait. It shrinks the cache
+   * to the second, which frees enough to justify a collection.
+   */
   evictFromPart: 0.9,
   evictToPart: 0.7,
   /** Roughly what a block costs in the catalog besides its bytes. */
   entryBytes: 128,
   /** Collections that only empty the cache take at most this part of the time. */
   cacheCollectingPart: 1 / 50,
-  /** Locations that one read tries: a common block can be in thousands of files. */
+  /** Locations in users' files that one read tries: a common block can be in thousands of files. */
   locationsTriedMax: 64,
   /** Locations changed in one transaction. */
   locationsBatch: 2_000,
@@ -34,12 +41,43 @@ export const storeLimits = {
   missingFilesMax: 16_384,
   /** Files checked for changes in one round of cleaning up locations. */
   filesTidiedMax: 1_024,
-  /** A pack is closed at this size, which bounds what the deletion of one small block rewrites. */
+  /** A pack (a file of small blocks) is closed at this size, which bounds what deleting one block rewrites. */
   packBytes: MiB,
-  /** A home with disks keeps nodes up to this size in its catalog. Larger ones are rare, and mostly content. */
+  /**
+   * A home with added disks keeps DAG nodes up to this size in its catalog. Larger ones are rare, and mostly content.
+   */
   nodeBytesMax: MiB / 4,
   /** Reads of an added disk that fail in a row before the disk counts as failed. */
   readErrorsMax: 8,
+  /**
+   * Address space reserved for mapping the catalog's file. A file that outgrows it is mapped a second time, and the
+   * pages read until then count twice in the process's memory use.
+   */
+  catalogMappedBytes: 8 * 1024 * MiB,
+  /** Bytes that one writer may have in flight: twice what is written concurrently, so that the disk never idles. */
+  writeBytesMax: 16 * MiB,
+  /** Blocks that one writer may have in flight. This bounds the cost of many tiny blocks. */
+  writeBlocksMax: 8_192,
+  /** The block size assumed for a clone whose catalog entries were lost: the chunk size of the default profile. */
+  clonedBlockBytes: MiB,
+  /** Block files written and synced concurrently: enough to keep an SSD busy. Each write uses a 1 MiB buffer. */
+  fileWritesMax: 8,
+  /** Blocks remembered as recently verified (passing.ts). This covers 4 GiB of a large file with 1 MB of memory. */
+  hashedBlocksMax: 4_096,
+  /** Pooled 1 MiB buffers that can be lent: enough for one writer's blocks in flight and its read-ahead. */
+  lentBlocksMax: 22,
+  /** When space is short, the estimated garbage triggers a collection only from 1/100 of the store's size on. */
+  collectPart: 100,
+  /** The smallest batch of block files checked for existence. It detects an emptied directory in a few milliseconds. */
+  filesCheckedMin: 256,
+  /** The largest batch of block files checked for existence. It takes about a tenth of a second. */
+  filesCheckedMax: 4_096,
+  /** Bytes that a scrub reads in one step. */
+  scrubStepBytes: 8 * MiB,
+  /** The scrub's rate limit: a twentieth of a slow disk's speed, which still covers 20 TiB in a cycle. */
+  scrubBytesPerSecond: 8 * MiB,
+  /** For the scrub's rate limit, a block counts as at least this size: a slow disk seeks at most 500 times a second. */
+  scrubBlockBytes: 16 * KiB,
 } as const
 
 export const storeTimes = {
@@ -53,16 +91,38 @@ export const storeTimes = {
   missingFileExpiryMs: 30 * 24 * 3_600_000,
   /** How often a running peer reads the markers of its disks. Copies on a disk that has gone count for at most this long. */
   diskCheckMs: 2_000,
-  /** The same without disks. Adding one ends the wait. */
+  /** How long the disk monitor sleeps when no disk is added. Adding one wakes it. */
   noDisksMs: 24 * 3_600_000,
   /** A disk that takes longer to answer has failed. One that has to spin up takes up to half of this. */
   diskAnswerMs: 60_000,
-  /** A status or a write waits this long for the check of a disk, and then goes by its last one. */
+  /** A status request or a write waits this long for the check of a disk, and then uses the previous result. */
   diskBriefMs: 1_000,
-  /** After this long without an answer, its waiting writes go to another disk. */
+  /** When a disk has not answered for this long, its pending writes go to another disk. */
   diskSlowMs: 5_000,
   /** A disk that has failed with errors is tried again after this long. */
   diskRetryMs: 60_000,
-  /** How often a removal looks whether the last writes to its disk have been committed. */
+  /** How often the removal of a disk checks whether the last writes to it have been committed. */
   diskWritersMs: 250,
+  /** A verified block is not hashed again for this long by reads that only forward its bytes (passing.ts). */
+  hashedForMs: 60_000,
+  /**
+   * Changes of a file that are further apart than this get different timestamps everywhere; FAT's resolution is 2 s.
+   */
+  fileTimeMs: 3_000,
+  /** How often the room left in the store and on the disk is checked. */
+  collectPollMs: 60_000,
+  /** Least time between two collections for lack of room: each reads the nodes of all pins. */
+  collectEveryMs: 3 * 60_000,
+  /** When space is short and named roots were replaced, the next collection runs at most this long after the last. */
+  collectMostMs: 12 * 3_600_000,
+  /** How often the home and a batch of block files are checked for existence, which detects an emptied directory. */
+  filesCheckMs: 30_000,
+  /** Each block file is checked for existence once in this period, unless `filesCheckedMax` limits the rate. */
+  filesCycleMs: 24 * 3_600_000,
+  /** The scrub verifies every block once in this period, as Btrfs and ZFS advise. */
+  scrubCycleMs: 30 * 24 * 3_600_000,
+  /** How often a scrub checks whether blocks are due: wall time may jump, and timers stand still while a machine sleeps. */
+  scrubPollMs: 3_600_000,
+  /** How often a scrub saves its position: after a crash it repeats this much reading. */
+  scrubSaveMs: 60_000,
 } as const

@@ -24,13 +24,13 @@ export interface Location {
 
 export interface LocationRow extends Location {
   uses: number
-  /** Of the file when this location was recorded; 0 if unknown. */
+  /** The file's modification time when this location was recorded; 0 if unknown. */
   mtimeMs: number
 }
 
 export interface FileRow {
   path: string
-  /** When the latest location was recorded or checked; 0 if unknown. */
+  /** The file's modification time when the latest location was recorded or checked; 0 if unknown. */
   mtimeMs: number
   /** Wall time; 0 if the file was there at the last check. */
   missingSinceMs: number
@@ -43,9 +43,9 @@ export function fileIdOf(path: string): Uint8Array {
   return bytesOfText(sha256Text(path).slice(0, idBytes))
 }
 
-export class Locations {
+export class FileLocations {
   readonly #map: OrderedMap
-  /** False spares every lookup in a store that has never had a location. */
+  /** False if the map was empty when opened and nothing has been added since. Lookups are then skipped. */
   #mayHaveAny: boolean
 
   constructor(map: OrderedMap) {
@@ -92,7 +92,10 @@ export class Locations {
     return row && sameBytes(row.key, location.key) ? row : undefined
   }
 
-  /** Adds a location, or uses to it. It replaces another block of the same offset and length. The file must have a row. */
+  /**
+   * Adds a location, or adds `uses` bits to an existing one. It replaces another block of the same offset and length.
+   * The file must have a row.
+   */
   put(row: LocationRow): void {
     this.#mayHaveAny = true
     const old = this.#rowAt(row)
@@ -108,7 +111,7 @@ export class Locations {
     this.#putRow(row)
   }
 
-  /** Leaves a location with these uses. Without any it is removed, and with its last location the file. */
+  /** Sets a location's `uses`. A location without any is removed, and so is the row of a file without locations. */
   setUses(row: LocationRow, remaining: number): void {
     if (remaining !== 0 && remaining !== row.uses) this.#putRow({ ...row, uses: remaining })
     if (remaining !== 0) return

@@ -1,6 +1,7 @@
-// The file in which the database notes who reads. It is written through memory, and btrfs wants new room for every such write: on a full
-// disk there is none, and the system ends the process without a word. A file that is written in place has its room already; that it
-// is one can be said only while it is empty, and Node.js has no call for it.
+// Prepares LMDB's lock file, its table of readers, on btrfs. The file is written through a memory map, and
+// copy-on-write needs new space for every such write, so on a full disk the kernel kills the process without a message.
+// A file with the no-copy-on-write attribute is written in place. The attribute can be set only on an empty file, and
+// Node.js has no call for it, so this runs `chattr`.
 
 import { open, rename, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -8,10 +9,10 @@ import { platform } from '../../base/platform.ts'
 import { programOutput } from './program-output.ts'
 
 const btrfs = 0x9123683e
-/** For as many readers as the database has room for by default, in whole pages. */
+/** The size needed for LMDB's default number of readers, rounded up to whole pages. */
 const lockBytes = 3 * 4096
 
-/** To be called before the database in a folder is opened, by whoever alone uses it. Throws what the disk throws. */
+/** Call before opening the database, with exclusive access to its directory. File system errors are passed on. */
 export async function prepareLockFile(directory: string): Promise<void> {
   if (!platform.hasLinuxCalls || (await statfs(directory)).type !== btrfs) return
   const path = join(directory, 'lock.mdb')

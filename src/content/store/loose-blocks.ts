@@ -1,5 +1,6 @@
-// Blocks that an application has put through the blockstore. They belong to no root, count as held, and outlast automatic collections.
-// Deleting one only withdraws that protection: a collection alone knows whether anything else keeps it.
+// Loose blocks are those that an application has put through the blockstore API. They belong to no root, count as held
+// for the cluster, and survive automatic garbage collections. Deleting a loose block only withdraws that protection,
+// because only a collection can tell whether anything else needs the block.
 
 import type { CID } from 'multiformats/cid'
 import type { PreparedRows, Table, TransactionalTable } from '../../core/ports.ts'
@@ -12,7 +13,7 @@ const rowOf = (multihash: Uint8Array): string => Buffer.from(multihash).toString
 export class LooseBlocks {
   readonly #catalog: Catalog
   readonly #kept: TransactionalTable
-  /** Deleted since the last collection. */
+  /** The blocks that the application has deleted since the last collection. */
   readonly #deleted: TransactionalTable
   #mayKeepAny: boolean | undefined
   readonly #oldestLease: () => number | undefined
@@ -36,7 +37,7 @@ export class LooseBlocks {
     return this.#deleted.get(row) !== undefined && !this.#isLeased(row, this.#oldestLease())
   }
 
-  /** For the transaction that stores the block. */
+  /** Returns the rows that protect a block, to be written in the transaction that stores it. */
   prepareKeep(cid: CID): PreparedRows {
     this.#mayKeepAny = true
     return move(cid, this.#deleted, this.#kept)
@@ -46,12 +47,12 @@ export class LooseBlocks {
     return this.#catalog.changeTables(move(cid, this.#kept, this.#deleted))
   }
 
-  /** The CIDs with which they were put, as bytes. No transaction stays open while the caller waits. */
+  /** The CIDs under which the loose blocks were put, as bytes. No transaction stays open while the caller waits. */
   *list(): Generator<Uint8Array> {
     for (const batch of batchesOf(this.#kept)) for (const [, cid] of batch) yield cid
   }
 
-  /** Runs a collection. One that the user has asked for ends the protection of all. */
+  /** Runs a collection. If the user requested it (`isOrdered`), all loose blocks lose their protection first. */
   async during<T extends { leased: { threshold: number } }>(isOrdered: boolean, collect: () => Promise<T>): Promise<T> {
     if (isOrdered) await remove(this.#kept, batchesOf(this.#kept))
     const deleted = [...batchesOf(this.#deleted)]

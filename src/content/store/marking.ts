@@ -37,7 +37,7 @@ export class Marking {
   readonly #options: Abortable & Reporting
   readonly #held: FingerprintSet
   readonly #notHeld: FingerprintSet
-  /** Exact, because skipping a node by mistake would drop its children. */
+  /** The nodes already walked. This map is exact, because skipping a node by mistake would drop its children. */
   readonly #nodes: FlagMap
   #steps = 0
   /** Blocks that the store has had since this generation or earlier may be below a lost node; -1 if no node is lost. */
@@ -82,7 +82,10 @@ export class Marking {
     return isComplete
   }
 
-  /** A sealed block keeps its plaintext. Its ciphertext is not needed while the store has a copy of that. */
+  /**
+   * Queues the plaintext of a sealed block. Returns true if the store has its own copy of the plaintext, so that the
+   * ciphertext is not needed.
+   */
   #isReplaced(cid: CID, waiting: CID[]): boolean {
     const hidden = this.#deps.aliases?.get(cid)?.hidden
     if (!hidden) return false
@@ -122,7 +125,7 @@ export class Marking {
     const { catalog } = this.#deps
     const lostIn = catalog.lostIn(key)
     if (lostIn === undefined && root.isNamed) return true
-    // A pin was complete when it was made, so an earlier release lost this node.
+    // A pin was complete when it was made, so this node was lost under an older version that recorded no losses.
     if (lostIn === undefined) this.unrecordedLosses.set(textOf(key), key)
     this.protectedUpTo = Math.max(this.protectedUpTo, lostIn ?? catalog.generation)
     return false

@@ -1,7 +1,7 @@
-// A disk in memory: what the catalog and the block files lie on when there is no real one. It promises what they rely on
-// and no more: a change counts once `commit` has let it through, everything else is gone after `crash()`, and whoever
-// was using the disk at that moment never writes to it again. `losePower()` is less kind: of what was on its way some may be
-// there all the same, whole or in part, each piece by chance. It does not rot, and it does not measure time.
+// A simulated disk for the catalog and the block files. It gives only the guarantees that they rely on: a change is
+// durable once `commit` has resolved, `crash()` discards everything else, and a store that was open during a crash can
+// never write again. After `losePower()`, each write in flight may also survive at random, whole or in part. It
+// simulates neither bit rot nor latency.
 import type { Random } from '../../base/random.ts'
 import type { Clone } from '../../core/ports.ts'
 import { type BlockFiles, cloneName, type FileName, type Place } from './block-files.ts'
@@ -14,10 +14,10 @@ import { homeTag, packMark, tagOf } from './file-ids.ts'
 import { binaryKeys, type Keys, MemoryMap, textKeys } from './memory-map.ts'
 import type { OrderedMap } from './ordered-map.ts'
 
-/** Lets one write to the disk through: may wait, throw (an error with code ENOSPC is a full disk), or crash the disk. */
+/** Awaited for every write. It may delay the write, throw (code ENOSPC simulates a full disk), or crash the disk. */
 export type Commit = () => Promise<void>
 
-/** What survives. */
+/** The state of a simulated disk, which outlives the stores that are opened on it. */
 export class MemoryDisk {
   /** The maps of the database, by name. */
   readonly maps = new Map<string, Map<string, unknown>>()
@@ -27,13 +27,13 @@ export class MemoryDisk {
   readonly unnamed = new Map<string, FileName & { bytes: Uint8Array }>()
   /** By path, the machine's other disks. */
   readonly volumes = new Map<string, MemoryVolume>()
-  /** What the disk is writing: each makes one change, as far as it got. */
+  /** The writes in flight. Each function applies the part of its write that may survive a power loss. */
   readonly underway = new Set<() => void>()
   /** Grows with every file, so that no two have the same id. */
   filesMade = 0
   /** Grows with every crash. */
   life = 0
-  /** Grows with every block and pin that becomes durable here or goes: who looks again at the same number need not look. */
+  /** Grows whenever a block or pin is durably added or removed, so that a checker can skip an unchanged disk. */
   changes = 0
 
   /** Loses what is not durable. Stores that are open on the disk can no longer write; open another one. */
@@ -43,9 +43,9 @@ export class MemoryDisk {
     this.unnamed.clear()
   }
 
-  /** Loses some of what is not durable. Whoever wrote it must never hear of that: its commits do not resolve any more. */
+  /** Loses a random part of what is not durable. Pending commits never resolve, so no writer sees a false success. */
   losePower(random: Random): void {
-    // What a store goes on to write would be there after the next time.
+    // Cut off the open stores. Their further writes could otherwise survive the next power loss.
     this.life++
     const stays = () => random.unit() < 0.5
     for (const write of this.underway) if (stays()) write()
@@ -56,8 +56,8 @@ export class MemoryDisk {
   }
 }
 
-/** One opening of a disk: it lets writes through until the disk crashes. */
-class Opening {
+/** One store's access to a disk. It accepts writes until the disk crashes. */
+class DiskSession {
   readonly disk: MemoryDisk
   readonly #commit: Commit
   readonly #life: number
@@ -68,10 +68,13 @@ class Opening {
     this.#life = disk.life
   }
 
-  /** Makes a change, which is durable when it resolves; `part` is what may be there before. Throws STORE_FAILED after a crash. */
+  /**
+   * Makes a change, which is durable when this resolves. `part` applies what may survive a power loss before then.
+   * Throws STORE_FAILED after a crash.
+   */
   async commit(change: () => void, part = change): Promise<void> {
     this.#requireLife()
-    // Each its own, or two of a kind would be one.
+    // A new closure for each write, because the set would merge identical functions.
     const write = () => part()
     this.disk.underway.add(write)
     try {
@@ -89,20 +92,20 @@ class Opening {
   }
 }
 
-/** The bytes of a user's file on the same disk; undefined if there is none, or the disk has no clones. */
+/** Reads a user's file on the same disk; undefined if it does not exist, or if the disk cannot clone files. */
 export type UserFile = (path: string) => Uint8Array | undefined
 
-/** Database and files of one opening. */
+/** Opens a simulated disk, and returns its database, block files and host for added disks. */
 export function openMemoryDisk(
   disk: MemoryDisk,
   commit: Commit,
   userFile: UserFile = () => undefined,
 ): { environment: Environment; files: BlockFiles; host: DiskHost } {
-  const opening = new Opening(disk, commit)
+  const session = new DiskSession(disk, commit)
   const memory = new BlockMemory(0, (sizeBytes) => new ArrayBuffer(sizeBytes), lentInMemoryMax)
-  const filesOf = (tag: string): BlockFiles => new MemoryFiles(opening, userFile, { memory, tag })
+  const filesOf = (tag: string): BlockFiles => new MemoryBlockFiles(session, userFile, { memory, tag })
   return {
-    environment: new MemoryEnvironment(opening),
+    environment: new MemoryEnvironment(session),
     files: filesOf(homeTag),
     host: new MemoryDiskHost(disk, filesOf),
   }
@@ -111,7 +114,7 @@ export function openMemoryDisk(
 interface Change {
   map: MemoryMap<unknown, never>
   text: string
-  /** Undefined: removed, or was not there. */
+  /** `value` is undefined for a removal, and `before` is undefined for a new key. */
   value: unknown
   before: unknown
 }
@@ -122,17 +125,17 @@ interface Waiting {
   resolve: () => void
 }
 
-/** Transactions that are asked for at about the same time share a commit. Readers see them before it has ended. */
+/** The simulated database. Concurrent transactions share a commit, and readers see them before it has finished. */
 class MemoryEnvironment implements Environment {
-  readonly #opening: Opening
+  readonly #session: DiskSession
   readonly #maps = new Map<string, MemoryMap<unknown, never>>()
   #waiting: Waiting[] = []
   #running: Promise<void> | undefined
   /** The changes of the running batch. */
   #changes: Change[] | undefined
 
-  constructor(opening: Opening) {
-    this.#opening = opening
+  constructor(session: DiskSession) {
+    this.#session = session
   }
 
   openDB<Value, Key extends Uint8Array | string>({
@@ -142,7 +145,7 @@ class MemoryEnvironment implements Environment {
     name: string
     keyEncoding?: 'binary'
   }): OrderedMap<Value, Key> {
-    const durable = this.#opening.disk.maps.get(name) as Map<string, Value> | undefined
+    const durable = this.#session.disk.maps.get(name) as Map<string, Value> | undefined
     const keys = (keyEncoding === 'binary' ? binaryKeys : textKeys) as unknown as Keys<Key>
     const map: MemoryMap<Value, Key> = new MemoryMap(name, keys, durable, (text, value) =>
       this.#change(map as unknown as MemoryMap<unknown, never>, text, value),
@@ -175,7 +178,7 @@ class MemoryEnvironment implements Environment {
   }
 
   async #run(): Promise<void> {
-    // Not within the turn of whoever asks: a real database does not do that either.
+    // Never run the work synchronously in the caller, since a real database does not either.
     await Promise.resolve()
     while (this.#waiting.length > 0) {
       const batch = this.#waiting
@@ -186,7 +189,7 @@ class MemoryEnvironment implements Environment {
         const keep = () => {
           for (const { map, text, value } of changes) this.#keep(map.name, text, value)
         }
-        if (worked.length > 0) await this.#opening.commit(keep)
+        if (worked.length > 0) await this.#session.commit(keep)
         for (const { resolve } of worked) resolve()
       } catch (error) {
         undo(changes, 0)
@@ -217,9 +220,9 @@ class MemoryEnvironment implements Environment {
   }
 
   #keep(name: string, text: string, value: unknown): void {
-    const { maps } = this.#opening.disk
+    const { maps } = this.#session.disk
     // Tables have nothing to do with blocks, and change all the time.
-    if (name !== 'tables') this.#opening.disk.changes++
+    if (name !== 'tables') this.#session.disk.changes++
     const durable = maps.get(name) ?? new Map<string, unknown>()
     maps.set(name, durable)
     if (value === undefined) durable.delete(text)
@@ -231,21 +234,21 @@ function undo(changes: Change[], to: number): void {
   for (const { map, text, before } of changes.splice(to).reverse()) map.set(text, before)
 }
 
-/** Blocks in memory that is used again: few, since a simulation opens hundreds of stores. */
+/** The number of pooled block buffers. It is small, since a simulation opens hundreds of stores. */
 export const lentInMemoryMax = 2
 
 /** Bytes are durable after `write`, but their name only after `syncShards`, as with files. */
-class MemoryFiles implements BlockFiles {
-  readonly #opening: Opening
+class MemoryBlockFiles implements BlockFiles {
+  readonly #session: DiskSession
   readonly #userFile: UserFile
   readonly #underway = new Set<string>()
   readonly #tag: string
   readonly memory: BlockMemory
 
-  constructor(opening: Opening, userFile: UserFile, { memory, tag }: { memory: BlockMemory; tag: string }) {
+  constructor(session: DiskSession, userFile: UserFile, { memory, tag }: { memory: BlockMemory; tag: string }) {
     this.memory = memory
     this.#tag = tag
-    this.#opening = opening
+    this.#session = session
     this.#userFile = userFile
   }
 
@@ -259,13 +262,13 @@ class MemoryFiles implements BlockFiles {
   }
 
   async #write(key: Uint8Array, bytes: Uint8Array, prefix: string): Promise<string> {
-    const fileId = prefix + (++this.#opening.disk.filesMade).toString(16).padStart(12 - prefix.length, '0')
+    const fileId = prefix + (++this.#session.disk.filesMade).toString(16).padStart(12 - prefix.length, '0')
     this.#underway.add(fileId)
-    const { unnamed, files } = this.#opening.disk
-    // As late as a real disk takes them: who lets go of the memory too early writes something else.
+    const { unnamed, files } = this.#session.disk
+    // Copy the bytes as late as a real disk reads them, so that releasing a buffer too early corrupts the file.
     const taken = (length: number) => (this.memory.has(bytes) ? bytes.slice(0, length) : bytes.subarray(0, length))
     try {
-      await this.#opening.commit(
+      await this.#session.commit(
         () => unnamed.set(fileId, { key, fileId, bytes: taken(bytes.byteLength) }),
         () => files.set(fileId, { key, fileId, bytes: taken(bytes.byteLength >>> 1) }),
       )
@@ -278,16 +281,16 @@ class MemoryFiles implements BlockFiles {
 
   async syncShards(names: FileName[]): Promise<void> {
     if (names.length === 0) return
-    const { unnamed, files } = this.#opening.disk
+    const { unnamed, files } = this.#session.disk
     const name = () => {
       for (const { fileId } of names) {
         const file = unnamed.get(fileId)
         if (file) files.set(fileId, file)
         unnamed.delete(fileId)
       }
-      this.#opening.disk.changes++
+      this.#session.disk.changes++
     }
-    await this.#opening.commit(name, () => {})
+    await this.#session.commit(name, () => {})
   }
 
   settle(names: FileName[]): void {
@@ -299,23 +302,23 @@ class MemoryFiles implements BlockFiles {
   }
 
   async read({ fileId }: FileName, place?: Place): Promise<Uint8Array | undefined> {
-    const { unnamed, files } = this.#opening.disk
+    const { unnamed, files } = this.#session.disk
     const bytes = (unnamed.get(fileId) ?? files.get(fileId))?.bytes
     return place ? bytes?.subarray(place.offset, place.offset + place.sizeBytes) : bytes
   }
 
-  /** Nothing here says when a file was changed. */
+  /** Always undefined, because simulated files have no change time. Callers fall back to `read`. */
   async readInto(): Promise<undefined> {}
 
   async remove(names: FileName[]): Promise<void> {
     if (names.length === 0) return
-    const { unnamed, files } = this.#opening.disk
-    await this.#opening.commit(() => {
+    const { unnamed, files } = this.#session.disk
+    await this.#session.commit(() => {
       for (const { fileId } of names) {
         unnamed.delete(fileId)
         files.delete(fileId)
       }
-      this.#opening.disk.changes++
+      this.#session.disk.changes++
     })
   }
 
@@ -324,7 +327,7 @@ class MemoryFiles implements BlockFiles {
   }
 
   async *list(): AsyncGenerator<FileName[]> {
-    const { unnamed, files } = this.#opening.disk
+    const { unnamed, files } = this.#session.disk
     yield [...files.values(), ...unnamed.values()].filter(({ fileId }) => tagOf(fileId) === this.#tag)
   }
 

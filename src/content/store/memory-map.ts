@@ -1,4 +1,5 @@
-// An ordered map in memory, as the database has them: changed through whoever runs its transactions, and read by everybody.
+// An in-memory version of the database's ordered maps. Reads are direct, while `put` and `remove` go through a
+// callback, so that the owner can run them in transactions.
 
 import { bisect } from '../../base/bisect.ts'
 import { textOf } from '../../base/bytes.ts'
@@ -23,7 +24,7 @@ export class MemoryMap<Value, Key> implements OrderedMap<Value, Key> {
   readonly name: string
   readonly #keys: Keys<Key>
   readonly #entries: Map<string, Value>
-  /** By code unit, which for these texts is by byte. */
+  /** The keys sorted by code unit, which for these strings is byte order. */
   readonly #sorted: string[]
   readonly #change: (text: string, value: Value | undefined) => void
 
@@ -81,7 +82,7 @@ export class MemoryMap<Value, Key> implements OrderedMap<Value, Key> {
       .map((text) => ({ key: this.#keys.keyOf(text), value: this.#entries.get(text)! }))
   }
 
-  /** Sets or, without a value, removes; gives what was there. */
+  /** Sets an entry, or removes it if `value` is undefined. Returns the previous value. */
   set(text: string, value: Value | undefined): Value | undefined {
     const before = this.#entries.get(text)
     if (value === undefined) {
@@ -93,7 +94,7 @@ export class MemoryMap<Value, Key> implements OrderedMap<Value, Key> {
     return before
   }
 
-  /** Where the text is in the order, or would be. */
+  /** The index of the text in `#sorted`, or the index at which to insert it. */
   #place(text: string): number {
     return bisect(0, this.#sorted.length, (at) => this.#sorted[at]! < text)
   }

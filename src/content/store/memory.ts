@@ -1,6 +1,6 @@
-// The store over a disk in memory, for simulations: catalog, writer, pins, references and collection are those of the real
-// store, and only the disk below is another. So it keeps the promises of the real one, its loss of unflushed blocks
-// included, and keeps nothing when the process ends.
+// The store on a disk in memory, for simulations. The catalog, writer, pins, references and garbage collection are the
+// real ones; only the disk is replaced. It therefore behaves like the real store, including the loss of unflushed
+// blocks in a crash, but persists nothing beyond the process.
 import type { Clock } from '../../base/clock.ts'
 import { systemClock } from '../../base/clock.ts'
 import { type Log, silentLog } from '../../base/log.ts'

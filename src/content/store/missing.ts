@@ -1,21 +1,20 @@
-// Files of blocks that are gone: deleted by somebody, or lost by the disk. To read everything takes a month, so here it is only
-// looked whether the files are there, a few at a time in the order of keys. That is no order of the folder's, so that a
-// few say much about all: a folder that was emptied is noticed with the first, half a minute later. Where one is missing
-// all are looked for at once. What is gone is not listed any more, and whoever keeps copies hears of it.
+// Detects block files that were deleted or lost by the disk. A scrub takes a month, so this worker only checks that the
+// files exist, a batch at a time in key order. That order is unrelated to the directory layout, so each batch is a
+// random sample, and an emptied directory is noticed within half a minute. One missing file triggers a check of all.
+// Missing blocks are removed from the catalog and reported to the components that maintain copies.
 
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
-import { limits } from '../../core/limits.ts'
-import { times } from '../../core/times.ts'
 import { formatSize } from '../../core/units.ts'
+import { storeLimits, storeTimes } from './limits.ts'
 import type { Store } from './open.ts'
 
 export interface MissingDeps {
-  store: Pick<Store, 'look' | 'stats' | 'onLost' | 'requireHome'>
+  store: Pick<Store, 'checkFiles' | 'stats' | 'onLost' | 'requireHome'>
   clock: Clock
   log: Log
-  /** Some are gone, and all have been looked for. */
+  /** Called at the end of a full check that was triggered by missing files. */
   onMissing: () => void
 }
 
@@ -23,11 +22,11 @@ export class MissingFiles implements Worker {
   readonly name = 'looking for files of blocks'
   readonly #deps: MissingDeps
   #upTo: Uint8Array | undefined
-  /** Blocks and bytes missing so far, while all are looked for. */
+  /** During a full check, the blocks and bytes found missing so far. */
   #search: { blocks: number; bytes: number } | undefined
   #lost = 0
-  #lookedAtMs: number | undefined
-  /** Files whose turn has come. Many after an idle time. */
+  #checkedAtMs: number | undefined
+  /** The number of files that are due for a check. It is large after an idle period. */
   #due = 0
 
   constructor(deps: MissingDeps) {
@@ -39,7 +38,7 @@ export class MissingFiles implements Worker {
     return this.#lost
   }
 
-  // A block that somebody could not read may be one of many.
+  // Wake on any lost block, because more may be missing.
   onWork(wake: () => void): void {
     this.#deps.store.onLost(() => {
       if (!this.#search) wake()
@@ -54,38 +53,42 @@ export class MissingFiles implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { store } = this.#deps
     store.requireHome()
-    const { lost, upTo } = await store.look(this.#upTo, this.#search ? limits.filesLookedForMost : this.#pace(), {
-      signal,
-    })
+    const { lost, upTo } = await store.checkFiles(
+      this.#upTo,
+      this.#search ? storeLimits.filesCheckedMax : this.#pace(),
+      {
+        signal,
+      },
+    )
     this.#upTo = upTo
     this.#lost += lost.length
     if (lost.length > 0 && !this.#search) {
       this.#search = { blocks: 0, bytes: 0 }
       this.#upTo = undefined
     }
-    if (!this.#search) return this.#due > 0 ? { next: 'now' } : whileActive(times.filesLookMs)
+    if (!this.#search) return this.#due > 0 ? { next: 'now' } : whileActive(storeTimes.filesCheckMs)
     this.#search.blocks += lost.length
     for (const { entry } of lost) this.#search.bytes += entry.sizeBytes
     if (this.#upTo || lost.length > 0) return { next: 'now' }
-    this.#tell(this.#search)
+    this.#report(this.#search)
     this.#search = undefined
-    return { next: 'later', delayMs: times.filesLookMs }
+    return { next: 'later', delayMs: storeTimes.filesCheckMs }
   }
 
-  /** As many as it takes to have looked for all once in a day. */
+  /** The size of the next batch, chosen so that every file is checked once a day. */
   #pace(): number {
     const { blocks } = this.#deps.store.stats()
     const nowMs = this.#deps.clock.monotonicMs()
-    const passedMs = this.#lookedAtMs === undefined ? times.filesLookMs : nowMs - this.#lookedAtMs
-    this.#lookedAtMs = nowMs
-    const perMs = Math.min(blocks / times.filesCycleMs, limits.filesLookedForMost / times.filesLookMs)
+    const passedMs = this.#checkedAtMs === undefined ? storeTimes.filesCheckMs : nowMs - this.#checkedAtMs
+    this.#checkedAtMs = nowMs
+    const perMs = Math.min(blocks / storeTimes.filesCycleMs, storeLimits.filesCheckedMax / storeTimes.filesCheckMs)
     const due = Math.min(blocks, this.#due + Math.ceil(perMs * passedMs))
-    const count = Math.min(limits.filesLookedForMost, Math.max(limits.filesLookedForLeast, due))
+    const count = Math.min(storeLimits.filesCheckedMax, Math.max(storeLimits.filesCheckedMin, due))
     this.#due = Math.max(0, due - count)
     return count
   }
 
-  #tell({ blocks, bytes }: { blocks: number; bytes: number }): void {
+  #report({ blocks, bytes }: { blocks: number; bytes: number }): void {
     const what = blocks === 1 ? 'the file of 1 block is' : `the files of ${blocks} blocks are`
     this.#deps.log.warn(
       `${what} gone from the folder 'blocks' (${formatSize(bytes)}): what other machines keep is fetched again, and adding the same files again brings back the rest`,

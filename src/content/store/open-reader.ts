@@ -1,8 +1,8 @@
-// lmdb ends its read transaction with a timer after every turn of the event loop, and begins another for the next read. Both write to
-// the mapped lock file, so a peer that only reads keeps its disk spinning. The timer serves to see other processes' commits, and a
-// catalog has only one process.
+// Keeps lmdb's read transaction open. Normally lmdb ends it with a timer after every turn of the event loop, and begins
+// another for the next read. Both steps write to the mapped lock file, so even a peer that only reads would keep its
+// disk spinning. The timer exists to make other processes' commits visible, but only one process uses a catalog.
 
-/** If `read` begins a read transaction, that stays open until the next commit. `read` must be synchronous. */
+/** Runs `read`, which must be synchronous. A read transaction that it begins stays open until the next commit. */
 export function leavingReaderOpen(read: () => unknown): void {
   const real = globalThis.setTimeout
   Object.assign(globalThis, { setTimeout: () => true })

@@ -1,6 +1,6 @@
-// The store of a home: blocks, pins and tables on the disk. `openStore` reads nothing but the catalog's head; what a crash
-// left behind is invisible, because a block exists only once the catalog says so. One process at a time opens a home:
-// whoever opens the store holds the home's lock.
+// The store of a home directory: blocks, pins and tables on the disk. `openStore` needs no scan after a crash: leftover
+// files are invisible, because a block exists only once the catalog lists it. Only one process may open a home at a
+// time, so the caller must hold the home's lock.
 
 import { realpath } from 'node:fs/promises'
 import type { CID } from 'multiformats/cid'
@@ -26,7 +26,7 @@ import type {
 import type { Reporting } from '../../core/progress.ts'
 import { adoptFiles, type StorePlace } from './adopt.ts'
 import { Aliases } from './aliases.ts'
-import { type BlockFiles, cloneName, DiskFiles, makeBlocksFolder } from './block-files.ts'
+import { type BlockFiles, cloneName, DiskFiles, type DiskFilesDeps, makeBlocksDirectory } from './block-files.ts'
 import { Cache } from './cache.ts'
 import { Catalog, type Listed } from './catalog.ts'
 import { type Collected, type CollectOptions, collect, jointCount } from './collect.ts'
@@ -54,15 +54,15 @@ import {
   adoptOrphans,
   type Examined,
   examine,
-  type Looked,
-  lookFor,
+  type FilesChecked,
+  findMissingFiles,
   missingAmong,
   type Verified,
   verify,
 } from './verify.ts'
 import { StoreWriter } from './writer.ts'
 
-export interface StoreDeps {
+export interface StoreDeps extends Pick<DiskFilesDeps, 'trySyncWithOneFlush'> {
   clock: Clock
   random: Random
   log: Log
@@ -82,7 +82,7 @@ export interface StoreStats {
 export async function openStore(deps: StoreDeps, { directory, wasUsed }: StorePlace): Promise<Store> {
   await using scope = new Scope()
   const isLost = wasUsed === true && !(await Catalog.exists(directory))
-  await makeBlocksFolder(directory).catch((error) => {
+  await makeBlocksDirectory(directory).catch((error) => {
     throw writeError(error, directory)
   })
   const catalog = scope.use(await Catalog.open(directory))
@@ -104,7 +104,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly disks: Disks
   readonly diskChanges: DiskChanges
   readonly references: StoreReferences
-  /** Also has the blocks that only have a location in a user's file, which the store itself does not count. */
+  /** A view that also includes the blocks found only in users' files, which the store itself does not count. */
   readonly readable: BlockStore
   readonly #catalog: Catalog
   readonly #files: SpreadFiles
@@ -114,7 +114,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly #endLease = (lease: StoreLease): void => void this.#leases.delete(lease)
   readonly #garbage: GarbageEstimate
   readonly #lossListeners = new Set<(cid?: CID) => void>()
-  /** Hears how many blocks were found rotten or gone, whether or not they could be repaired. */
+  /** Called with the number of blocks found corrupt or missing, whether or not they could be repaired. */
   onDamage = (_blocks: number): void => {}
   #collecting: Promise<unknown> = Promise.resolve()
   #cancelDrain: (() => void) | undefined
@@ -133,7 +133,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       this.#cancelDrain = deps.clock.timer(storeTimes.deferredMs, () => void catalog.drain())
     }
     this.disks = new Disks({ ...deps, catalog }, homeFiles)
-    this.disks.outages.add(() => this.#tellLost())
+    this.disks.outages.add(() => this.#reportLost())
     const files = new SpreadFiles(this.disks)
     this.#files = files
     const parts = { catalog, files, disks: this.disks, reader: this, signal: this.#closing.signal }
@@ -166,7 +166,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return entry ? entry.kind === 'reference' : this.references.sizeOf(cid) !== undefined
   }
 
-  /** True if the block takes no room of its own, since it lies in a clone of a user's file. */
+  /** True if the block takes no space of its own, because it is stored in a clone of a user's file. */
   sharesBytes(cid: CID): boolean {
     const entry = impliedBytes(cid) ? undefined : this.#catalog.entry(cid.multihash.bytes)
     return entry?.kind === 'cloned' && !isPack(entry.fileId)
@@ -181,7 +181,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
 
   async #verified(cid: CID, options: Abortable): Promise<Block> {
     const { entry, bytes } = await this.#read(cid, options)
-    // Hashing is most of what reading costs: once.
+    // A referenced block was verified when it was read. Hashing dominates the cost of a read, so do not repeat it.
     const block = entry?.kind === 'reference' ? Block.known(cid, bytes) : Block.matching(cid, bytes)
     if (block) return block
     if (entry) await this.#discard([{ key: cid.multihash.bytes, entry }])
@@ -252,7 +252,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return leased.isCache ? this.cache.writer(writer, leased) : writer
   }
 
-  /** Deletes what no pin and no lease needs, and what a crash left. One collection runs at a time; a second one waits. */
+  /** Deletes the blocks that no root or lease needs, and the leftovers of crashes. Collections run one at a time. */
   gc(options: CollectOptions = {}): Promise<Collected> {
     const stored = { catalog: this.#catalog, files: this.#files, pins: this.pins, aliases: this.aliases }
     const deps = { ...stored, reader: this, linksOf: this.#linksOf, oldestLease: () => this.#oldestLease() }
@@ -272,12 +272,12 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     })
   }
 
-  /** Leases are in the order of their creation, and generations only grow. */
+  /** The generation of the oldest lease that protects blocks. The set is in creation order, so that is the first. */
   #oldestLease(): number | undefined {
     return this.#leases.values().find(({ isCache }) => !isCache)?.generation
   }
 
-  /** One that cannot be looked at now is looked at with the next. */
+  /** Tidies clones in the background. Errors are ignored, because the next run handles the remaining clones. */
   #tidySoon(): void {
     if (this.#catalog.clones.thinned().length === 0) return
     this.#tidying ??= this.#alone(async () => {
@@ -294,25 +294,28 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return await verify(deps, options)
   }
 
-  // A file that a collection is deleting must not be taken for one that came back.
+  // Serializes maintenance, so that a file which a collection is deleting is not adopted as an orphan.
   #alone<T>(work: () => Promise<T>): Promise<T> {
     const done = this.#collecting.then(work)
     this.#collecting = done.catch(() => {})
     return done
   }
 
-  /** Looks, without reading them, whether the files of some blocks are there: those that follow `after`, a key. */
-  async look(after: Uint8Array | undefined, blocksMost: number, options: Abortable = {}): Promise<Looked> {
-    const { missing, ...looked } = await lookFor(
+  /** Checks, without reading them, that the files of up to `blocksMost` blocks after the key `after` exist. */
+  async checkFiles(after: Uint8Array | undefined, blocksMost: number, options: Abortable = {}): Promise<FilesChecked> {
+    const { missing, ...checked } = await findMissingFiles(
       { catalog: this.#catalog, files: this.#files },
       after,
       blocksMost,
       options,
     )
-    return { ...looked, lost: await this.#discard(missing) }
+    return { ...checked, lost: await this.#discard(missing) }
   }
 
-  /** The same for these blocks, or for the plaintext from which they are made. Those that are gone are no longer listed afterwards. */
+  /**
+   * Checks that the files of these blocks, or of the plaintext from which they are derived, exist. Missing blocks are
+   * removed from the catalog.
+   */
   async confirm(cids: readonly CID[], options: Abortable): Promise<void> {
     const listed = cids.flatMap((cid) => {
       const key = (this.has(cid) ? cid : (this.aliases.get(cid)?.hidden ?? cid)).multihash.bytes
@@ -327,14 +330,14 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     this.#catalog.home.requireAll()
   }
 
-  /** Resolves when that was found: nothing can be written any more. */
+  /** Resolves when the home is found to be deleted, moved or replaced. Nothing can be written after that. */
   get homeGone(): Promise<StoreError> {
     return this.#catalog.home.gone
   }
 
   /**
-   * Reads some blocks again and compares them with their hashes: those that follow `after`, a key, in the order of keys.
-   * `upTo` of the result is where the next call goes on.
+   * Verifies the hashes of a batch of blocks that follow the key `after`, in key order. Pass the result's `upTo` to the
+   * next call to continue.
    */
   examine(after: Uint8Array | undefined, options: Abortable = {}): Promise<Examined> {
     return examine({ catalog: this.#catalog, reader: this }, after, options)
@@ -360,7 +363,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#cancelDrain?.()
     this.#catalog.onDeferred = () => {}
-    // It may have gigabytes to write, and goes on another day.
+    // Abort background work such as tidying clones. It may have gigabytes to write, and can resume after a restart.
     this.#closing.abort()
     await this.diskChanges.ended()
     await this.#collecting
@@ -377,7 +380,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     if (entry.kind === 'reference') return { entry, bytes: await this.#referenced(cid, entry) }
     const bytes = entry.kind === 'inline' ? this.#catalog.inline.get(key, entry) : await this.#file(cid, key, entry)
     if (bytes) return { entry, bytes }
-    // Collected, or written anew, between the two looks; or the disk has lost the file.
+    // Either the block was collected or rewritten since its entry was read, or the disk has lost the file.
     const now = this.#catalog.entry(key)
     if (now && JSON.stringify(now) !== JSON.stringify(entry)) return await this.#read(cid, { signal })
     if (now) await this.#discard([{ key, entry: now }])
@@ -390,7 +393,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       if (entry.kind === 'cloned') return await this.#files.read(cloneName(entry.fileId), entry)
       return await this.#files.read({ key, ...entry })
     } catch (error) {
-      // A bad sector, and as good as rotten. Where nothing can be moved either, it is the disk that is gone.
+      // Treat a bad sector as a corrupt block. If quarantining the file fails too, the whole disk has failed.
       if (codeOf(error) !== 'EIO') throw error
       await this.#discard([{ key, entry }])
       const why = `the disk cannot read block ${cid} any more; it was set aside, and can be fetched again`
@@ -413,7 +416,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       const now = this.#catalog.entry(key)
       if (now?.kind === 'reference') this.#catalog.set(key, { ...now, broken })
     })
-    if (broken) this.#tellLost(cid)
+    if (broken) this.#reportLost(cid)
   }
 
   #discard(unreadable: Listed[]): Promise<Listed[]> {
@@ -421,10 +424,10 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     const failed = unreadable.filter(({ key, entry }) => isSameCopy(this.#catalog.entry(key), entry))
     if (failed.length > 0) this.onDamage(failed.length)
     const deps = { catalog: this.#catalog, files: this.#files, references: this.references }
-    return discard({ ...deps, onLost: (cid) => this.#tellLost(cid) }, failed)
+    return discard({ ...deps, onLost: (cid) => this.#reportLost(cid) }, failed)
   }
 
-  #tellLost(cid?: CID): void {
+  #reportLost(cid?: CID): void {
     for (const listener of this.#lossListeners) listener(cid)
   }
 }

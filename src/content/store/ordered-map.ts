@@ -3,7 +3,9 @@
 /** An ordered map in the database. Changed only within a transaction. */
 export interface OrderedMap<Value = Uint8Array, Key = Uint8Array> {
   get(key: Key): Value | undefined
-  /** The same without a copy: good until the next read. Only `length` says how many bytes they are. */
+  /**
+   * Like `get` without a copy. The buffer is valid until the next read, and only its `length` gives the value's size.
+   */
   getBinaryFast?(key: Key): Uint8Array | undefined
   put(key: Key, value: Value): unknown
   remove(key: Key): unknown

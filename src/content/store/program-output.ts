@@ -3,7 +3,7 @@ import childProcess from 'node:child_process'
 
 const timeoutMs = 15_000
 
-/** Its standard output, independent of language and time zone. Undefined if it is missing, fails or takes too long. */
+/** The program's standard output in the C locale and UTC. Undefined if the program is missing, fails or times out. */
 export function programOutput(program: string, args: string[]): Promise<string | undefined> {
   const options = { env: { ...process.env, LC_ALL: 'C', TZ: 'UTC' }, timeout: timeoutMs, windowsHide: true }
   return new Promise<string | undefined>((resolve) => {

@@ -13,13 +13,13 @@ export class ReadableMap<Key> implements OrderedMap<Uint8Array, Key> {
     this.#directory = directory
   }
 
-  /** The bytes are the caller's. */
+  /** Returns a copy, which the caller may keep. */
   get(key: Key): Uint8Array | undefined {
     try {
       const lent = this.#map.getBinaryFast ? this.#map.getBinaryFast(key) : this.#map.get(key)
       return lent && copyOf(lent)
     } catch (error) {
-      throw this.#told(error)
+      throw this.#translateError(error)
     }
   }
 
@@ -27,7 +27,7 @@ export class ReadableMap<Key> implements OrderedMap<Uint8Array, Key> {
     try {
       return this.#map.doesExist(key)
     } catch (error) {
-      throw this.#told(error)
+      throw this.#translateError(error)
     }
   }
 
@@ -35,7 +35,7 @@ export class ReadableMap<Key> implements OrderedMap<Uint8Array, Key> {
     try {
       return this.#map.getCount()
     } catch (error) {
-      throw this.#told(error)
+      throw this.#translateError(error)
     }
   }
 
@@ -45,7 +45,7 @@ export class ReadableMap<Key> implements OrderedMap<Uint8Array, Key> {
     try {
       yield* this.#map.getRange(options)
     } catch (error) {
-      throw this.#told(error)
+      throw this.#translateError(error)
     }
   }
 
@@ -57,7 +57,7 @@ export class ReadableMap<Key> implements OrderedMap<Uint8Array, Key> {
     return this.#map.remove(key)
   }
 
-  #told(error: unknown): unknown {
+  #translateError(error: unknown): unknown {
     return isDamage(error) ? catalogDamaged(this.#directory, sentenceOf(error), error) : error
   }
 }

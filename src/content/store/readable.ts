@@ -50,7 +50,7 @@ export class ReadableBlocks implements BlockStore {
     const sizeBytes = this.sizeOf(cid)
     const memory = sizeBytes === undefined ? undefined : this.#deps.memory.lend(sizeBytes)
     if (!memory || (await references.read(cid, memory).catch(() => undefined))) return memory
-    memory.letGo()
+    memory.release()
     return undefined
   }
 

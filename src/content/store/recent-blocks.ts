@@ -36,7 +36,7 @@ export class RecentBlocks {
   #lastOrder = 0
   /** Counts evicted blocks. */
   #forgotten = 0
-  /** Uses up to this one protect nothing. */
+  /** Blocks whose last use has this `order` or a lower one are evicted, and no longer protected. */
   #evictedOrder = 0
   #diskBytes = Number.POSITIVE_INFINITY
   #measured: { atMs: number; done: Promise<void> | undefined } | undefined
@@ -60,7 +60,7 @@ export class RecentBlocks {
     return this.#uses.size > 0 && (this.#uses.get(rowOf(key))?.order ?? 0) > this.#evictedOrder
   }
 
-  /** Records a read of a stored block. One that came otherwise, such as by a write, displaces nothing. */
+  /** Records a read of a stored block. A block that is not in this cache yet joins it only if that evicts nothing. */
   touch(cid: CID): void {
     const { catalog } = this.#deps
     const known = this.#uses.get(rowOf(cid.multihash.bytes))
@@ -70,7 +70,7 @@ export class RecentBlocks {
     if (this.#fits(entry.sizeBytes, storeLimits.evictFromPart)) this.#use(cid, costOf(entry.sizeBytes))
   }
 
-  /** True if the block may be stored. */
+  /** Adds a block to the cache's index, evicting others if needed. False if there is no room to store the block. */
   async admit(cid: CID, sizeBytes: number): Promise<boolean> {
     const atMs = this.#deps.clock.monotonicMs()
     if (!this.#measured || atMs - this.#measured.atMs >= times.spaceKnownMs)
@@ -84,7 +84,7 @@ export class RecentBlocks {
     return true
   }
 
-  /** The cache takes at most half of the space that would be free without it, apart from the reserve. */
+  /** Limits the cache to half of the disk space that would be free without it, not counting the reserve. */
   readonly adapt = (space: DiskSpace): void => {
     this.#diskBytes = Math.max(0, space.freeBytes + this.bytes - reserveOf(space)) / 2
     if (this.bytes > this.bytesMax) this.#evict()
@@ -100,14 +100,15 @@ export class RecentBlocks {
     }
   }
 
-  /** Evicted blocks count until the collection has deleted them. */
+  /** Runs a collection, and then removes the evicted blocks from the index. Until then they count towards the size. */
   async during<T>(collect: () => Promise<T>): Promise<T> {
     const [evictedOrder, { catalog }] = [this.#evictedOrder, this.#deps]
     const collected = await collect()
     const stuck: [string, Use][] = []
     for (const [row, use] of this.#uses) {
       if (use.order > evictedOrder) break
-      // No lease has ever asked for it. It stays because an unproven group lists it, and reading must not add such blocks without limit.
+      // Generation 0 means that the block was only ever cached. If it survived, an unproven group lists it. Keep
+      // counting it, or reading could add such blocks without limit.
       const entry = use.isLeaf ? catalog.listed(Buffer.from(row, 'base64url')) : undefined
       if (entry?.generation === 0 && !catalog.countsAsHeld(entry)) stuck.push([row, use])
       else this.#set(row, undefined)
@@ -117,7 +118,7 @@ export class RecentBlocks {
     return collected
   }
 
-  /** Never rejects: a block without a row is only collected sooner. */
+  /** Writes the changed rows of the index. Never rejects: a block without a row is only collected sooner. */
   async save(): Promise<void> {
     const operations = Array.from(this.#unsaved, (row): TableOperation => {
       const use = this.#uses.get(row)
@@ -164,7 +165,7 @@ export class RecentBlocks {
     this.#unsaved.add(row)
   }
 
-  /** Least recently read first. */
+  /** The index of cached blocks, least recently read first. It is loaded on first use. */
   get #uses(): Map<string, Use> {
     if (this.#loaded) return this.#loaded
     const rows = Array.from(this.#table.range({}), ([row, value]) => [row, decode(value)] as const)

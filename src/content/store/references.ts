@@ -16,14 +16,14 @@ import { Block, codecs, impliedBytes, type LentMemory } from '../../core/block.t
 import type { BlockReference, ReferencedFile, References } from '../../core/ports.ts'
 import type { Catalog } from './catalog.ts'
 import { storeLimits, storeTimes } from './limits.ts'
-import { type FileRow, fileIdOf, type Location, type LocationRow, type Locations, uses } from './locations.ts'
+import { type FileLocations, type FileRow, fileIdOf, type Location, type LocationRow, uses } from './locations.ts'
 import type { UserFiles } from './user-files.ts'
 
 type Place = Omit<BlockReference, 'mtimeMs'>
 
 export class StoreReferences implements References {
   readonly #catalog: Catalog
-  readonly #locations: Locations
+  readonly #locations: FileLocations
   readonly #userFiles: UserFiles
   readonly #clock: Clock
   /** By file ID, until when a file that could not be read is taken as missing. */
@@ -135,7 +135,7 @@ export class StoreReferences implements References {
       outdated = []
       if (rows.length === 0) return
       await this.#catalog.change(() => {
-        // One with another time has been recorded again meanwhile.
+        // Skip a row whose modification time differs: it has been recorded again meanwhile.
         for (const row of rows) if (this.#locations.row(row)?.mtimeMs === row.mtimeMs) this.#remove(row)
       })
     }
@@ -200,13 +200,13 @@ export class StoreReferences implements References {
     }
   }
 
-  /** Within a transaction. */
+  /** Within a transaction: removes a location, unless a block that `add --reference` has listed still needs it. */
   #remove(location: Location): void {
     const row = this.#locations.row(location)
     if (row) this.#locations.setUses(row, this.#catalog.has(row.key) ? row.uses & uses.listed : 0)
   }
 
-  // Readers do not wait for the commit: fetching a changed directory again comes here once per file.
+  // Removes a location without waiting for the commit, since refetching a changed directory calls this once per file.
   #removeLater(location: Location): void {
     const name = nameOf(location)
     if (this.#removing.has(name)) return
@@ -238,7 +238,7 @@ function nextFileRow(file: FileRow, mtimeMs: number | undefined, nowMs: number):
     if (file.missingSinceMs === 0) return { ...file, missingSinceMs: nowMs }
     return nowMs - file.missingSinceMs >= storeTimes.missingFileExpiryMs ? 'expired' : file
   }
-  // Without a time to compare, reading the file is the only check, and that is left to whoever needs a block.
+  // Without two timestamps to compare, a change is detected only when a block is read from the file.
   const isChanged = file.mtimeMs > 0 && mtimeMs > 0 && mtimeMs !== file.mtimeMs
   if (!isChanged && file.missingSinceMs === 0) return file
   return { path: file.path, mtimeMs: isChanged ? mtimeMs : file.mtimeMs, missingSinceMs: 0 }

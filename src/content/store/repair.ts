@@ -1,5 +1,5 @@
-// What happens to a block that has rotted or whose file is gone. If a user's file still contains it, a new copy replaces the old entry
-// in one transaction, so the block never counts as lost. Otherwise its loss is recorded.
+// Handles a block that is corrupt or whose file is gone. If a user's file still contains it, a new copy replaces the
+// old entry in one transaction, so the block never counts as lost. Otherwise its loss is recorded.
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { codecs } from '../../core/block.ts'
@@ -13,7 +13,10 @@ interface RepairDeps extends RewriteDeps {
   onLost: (cid: CID) => void
 }
 
-/** Concerns only the very copies that failed: they may have been fetched again meanwhile. Returns those that were still listed. */
+/**
+ * Repairs or unlists the failed copies, and returns those that were still listed. A block that has been fetched again
+ * meanwhile is left alone.
+ */
 export async function discard(deps: RepairDeps, failed: Listed[]): Promise<Listed[]> {
   const { catalog, files, onLost } = deps
   for (const { key, entry } of failed) if (entry.kind === 'file') await files.quarantine({ key, fileId: entry.fileId })

@@ -1,5 +1,6 @@
-// Gives listed blocks a new place: when they are repaired, when their clone or pack is dissolved, and when their disk is removed. The
-// new copy is durable before it replaces the old entry, in one transaction, so a crash leaves one or the other and an orphan.
+// Writes a new copy of blocks that the catalog lists: when they are repaired, when their clone or pack is compacted,
+// and when their disk is removed. The new copy is durable before one transaction replaces the old entry, so a crash
+// leaves one of the two copies listed, and at worst the other as an orphaned file.
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { eachOf } from '../../base/parallel.ts'
@@ -24,10 +25,13 @@ export interface MoveDeps extends RewriteDeps {
   linksOf: LinksOf
 }
 
-/** A node goes into the catalog, whatever its size. */
+/** A block to rewrite. With `isNode`, it is stored inside the catalog whatever its size. */
 type Copy = Listed & { bytes: Uint8Array; isNode?: boolean }
 
-/** Returns those that were replaced, whose old files are the caller's to delete. The others have changed or gone meanwhile. */
+/**
+ * Returns the blocks that were replaced, whose old files the caller must delete. The others were changed or removed
+ * meanwhile.
+ */
 export async function rewrite({ catalog, files }: RewriteDeps, copies: readonly Copy[]): Promise<Listed[]> {
   const [own, packed] = [new Map<Copy, FileName>(), new Map<Copy, Packed>()]
   const content = copies.filter(({ isNode }) => !isNode)
@@ -65,7 +69,7 @@ export async function rewrite({ catalog, files }: RewriteDeps, copies: readonly 
 /** Reads blocks and rewrites them. One that cannot be read is left out: reading it has recorded its loss, unless its disk is absent. */
 export async function move(deps: MoveDeps, some: readonly Listed[]): Promise<Listed[]> {
   const read = new Map<Listed, Copy>()
-  await eachOf(some, limits.fileWritesMax, async (listed) => {
+  await eachOf(some, storeLimits.fileWritesMax, async (listed) => {
     try {
       const block = await deps.reader.get(CID.createV1(codecs.raw, Digest.decode(listed.key)))
       const isNode = deps.files.isSpread && listed.entry.kind === 'file' && looksLikeNode(block, deps.linksOf)
@@ -78,12 +82,12 @@ export async function move(deps: MoveDeps, some: readonly Listed[]): Promise<Lis
   return await rewrite(deps, copies)
 }
 
-/** Divides blocks into what one commit pays for. */
+/** Splits blocks into batches that are each large enough to justify a commit. */
 export function* inBatches(all: readonly Listed[]): Generator<Listed[]> {
   let [from, sizeBytes] = [0, 0]
   for (const [at, { entry }] of all.entries()) {
     sizeBytes += entry.sizeBytes
-    if (sizeBytes < limits.writeBytesMax && at + 1 - from < storeLimits.collectBatchBlocks && at < all.length - 1)
+    if (sizeBytes < storeLimits.writeBytesMax && at + 1 - from < storeLimits.collectBatchBlocks && at < all.length - 1)
       continue
     yield all.slice(from, at + 1)
     from = at + 1

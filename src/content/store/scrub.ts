@@ -1,35 +1,35 @@
-// The scrub: every block is read again once in a cycle, those in the user's own files included, so that rot is found while
-// other machines still have what rotted. It goes through the store in the order of keys, a few blocks at a time, and
-// keeps to a plan: the part of the cycle that has passed is the part of the bytes that has been read. A machine that was
-// off catches up, never faster than `limits.scrubBytesPerSecond`. Where it is survives a restart. It mends nothing: it
-// tells, and the store has set aside what does not match.
+// The scrub verifies every block once per cycle, including referenced blocks in users' files, so that corruption is
+// found while other machines still have good copies. It reads a few blocks at a time in key order, paced so that the
+// fraction of bytes read matches the fraction of the cycle that has passed. A machine that was off catches up, at no
+// more than `storeLimits.scrubBytesPerSecond`. The position survives a restart. The scrub itself only reports damage;
+// the store quarantines a corrupt block when it is read.
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
 import { readVarint, varintBytes } from '../../base/frames.ts'
 import type { Log } from '../../base/log.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import type { ActivityDeps } from '../../core/activities.ts'
-import { limits } from '../../core/limits.ts'
 import type { Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { formatSize, formatTime } from '../../core/units.ts'
+import { storeLimits, storeTimes } from './limits.ts'
 import type { Store } from './open.ts'
 
 export interface ScrubDeps extends ActivityDeps {
   store: Pick<Store, 'examine' | 'stats'>
-  /** Where the scrub is. */
+  /** Stores the scrub's position. */
   table: Table
   clock: Clock
   log: Log
-  /** Hears of every block that cannot be read as what it is, by a raw CID: its codec is not known here. */
+  /** Called for every corrupt or unreadable block. The CID is raw, because the store does not know the codec. */
   onRot: (cid: CID, problem: string) => void
 }
 
-/** Where a cycle is. */
+/** The progress of a scrub cycle. */
 export interface Cycle {
   /** Wall time of its start. */
   startedMs: number
-  /** Bytes read since. */
+  /** Bytes read in this cycle. */
   doneBytes: number
   /** The key read last; undefined at the start. */
   upTo: Uint8Array | undefined
@@ -68,23 +68,23 @@ export class Scrub implements Worker {
     const { store, clock } = this.#deps
     const nowMs = clock.nowMs()
     this.#cycle = sane(this.#cycle ?? this.#saved() ?? { startedMs: nowMs, doneBytes: 0, upTo: undefined }, nowMs)
-    // A peer that may become idle reads ahead, so that a cycle ends in time although it pauses between batches.
+    // An idle peer scrubs only once per `times.batchEveryMs`, so read that far ahead to finish the cycle in time.
     const aheadMs = this.#deps.activities && this.#cycle.upTo ? times.batchEveryMs : 0
     const waitMs = untilDueMs(this.#cycle, store.stats().bytes, nowMs + aheadMs)
     // Wall time may jump, and timers stand still while a machine sleeps.
-    if (waitMs > 0) return whileActive(Math.min(waitMs, times.scrubPollMs))
+    if (waitMs > 0) return whileActive(Math.min(waitMs, storeTimes.scrubPollMs))
     const { blocks, bytes, problems, upTo } = await store.examine(this.#cycle.upTo, { signal })
-    for (const { cid, problem } of problems) this.#tell(cid, problem)
+    for (const { cid, problem } of problems) this.#report(cid, problem)
     this.#cycle = upTo
       ? { startedMs: this.#cycle.startedMs, doneBytes: this.#cycle.doneBytes + bytes, upTo }
       : cycleAfter(this.#cycle, clock.nowMs())
-    if (!upTo || clock.monotonicMs() - this.#savedMs >= times.scrubSaveMs) await this.#save(this.#cycle)
-    // Blocks without bytes take time as well.
-    const costBytes = Math.max(bytes, blocks * limits.scrubBlockBytes)
-    return { next: 'later', delayMs: Math.ceil((costBytes / limits.scrubBytesPerSecond) * 1_000) }
+    if (!upTo || clock.monotonicMs() - this.#savedMs >= storeTimes.scrubSaveMs) await this.#save(this.#cycle)
+    // Even a tiny block costs a seek, so each block counts with a minimum size.
+    const costBytes = Math.max(bytes, blocks * storeLimits.scrubBlockBytes)
+    return { next: 'later', delayMs: Math.ceil((costBytes / storeLimits.scrubBytesPerSecond) * 1_000) }
   }
 
-  #tell(cid: CID, problem: string): void {
+  #report(cid: CID, problem: string): void {
     this.#problems++
     this.#deps.log.warn(`found while reading blocks again: ${problem}`)
     this.#deps.onRot(cid, problem)
@@ -101,21 +101,21 @@ export class Scrub implements Worker {
   }
 }
 
-/** A clock that was far ahead and was set right must not stop the scrub. Pure. */
+/** Resets a start time too far in the future, so that correcting a fast clock does not stall the scrub. Pure. */
 export function sane(cycle: Cycle, nowMs: number): Cycle {
-  const latestMs = nowMs + (cycle.upTo ? 0 : times.scrubCycleMs)
+  const latestMs = nowMs + (cycle.upTo ? 0 : storeTimes.scrubCycleMs)
   return cycle.startedMs > latestMs ? { ...cycle, startedMs: nowMs } : cycle
 }
 
-/** How long until the next blocks are to be read; not positive: now. Pure. */
+/** The time until the next blocks are due; zero or negative if they are due now. Pure. */
 export function untilDueMs({ startedMs, doneBytes }: Cycle, storeBytes: number, nowMs: number): number {
   const part = Math.min(1, doneBytes / Math.max(1, storeBytes))
-  return startedMs + part * times.scrubCycleMs - nowMs
+  return startedMs + part * storeTimes.scrubCycleMs - nowMs
 }
 
-/** The cycle after one that has ended: at its time, or now if that has passed. Pure. */
+/** The next cycle. It starts one period after the last one did, or now if that time has passed. Pure. */
 export function cycleAfter({ startedMs }: Cycle, nowMs: number): Cycle {
-  return { startedMs: Math.max(nowMs, startedMs + times.scrubCycleMs), doneBytes: 0, upTo: undefined }
+  return { startedMs: Math.max(nowMs, startedMs + storeTimes.scrubCycleMs), doneBytes: 0, upTo: undefined }
 }
 
 function encodeCycle({ startedMs, doneBytes, upTo }: Cycle): Uint8Array {

@@ -37,7 +37,7 @@ export class CatalogTable implements TransactionalTable {
 
   prepare(operations: TableOperation[]): PreparedRows {
     const { tables } = this.#catalog
-    // Before the transaction: one that fails half-way keeps what came before.
+    // Validate first, because a transaction that throws halfway keeps its earlier changes.
     for (const operation of operations) this.#requireShort('put' in operation ? operation.put : operation.delete)
     return () => {
       for (const operation of operations) {

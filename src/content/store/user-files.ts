@@ -2,7 +2,7 @@
 // every byte. A simulation supplies its own implementation.
 import { constants, open, stat } from 'node:fs/promises'
 import { onDisk } from '../../base/disk-calls.ts'
-import { isTooMany, whenFree } from '../../base/open-files.ts'
+import { isTooManyOpenFiles, whenFree } from '../../base/open-files.ts'
 
 export interface UserFiles {
   /** Fills `bytes` from `offset` on and returns how many were read; undefined if the file is missing or unreadable. */
@@ -27,7 +27,7 @@ export const diskUserFiles: UserFiles = {
         }
         return filled
       } catch (error) {
-        if (isTooMany(error)) throw error
+        if (isTooManyOpenFiles(error)) throw error
         return undefined
       }
     }),

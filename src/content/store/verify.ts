@@ -1,11 +1,10 @@
-// Verification: every block is read again and compared with its hash. What rotted is moved aside, so that the block counts
-// as missing and can be fetched again.
+// Verifies stored blocks against their hashes, checks that their files exist, and handles orphaned files. A corrupt
+// block is quarantined, so that it counts as missing and can be fetched again.
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { codecs } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
 import type { BlockReader } from '../../core/ports.ts'
 import type { Reporting } from '../../core/progress.ts'
 import { formatSize } from '../../core/units.ts'
@@ -13,8 +12,9 @@ import { adopt } from './adopt.ts'
 import { type BlockFiles, cloneName, type FileName, isClone } from './block-files.ts'
 import type { Catalog, Listed } from './catalog.ts'
 import { tagOf } from './file-ids.ts'
+import { storeLimits } from './limits.ts'
 
-/** A block that cannot be read as what it is. The codec of its CID is raw: the store does not know which it had. */
+/** A corrupt or unreadable block. Its CID has the raw codec, because the store does not know the original one. */
 export interface Problem {
   cid: CID
   problem: string
@@ -26,7 +26,7 @@ export interface Verified {
   problems: Problem[]
 }
 
-/** A stretch of blocks that was read again; `upTo` is the key of its last one, undefined if there was none left. */
+/** The result for one batch of blocks. `upTo` is the key of its last block, or undefined if none was left. */
 export type Examined = Verified & { upTo: Uint8Array | undefined }
 
 interface VerifyDeps {
@@ -36,11 +36,11 @@ interface VerifyDeps {
 
 const batchBlocks = 256
 /** Blocks read at a time. */
-const together = 4
-/** Files looked for at a time. */
-const lookedForTogether = 16
+const concurrentReads = 4
+/** Files checked for existence at a time. */
+const concurrentChecks = 16
 
-/** Reads some blocks again, those with the keys that follow `after`: `limits.scrubStepBytes`, and a few more. */
+/** Verifies the blocks that follow the key `after`, up to about `storeLimits.scrubStepBytes` of them. */
 export async function examine(
   { catalog, reader }: Omit<VerifyDeps, 'files'>,
   after: Uint8Array | undefined,
@@ -50,7 +50,7 @@ export async function examine(
   const check = async (key: Uint8Array) => {
     const cid = CID.createV1(codecs.raw, Digest.decode(key))
     try {
-      // Reading verifies, and moves aside what does not match.
+      // Reading verifies the block, and quarantines it if it is corrupt.
       await reader.get(cid, { signal })
     } catch (error) {
       signal?.throwIfAborted()
@@ -59,9 +59,9 @@ export async function examine(
     }
   }
   const batch = catalog.entries(after, batchBlocks)
-  for (let at = 0; at < batch.length && examined.bytes < limits.scrubStepBytes; at += together) {
+  for (let at = 0; at < batch.length && examined.bytes < storeLimits.scrubStepBytes; at += concurrentReads) {
     signal?.throwIfAborted()
-    const some = batch.slice(at, at + together)
+    const some = batch.slice(at, at + concurrentReads)
     await Promise.all(some.map(({ key }) => check(key)))
     examined.blocks += some.length
     for (const { entry } of some) examined.bytes += entry.sizeBytes
@@ -70,20 +70,20 @@ export async function examine(
   return examined
 }
 
-export interface Looked {
-  /** What is not listed any more since then. */
+export interface FilesChecked {
+  /** The blocks whose files were found missing. */
   lost: Listed[]
-  /** The key of the last one; undefined if there was none left. */
+  /** The key of the last block checked; undefined if none was left. */
   upTo: Uint8Array | undefined
 }
 
-/** Looks for the files of at most so many blocks, those with the keys that follow `after`. */
-export async function lookFor(
+/** Checks that the files of up to `blocksMost` blocks after the key `after` exist. */
+export async function findMissingFiles(
   { catalog, files }: { catalog: Catalog; files: BlockFiles },
   after: Uint8Array | undefined,
   blocksMost: number,
   { signal }: Abortable,
-): Promise<Omit<Looked, 'lost'> & { missing: Listed[] }> {
+): Promise<Omit<FilesChecked, 'lost'> & { missing: Listed[] }> {
   const batch = catalog.entries(after, blocksMost)
   return { missing: await missingAmong({ catalog, files }, batch, { signal }), upTo: batch.at(-1)?.key }
 }
@@ -95,9 +95,9 @@ export async function missingAmong(
   { signal }: Abortable,
 ): Promise<Listed[]> {
   const missing: Listed[] = []
-  for (let at = 0; at < batch.length; at += lookedForTogether) {
+  for (let at = 0; at < batch.length; at += concurrentChecks) {
     signal?.throwIfAborted()
-    const some = batch.slice(at, at + lookedForTogether)
+    const some = batch.slice(at, at + concurrentChecks)
     const isThere = await Promise.all(some.map((listed) => hasFile(files, listed)))
     missing.push(...some.filter(({ entry }, index) => !isThere[index] && !catalog.isAbsent(entry)))
   }
@@ -111,7 +111,7 @@ async function hasFile(files: BlockFiles, { key, entry }: Listed): Promise<boole
   return true
 }
 
-/** Reads all blocks again. */
+/** Verifies all blocks. */
 export async function verify(deps: VerifyDeps, { signal, onProgress }: Abortable & Reporting): Promise<Verified> {
   const verified: Verified = { blocks: 0, bytes: 0, problems: [] }
   const { inlineBytes, fileBytes, referencedBytes } = deps.catalog.counts
@@ -129,7 +129,7 @@ export async function verify(deps: VerifyDeps, { signal, onProgress }: Abortable
   return verified
 }
 
-/** One problem for each disk that has blocks and cannot be read, with the first of them. */
+/** One problem for each unreadable disk that has blocks. Its CID is that of the disk's first block. */
 async function absentDisks(catalog: Catalog): Promise<Problem[]> {
   const tags = new Set(catalog.absentDisks.values().filter((tag) => catalog.bytesOn(tag) > 0))
   const problems: Problem[] = []
@@ -148,9 +148,9 @@ async function absentDisks(catalog: Catalog): Promise<Problem[]> {
 }
 
 /**
- * Deals with files that no entry names and no writer is about to: what a crash or a failed write left behind, and what came
- * back after it was missing, perhaps the only copy. The block counts again, until a collection finds that nothing needs it;
- * a file that is not whole, or not needed beside another one, goes.
+ * Handles files that neither the catalog nor a running writer refers to. They are left by a crash or a failed write, or
+ * have reappeared after being missing and may be the only copy. An intact block is listed again, until a collection
+ * finds that nothing needs it. Corrupt and redundant files are deleted.
  */
 export async function adoptOrphans(
   { catalog, files }: { catalog: Catalog; files: BlockFiles },

@@ -1,9 +1,10 @@
-// Blocks on their way to the disk. Large ones are written and synced as files at once, several at a time; small ones wait.
-// A commit makes the names of all files written so far durable and then, in one transaction, makes all blocks exist. So
-// one commit pays for many blocks, and a crash before it leaves only files that nobody believes in. A writer that is
-// disposed of before it has flushed takes its files with it. What is here already is read before it is left as it is: the
-// catalog does not know what has rotted since, and whoever puts a block may have no other copy of it tomorrow. What lies in a
-// clone takes the place of other copies: these cost room, and it does not.
+// Writes blocks in batches. Large blocks are written to files at once, several at a time; small ones wait in memory. A
+// commit makes the files written so far durable, and then lists all blocks in one transaction. Many blocks thus share
+// the cost of a commit, and a crash before it leaves only orphaned files. Disposing of a writer deletes its uncommitted
+// files.
+//
+// A block that is already stored is verified before its write is skipped: it may have become corrupt, and the caller
+// may soon have no other copy. A block in a clone replaces any other copy, because it takes no extra space.
 
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable } from '../../base/abort.ts'
@@ -18,8 +19,9 @@ import type { Packed, SpreadFiles } from './disks/spread-files.ts'
 import type { Entry } from './entry.ts'
 import { diskGone, isUnreadable, StoreError, writeError } from './errors.ts'
 import { tagOf } from './file-ids.ts'
-import { applyKept, type Kept } from './pending-block.ts'
+import { storeLimits } from './limits.ts'
 import { uses } from './locations.ts'
+import { applyPendingBlock, type PendingBlock } from './pending-block.ts'
 import type { StoreReferences } from './references.ts'
 import { packsOf } from './rewrite.ts'
 
@@ -29,10 +31,10 @@ interface WaitingLocation {
   use: number
 }
 
-/** A commit is worth its price from this many waiting bytes, bytes in files, or blocks on. */
-const commitBytes = limits.writeBytesMax / 4
-const commitFileBytes = 4 * limits.writeBytesMax
-const commitBlocks = limits.writeBlocksMax / 4
+/** A commit starts when this many bytes in memory, bytes in files, or blocks are waiting. */
+const commitBytes = storeLimits.writeBytesMax / 4
+const commitFileBytes = 4 * storeLimits.writeBytesMax
+const commitBlocks = storeLimits.writeBlocksMax / 4
 
 type Reader = Pick<BlockStore, 'get' | 'unverified'>
 
@@ -41,9 +43,9 @@ export interface WriterDeps {
   files: SpreadFiles
   reader: Reader
   references: Pick<StoreReferences, 'record' | 'removeOutdated'>
-  /** `isHeld`: what it writes and touches counts as held for the cluster. `newBytes` grows by what did not before. */
+  /** With `isHeld`, written and touched blocks count as held for the cluster. `newBytes` sums those not held before. */
   leased: { readonly generation: number; readonly isHeld: boolean; readonly isCache?: boolean; newBytes: number }
-  /** Is told when blocks may have left a clone. */
+  /** Called when blocks may have moved from an older clone to a new one. */
   onCloned?: () => void
 }
 
@@ -57,22 +59,22 @@ export class StoreWriter implements BlockWriter {
   #locations: WaitingLocation[] = []
   readonly #leased: WriterDeps['leased']
   readonly #onCloned: (() => void) | undefined
-  /** Those that this writer has made. */
+  /** The clones that this writer has created. */
   readonly #clones: FileName[] = []
-  /** The tags of the disks that have blocks which it has written or touched. */
+  /** The tags of the disks with blocks that this writer has written or touched. */
   readonly #disks = new Set<string>()
-  #waiting = new Map<string, Kept>()
+  #waiting = new Map<string, PendingBlock>()
   #waitingBytes = 0
-  /** Bytes in files that are on the disk and wait for their commit: a crash loses no more of a long fetch. */
+  /** Bytes in written files that await their commit. Bounding them limits what a crash loses of a long fetch. */
   #waitingFileBytes = 0
-  /** Bytes and blocks taken and not yet durable. */
+  /** Bytes and blocks that were accepted and are not yet durable. */
   #underwayBytes = 0
   #underwayBlocks = 0
   readonly #fileWrites = new Set<Promise<void>>()
   /** Blocks whose files are being written. */
   readonly #writing = new Set<string>()
-  /** What is in commits that have not ended. */
-  readonly #committing = new Map<string, Kept>()
+  /** The blocks of commits that are still running. */
+  readonly #committing = new Map<string, PendingBlock>()
   #commits: Promise<void> = Promise.resolve()
   #failure: Error | undefined
   #onProgress = Promise.withResolvers<void>()
@@ -92,12 +94,12 @@ export class StoreWriter implements BlockWriter {
 
   async put(block: Block, options: Abortable = {}): Promise<void> {
     if (await this.#has(block, options)) return
-    if (this.#full()) await this.#room(options)
-    // It may have ended meanwhile, and nobody commits any more.
+    if (this.#full()) await this.#waitForRoom(options)
+    // The writer may have been disposed of during the wait, and would then never commit this block.
     this.#throwFailure()
     const key = block.cid.multihash.bytes
-    // Somebody else may have put the same meanwhile.
-    if (this.#isComing(textOf(key), { mayRefer: false })) return
+    // A concurrent call may have put the same block meanwhile.
+    if (this.#isPending(textOf(key), { mayRefer: false })) return
     const sizeBytes = block.bytes.byteLength
     this.#underwayBytes += sizeBytes
     this.#underwayBlocks++
@@ -116,13 +118,13 @@ export class StoreWriter implements BlockWriter {
   }
 
   async #refer(cid: CID, reference: BlockReference, use: number, options: Abortable): Promise<void> {
-    if (this.#full()) await this.#room(options)
+    if (this.#full()) await this.#waitForRoom(options)
     this.#throwFailure()
     if (impliedBytes(cid)) return
     const key = cid.multihash.bytes
     this.#underwayBlocks++
     this.#locations.push({ key, reference, use })
-    if (use === uses.listed && !this.#isComing(textOf(key), { mayRefer: true })) {
+    if (use === uses.listed && !this.#isPending(textOf(key), { mayRefer: true })) {
       this.#underwayBlocks++
       this.#keep({ kind: 'reference', key, sizeBytes: reference.length }, 0)
     }
@@ -138,10 +140,10 @@ export class StoreWriter implements BlockWriter {
 
   async putCloned(cid: CID, { clone, offset, length }: CloneRange, options: Abortable = {}): Promise<void> {
     if (impliedBytes(cid)) return
-    if (this.#full()) await this.#room(options)
+    if (this.#full()) await this.#waitForRoom(options)
     this.#throwFailure()
     const key = cid.multihash.bytes
-    if (this.#isComing(textOf(key), { mayRefer: false })) return
+    if (this.#isPending(textOf(key), { mayRefer: false })) return
     this.#underwayBlocks++
     this.#keep({ kind: 'cloned', key, sizeBytes: length, fileId: clone.fileId, offset }, 0)
   }
@@ -151,25 +153,25 @@ export class StoreWriter implements BlockWriter {
     if (impliedBytes(cid)) return true
     const key = cid.multihash.bytes
     const name = textOf(key)
-    if (this.#isComing(name, { mayRefer: true })) return true
+    if (this.#isPending(name, { mayRefer: true })) return true
     const entry = this.#catalog.entry(key)
     if (!entry || (entry.kind === 'reference' && entry.broken)) return false
     if ('fileId' in entry) this.#disks.add(tagOf(entry.fileId))
-    // Already of this generation, or soon to be: no collection that has begun can take it.
+    // The block has the current generation, or soon will, so no running collection can delete it.
     if (this.#isFresh(entry) || this.#waiting.has(name)) return true
     this.#underwayBlocks++
-    // The new generation becomes visible with the commit; until then the block is held by hand.
+    // The new generation takes effect with the commit. Until then, protect the block explicitly.
     this.#catalog.hold(name)
     this.#keep({ kind: 'touch', key }, 0)
     return true
   }
 
   async flush({ signal, rows }: Parameters<BlockWriter['flush']>[0] = {}): Promise<void> {
-    // What is put meanwhile is not waited for: that might never end.
+    // Wait only for writes that have already started, or a steady stream of puts could block the flush forever.
     await abortable(Promise.all(this.#fileWrites), signal)
     this.#commit(rows)
     await abortable(this.#commits, signal)
-    // Rows that have been written must not be reported as failed.
+    // With `rows`, the commit has checked the disks itself. Rows that were written must not be reported as failed.
     if (!rows && this.#hasLostDisk) this.#fail(diskGone())
     this.#throwFailure()
   }
@@ -177,13 +179,13 @@ export class StoreWriter implements BlockWriter {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#fail(new StoreError('STORE_FAILED', 'this writer has ended'))
     await Promise.all(this.#fileWrites)
-    // One that has failed gives up whatever waits.
+    // The writer is now marked as failed, so this commit discards the waiting blocks and deletes their files.
     this.#commit()
     await this.#commits
-    // One that stays is removed when it is next read.
+    // If this fails, an outdated location is removed when it is next read.
     await this.#references.removeOutdated(this.#changedPaths).catch(() => {})
     if (this.#clones.length === 0) return
-    // One that stays behind is an orphan.
+    // Delete unused clones. If that fails, they are orphans, which a later collection handles.
     const isEmpty = ({ fileId }: FileName) => !this.#catalog.clones.has(fileId)
     await this.#files.remove(this.#clones.filter(isEmpty)).catch(() => {})
     this.#files.settle(this.#clones)
@@ -200,20 +202,20 @@ export class StoreWriter implements BlockWriter {
     return generation >= now && (!this.#leased.isHeld || (held?.isLeased === true && held.generation >= now))
   }
 
-  /** True for a block that need not be written: it is on its way already, or whole and safe from collections. */
+  /** True if the block need not be written: it is already in flight, or is stored intact and now protected. */
   async #has(block: Block, options: Abortable): Promise<boolean> {
     this.#throwFailure()
     const { cid } = block
-    if (impliedBytes(cid) || this.#isComing(textOf(cid.multihash.bytes), { mayRefer: false })) return true
+    if (impliedBytes(cid) || this.#isPending(textOf(cid.multihash.bytes), { mayRefer: false })) return true
     const entry = this.#catalog.entry(cid.multihash.bytes)
     if (!entry || entry.kind === 'reference') return false
-    return (await this.#isWhole(block, options)) && this.touch(cid)
+    return (await this.#isIntact(block, options)) && this.touch(cid)
   }
 
-  async #isWhole({ cid, bytes }: Block, options: Abortable): Promise<boolean> {
+  async #isIntact({ cid, bytes }: Block, options: Abortable): Promise<boolean> {
     try {
       if (Buffer.compare(await this.#reader.unverified(cid, options), bytes) === 0) return true
-      // Reading it as what it should be sets aside what it is.
+      // The stored bytes differ. A verified read quarantines the corrupt copy.
       await this.#reader.get(cid, options)
       return true
     } catch (error) {
@@ -222,17 +224,17 @@ export class StoreWriter implements BlockWriter {
     }
   }
 
-  /** True for bytes that this writer is writing or will write, or for a place where they are. */
-  #isComing(name: string, { mayRefer }: { mayRefer: boolean }): boolean {
+  /** True if this writer is writing the block or has queued it. With `mayRefer`, a queued reference counts too. */
+  #isPending(name: string, { mayRefer }: { mayRefer: boolean }): boolean {
     if (this.#writing.has(name)) return true
-    return brings(this.#waiting.get(name), mayRefer) || brings(this.#committing.get(name), mayRefer)
+    return providesBlock(this.#waiting.get(name), mayRefer) || providesBlock(this.#committing.get(name), mayRefer)
   }
 
   #full(): boolean {
-    return this.#underwayBytes >= limits.writeBytesMax || this.#underwayBlocks >= limits.writeBlocksMax
+    return this.#underwayBytes >= storeLimits.writeBytesMax || this.#underwayBlocks >= storeLimits.writeBlocksMax
   }
 
-  async #room({ signal }: Abortable): Promise<void> {
+  async #waitForRoom({ signal }: Abortable): Promise<void> {
     while (this.#full() && !this.#failure) {
       if (this.#fileWrites.size === 0) this.#commit()
       await abortable(this.#onProgress.promise, signal)
@@ -259,22 +261,22 @@ export class StoreWriter implements BlockWriter {
         },
       )
       .finally(() => {
-        memory?.letGo()
+        memory?.release()
         this.#writing.delete(name)
         this.#fileWrites.delete(write)
-        this.#moved()
+        this.#notifyProgress()
       })
     this.#fileWrites.add(write)
   }
 
-  #keep(kept: Kept, sizeBytes: number): void {
-    const name = textOf(kept.key)
+  #keep(pending: PendingBlock, sizeBytes: number): void {
+    const name = textOf(pending.key)
     const before = this.#waiting.get(name)
     if (before) this.#underwayBlocks--
-    if (before?.kind === 'touch') this.#catalog.letGo(name)
-    this.#waiting.set(name, kept)
+    if (before?.kind === 'touch') this.#catalog.release(name)
+    this.#waiting.set(name, pending)
     this.#waitingBytes += sizeBytes
-    if (kept.kind === 'file') this.#waitingFileBytes += kept.sizeBytes
+    if (pending.kind === 'file') this.#waitingFileBytes += pending.sizeBytes
     const isWorthIt =
       this.#waitingBytes >= commitBytes ||
       this.#waitingFileBytes >= commitFileBytes ||
@@ -282,7 +284,7 @@ export class StoreWriter implements BlockWriter {
     if (isWorthIt) this.#commit()
   }
 
-  // Commits run one after the other; each takes what waits when it is asked for.
+  // Commits run in sequence. Each covers the blocks that are waiting at the time of this call.
   #commit(rows?: PreparedRows): void {
     if (!rows && this.#waiting.size === 0 && this.#locations.length === 0) return
     const locations = this.#locations
@@ -292,28 +294,33 @@ export class StoreWriter implements BlockWriter {
     this.#waiting = new Map()
     this.#waitingBytes = 0
     this.#waitingFileBytes = 0
-    for (const kept of batch) if (kept.kind !== 'touch') this.#committing.set(textOf(kept.key), kept)
+    for (const pending of batch) if (pending.kind !== 'touch') this.#committing.set(textOf(pending.key), pending)
     this.#commits = this.#commits.then(async () => {
-      const files = batch.filter((kept) => kept.kind === 'file')
+      const files = batch.filter((pending) => pending.kind === 'file')
       let unneeded: FileName[] = files
-      const packed = new Map<Kept & { kind: 'inline' }, Packed>()
+      const packed = new Map<PendingBlock & { kind: 'inline' }, Packed>()
       let newBytes = 0
       try {
         this.#throwFailure()
         if (this.#files.isSpread)
           await this.#files.pack(
-            batch.filter((kept) => kept.kind === 'inline').filter(({ isNode }) => !isNode),
+            batch.filter((pending) => pending.kind === 'inline').filter(({ isNode }) => !isNode),
             packed,
           )
-        const clones = new Set(batch.flatMap((kept) => (kept.kind === 'cloned' ? [kept.fileId] : [])))
+        const clones = new Set(batch.flatMap((pending) => (pending.kind === 'cloned' ? [pending.fileId] : [])))
         const written = [...files, ...Array.from(clones, cloneName), ...packsOf(packed)]
         for (const { fileId } of written) this.#disks.add(tagOf(fileId))
         await this.#files.syncShards(written)
         if (rows && this.#hasLostDisk) throw diskGone()
         unneeded = await this.#catalog.change(() => {
           const { heldBytes } = this.#catalog.counts
-          const unneeded = batch.flatMap((kept) =>
-            applyKept(this.#catalog, this.#leased, kept, kept.kind === 'inline' ? packed.get(kept) : undefined),
+          const unneeded = batch.flatMap((pending) =>
+            applyPendingBlock(
+              this.#catalog,
+              this.#leased,
+              pending,
+              pending.kind === 'inline' ? packed.get(pending) : undefined,
+            ),
           )
           for (const { key, reference, use } of locations)
             if (this.#references.record(key, reference, use)) this.#changedPaths.add(reference.path)
@@ -328,18 +335,18 @@ export class StoreWriter implements BlockWriter {
       }
       this.#underwayBytes -= batchBytes
       this.#underwayBlocks -= batch.length + locations.length
-      // One that stays behind is an orphan, which a later sweep removes.
+      // A file that cannot be deleted here is an orphan, which a later collection removes.
       const packs = packsOf(packed)
       const empty = packs.filter(({ fileId }) => !this.#catalog.clones.has(fileId))
       await this.#files.remove([...unneeded, ...empty]).catch(() => {})
       this.#files.settle([...files, ...packs])
-      for (const kept of batch) {
-        const name = textOf(kept.key)
-        if (kept.kind === 'touch') this.#catalog.letGo(name)
-        // The bytes of what was put as a reference may come in a later commit.
-        else if (this.#committing.get(name) === kept) this.#committing.delete(name)
+      for (const pending of batch) {
+        const name = textOf(pending.key)
+        if (pending.kind === 'touch') this.#catalog.release(name)
+        // Keep a newer entry: a block put as a reference may have been put again, with its bytes, for a later commit.
+        else if (this.#committing.get(name) === pending) this.#committing.delete(name)
       }
-      this.#moved()
+      this.#notifyProgress()
     })
   }
 
@@ -347,7 +354,7 @@ export class StoreWriter implements BlockWriter {
     this.#failure ??= writeError(error, this.#catalog.directory)
   }
 
-  #moved(): void {
+  #notifyProgress(): void {
     this.#onProgress.resolve()
     this.#onProgress = Promise.withResolvers<void>()
   }
@@ -357,6 +364,6 @@ export class StoreWriter implements BlockWriter {
   }
 }
 
-function brings(kept: Kept | undefined, mayRefer: boolean): boolean {
-  return kept !== undefined && kept.kind !== 'touch' && (mayRefer || kept.kind !== 'reference')
+function providesBlock(pending: PendingBlock | undefined, mayRefer: boolean): boolean {
+  return pending !== undefined && pending.kind !== 'touch' && (mayRefer || pending.kind !== 'reference')
 }

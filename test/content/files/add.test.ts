@@ -1,5 +1,5 @@
-// Adding from the disk: the same tree has the same CID as with ipfs-unixfs-importer, and everything that a disk can hold
-// besides files is kept, passed over or refused as promised.
+// Adding from the disk: a tree gets the same CID as with ipfs-unixfs-importer, and every kind of entry other than a
+// file is stored, skipped or rejected as documented.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { appendFileSync, renameSync, utimesSync, writeFileSync } from 'node:fs'
@@ -8,16 +8,17 @@ import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import type { Block } from '../../../src/core/block.ts'
-import { limits } from '../../../src/core/limits.ts'
-import type { Progress } from '../../../src/core/progress.ts'
 import { addPath, addStream, discardingWriter } from '../../../src/content/files/add/add.ts'
 import { ignoring } from '../../../src/content/files/add/ignore.ts'
 import { Total } from '../../../src/content/files/add/total.ts'
+import { fileIoLimits } from '../../../src/content/files/limits.ts'
 import { measureDag } from '../../../src/content/files/read/dag.ts'
 import { listDirectory } from '../../../src/content/files/read/list.ts'
 import { closeFile, describeOpen, openToRead, readAt } from '../../../src/content/files/system/disk.ts'
 import { unixfsV0, unixfsV1 } from '../../../src/content/files/unixfs/profiles.ts'
+import type { Block } from '../../../src/core/block.ts'
+import { limits } from '../../../src/core/limits.ts'
+import type { Progress } from '../../../src/core/progress.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
 import { until } from '../../twins/until.ts'
 import { anyFolder, makeTree, oracleCid, type Tree, temporaryFolder, tinyV0, tinyV1 } from './trees.ts'
@@ -49,7 +50,7 @@ test('any tree has the CID that ipfs-unixfs-importer gives it', async (context) 
 test('many files, small ones and others between them, have the CID that ipfs-unixfs-importer gives them', async (context) => {
   const path = join(await temporaryFolder(context), 'tree')
   const inner: Record<string, Tree> = {}
-  for (let at = 0; at < 3 * limits.filesReadTogether; at++)
+  for (let at = 0; at < 3 * fileIoLimits.filesReadTogether; at++)
     inner[`${at}`] = { file: Buffer.alloc(at % 10 === 0 ? limits.inlineBytesMax + at : at, at) }
   const folder = { ...inner, link: { link: '1' }, inner: { folder: inner } }
   await makeTree(path, { folder })
@@ -57,7 +58,7 @@ test('many files, small ones and others between them, have the CID that ipfs-uni
     const blocks = new MemoryBlocks()
     const added = await addPath({ writer: blocks }, path, { profile })
     assert.equal(added.cid.toString(), (await oracleCid(folder, profile)).toString())
-    assert.equal(added.files, 6 * limits.filesReadTogether + 1)
+    assert.equal(added.files, 6 * fileIoLimits.filesReadTogether + 1)
     assert.equal(added.dagBytes, (await measureDag(blocks, added.cid)).dagBytes)
   }
 })
@@ -87,7 +88,7 @@ test('what was added is counted', async (context) => {
   assert.equal(blocks.size, 7)
 })
 
-test('what is in a folder several times counts once in the size of its DAG', async (context) => {
+test('duplicate content in a directory counts once in the size of its DAG', async (context) => {
   const path = join(await temporaryFolder(context), 'tree')
   const twice: Tree = { folder: { a: file('0123456789ab'), b: file('0123456789ab0123456789ab') } }
   await makeTree(path, { folder: { one: twice, other: twice, a: file('0123456789ab') } })
@@ -98,7 +99,7 @@ test('what is in a folder several times counts once in the size of its DAG', asy
   }
 })
 
-test('hidden entries are left out unless asked for, and a hidden path that is named is taken', async (context) => {
+test('hidden entries are left out by default, but a hidden path given directly is added', async (context) => {
   const home = await temporaryFolder(context)
   await makeTree(join(home, '.tree'), { folder: { '.a': file('1'), b: { folder: { '.c': file('2'), d: file('3') } } } })
   const blocks = new MemoryBlocks()
@@ -139,7 +140,7 @@ test('globs mean what they mean in a .gitignore', () => {
     assert.equal(ignoring(globs)(path, isFolder), expected, `${globs} on ${path}`)
 })
 
-test('links inside a folder are kept, a link that is named is followed', async (context) => {
+test('links inside a directory are stored, and a link given directly is followed', async (context) => {
   const home = await temporaryFolder(context)
   await makeTree(join(home, 'tree'), { folder: { a: file('1'), gone: { link: 'nowhere' }, loop: { link: '.' } } })
   await symlink('tree', join(home, 'named'))
@@ -151,7 +152,7 @@ test('links inside a folder are kept, a link that is named is followed', async (
   assert.equal(direct.cid.toString(), (await oracleCid(folder, tinyV1)).toString())
 })
 
-test('pipes, sockets and devices are passed over in a folder and refused by name, without waiting', async (context) => {
+test('pipes, sockets and devices are skipped in a directory and rejected if given directly, without blocking', async (context) => {
   const home = await temporaryFolder(context)
   await makeTree(join(home, 'tree'), { folder: { a: file('1') } })
   execFileSync('mkfifo', [join(home, 'tree', 'pipe')])
@@ -179,7 +180,7 @@ test('opening follows no link and waits for no pipe', async (context) => {
   await closeFile(pipe, 'pipe')
 })
 
-test('a missing path and an unreadable file are named', async (context) => {
+test('errors name the missing path or unreadable file', async (context) => {
   const home = await temporaryFolder(context)
   const missing = join(home, 'missing')
   await assert.rejects(addPath({ writer: discardingWriter }, missing, everything), {
@@ -212,13 +213,13 @@ test('a name that is not UTF-8 is left out and counted, and the rest is as if it
   assert.ok(notes.some((note) => /skipped .*\/bad .*UTF-8/.test(note)))
 })
 
-test('whoever adds much hears how much there is, without what is left out', async (context) => {
+test('a large add reports its total size, without the excluded entries', async (context) => {
   const home = await temporaryFolder(context)
   const deep = { folder: { b: file('12345'), skipped: file('1') } }
   await makeTree(join(home, 'tree'), { folder: { a: file('123'), deep, link: { link: 'a' } } })
   const seen: Progress[] = []
   await using total = new Total(join(home, 'tree'), ({ name }) => name === 'skipped', {})
-  const tell = total.telling((progress) => seen.push(progress))!
+  const tell = total.withTotal((progress) => seen.push(progress))!
   const at = (done: number): Progress => ({ phase: 'reading', done, unit: 'bytes' })
   tell(at(1))
   assert.equal(seen[0]?.total, undefined)
@@ -261,7 +262,7 @@ test('a file that changes while it is read is an error, however it changes', asy
   }
 })
 
-test('references tell where each leaf lies, and need raw leaves', async (context) => {
+test('references record the location of each leaf, and need raw leaves', async (context) => {
   const home = await temporaryFolder(context)
   const path = join(home, 'tree', 'file')
   await makeTree(join(home, 'tree'), { folder: { file: file('0123456789abcdefghijXYZ'), empty: file('') } })
@@ -310,7 +311,7 @@ test('progress counts bytes and never falls', async (context) => {
   assert.deepEqual(seen[0], { phase: 'reading', done: 10, total: 95, unit: 'bytes', note: join(home, 'file') })
 })
 
-test('bytes past 4 GiB of a file are read from there', async (context) => {
+test('offsets beyond 4 GiB are read correctly', async (context) => {
   const path = join(await temporaryFolder(context), 'sparse')
   const file = await open(path, 'w')
   await file.write(Buffer.from('far'), 0, 3, 5 * 2 ** 30)
@@ -345,7 +346,7 @@ test('a cancelled add ends with the reason, and a failed write with the failure'
   assert.equal(puts, after, 'nothing runs on')
 })
 
-test('a stream that hangs does not keep a cancelled add', async () => {
+test('a hanging stream does not block a cancelled add', async () => {
   const controller = new AbortController()
   async function* silent(): AsyncGenerator<Uint8Array> {
     yield Buffer.from('first')
@@ -358,7 +359,7 @@ test('a stream that hangs does not keep a cancelled add', async () => {
   )
 })
 
-test('an excepted folder is passed over, and refused when it is named', async (context) => {
+test('an excluded directory is skipped, and rejected if given directly', async (context) => {
   const home = await temporaryFolder(context)
   const [secret, beside] = [join(home, 'user', 'secret'), join(home, 'user', 'secret too')]
   await makeTree(join(home, 'user'), { folder: { secret: { folder: { key: file('k') } }, 'secret too': file('x') } })
@@ -373,7 +374,7 @@ test('an excepted folder is passed over, and refused when it is named', async (c
   await addPath({ writer: discardingWriter }, beside, options)
 })
 
-test('deep and wide folders', async (context) => {
+test('deep and wide directories', async (context) => {
   const home = await temporaryFolder(context)
   let path = join(home, 'deep')
   await mkdir(path)
@@ -387,7 +388,7 @@ test('deep and wide folders', async (context) => {
   await rm(join(home, 'deep'), { recursive: true })
 })
 
-test('what is hidden is left out, and counted; what is ignored is not', async (context) => {
+test('omitted hidden entries are counted, and ignored entries are not', async (context) => {
   const folder = await temporaryFolder(context)
   for (const name of ['.DS_Store', '.cache', 'photo']) await writeFile(join(folder, name), name)
   const { files, hidden } = await addPath({ writer: discardingWriter }, folder, {

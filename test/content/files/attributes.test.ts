@@ -1,4 +1,5 @@
-// Permissions and times of files, kept in their nodes for who asks: with the CIDs that Kubo 0.44 gives, and back on the disk.
+// Permissions and times that are stored in nodes on request: they give the CIDs of Kubo 0.44, and are restored on the
+// disk.
 import assert from 'node:assert/strict'
 import { chmod, mkdir, stat, utimes, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -48,7 +49,7 @@ test('permissions and times give the CIDs of Kubo, and come back', async (contex
   }
 })
 
-test('what a stranger says of a file runs nothing as its owner, and may be nonsense', () => {
+test('untrusted attributes lose their setuid bit, and malformed ones are ignored', () => {
   assert.deepEqual(attributesIn(attributeBytes({ mode: 0o4755 })), { mode: 0o755 })
   assert.deepEqual(attributesIn(Uint8Array.of(0x42, 9, 1)), {})
 })

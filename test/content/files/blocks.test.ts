@@ -8,12 +8,12 @@ import * as dagPb from '@ipld/dag-pb'
 import fc from 'fast-check'
 import { importBytes } from 'ipfs-unixfs-importer'
 import type { CID } from 'multiformats/cid'
-import { Block, codecs } from '../../../src/core/block.ts'
 import { addStream, discardingWriter } from '../../../src/content/files/add/add.ts'
 import { decodePb, encodePb, packed } from '../../../src/content/files/unixfs/dag-pb.ts'
 import { byNameBytes, directoryBlocks } from '../../../src/content/files/unixfs/directory.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
 import { leafBlock, partOf } from '../../../src/content/files/unixfs/unixfs.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
 import { anyName, oracleCid, oracleOptions, type Tree, tinyV0, tinyV1 } from './trees.ts'
 
 const leaf = (text: string) => Block.of(codecs.raw, Buffer.from(text)).cid
@@ -38,7 +38,7 @@ test('dag-pb decodes to what was encoded', () => {
   )
 })
 
-test('links whose names do not begin as asked are left out of dag-pb', () => {
+test('decoding dag-pb with a name prefix omits the other links', () => {
   fc.assert(
     fc.property(fc.array(anyLink), fc.string({ unit: 'binary', maxLength: 2 }), (links, begins) => {
       const bytes = encodePb(new Uint8Array(0), links.toSorted(byNameBytes))
@@ -97,7 +97,7 @@ test('links of other codecs and of damaged blocks are errors', () => {
   assert.throws(() => linksOf(Block.of(codecs.dagCbor, nested)), { code: 'DAG_INVALID' })
 })
 
-test('any bytes have links or an error of ours', () => {
+test('arbitrary bytes give either links or a coded error', () => {
   fc.assert(
     fc.property(fc.uint8Array(), fc.constantFrom(codecs.dagPb, codecs.dagCbor), (bytes, codec) => {
       try {

@@ -1,5 +1,5 @@
-// CARs: ours are read by @ipld/car and theirs by us, in version 1 and 2; everything else, down to any bytes at all, is an
-// error that says what is wrong and where.
+// CAR files are compatible with @ipld/car in both directions, in versions 1 and 2. Any other input, including random
+// bytes, gives an error that says what is wrong and where.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CarReader, CarWriter } from '@ipld/car'
@@ -9,11 +9,12 @@ import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { CodedError } from '../../../src/base/errors.ts'
 import { readVarint, varintBytes } from '../../../src/base/frames.ts'
-import { Block, codecs } from '../../../src/core/block.ts'
-import { limits } from '../../../src/core/limits.ts'
 import { addStream, discardingWriter } from '../../../src/content/files/add/add.ts'
+import { fileIoLimits } from '../../../src/content/files/limits.ts'
 import { exportCar, importCar } from '../../../src/content/files/read/car.ts'
 import { readFile } from '../../../src/content/files/read/read.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
+import { limits } from '../../../src/core/limits.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
 import { put, putNode, putRaw } from './dags.ts'
 import { tinyV1 } from './trees.ts'
@@ -71,7 +72,7 @@ test('a CAR holds the DAG: what is exported is imported, in version 1 and 2', as
   }
 })
 
-test('@ipld/car reads ours, in depth, each block once', async () => {
+test('@ipld/car reads an exported CAR, which is depth-first with each block once', async () => {
   const { car, cid } = await sample()
   const reader = await CarReader.fromBytes(car)
   assert.deepEqual((await reader.getRoots()).map(String), [cid.toString()])
@@ -86,7 +87,7 @@ test('@ipld/car reads ours, in depth, each block once', async () => {
   assert.deepEqual((await Array.fromAsync(again.cids())).map(String), [root, inner, leaf].map(String))
 })
 
-test('we read those of @ipld/car, whatever the codec, the hash and the pieces', async () => {
+test('CARs from @ipld/car are imported, with any codec, hash and chunking', async () => {
   const blocks = [
     Block.of(codecs.raw, Buffer.from('one')),
     Block.of(codecs.dagCbor, dagCbor.encode({ two: 2 })),
@@ -112,7 +113,7 @@ test('we read those of @ipld/car, whatever the codec, the hash and the pieces', 
   }
 })
 
-test('blocks that their CIDs carry are not exported, what they link to is', async () => {
+test('blocks with identity CIDs are not exported, but their children are', async () => {
   const blocks = new MemoryBlocks()
   const leaf = await putRaw(blocks, 'x')
   const inline = Block.verify(
@@ -124,7 +125,7 @@ test('blocks that their CIDs carry are not exported, what they link to is', asyn
   assert.deepEqual((await Array.fromAsync(reader.cids())).map(String), [root, leaf].map(String))
 })
 
-test('a CAR of no roots and no blocks is one', async () => {
+test('a CAR without roots and blocks is valid', async () => {
   assert.deepEqual(await importing(await exported(new MemoryBlocks())), { roots: [], blocks: 0, sizeBytes: 0 })
 })
 
@@ -165,7 +166,7 @@ test('a CAR that is cut off anywhere is an error that says after how many bytes'
   }
 })
 
-test('what is no CAR is called that', async () => {
+test('input in another format is reported as not being a CAR', async () => {
   const long = Buffer.alloc(100_000, 'no CAR at all. ')
   const cases: Uint8Array[] = [Buffer.alloc(0), Buffer.from('hello'), long, Buffer.alloc(1000), Buffer.alloc(20, 0xff)]
   for (const value of [
@@ -177,7 +178,7 @@ test('what is no CAR is called that', async () => {
     { version: 2, roots: [] },
   ])
     cases.push(header(value))
-  cases.push(Buffer.concat([varintBytes(limits.carHeaderBytesMax + 1), Buffer.alloc(10, 0xa2)]))
+  cases.push(Buffer.concat([varintBytes(fileIoLimits.carHeaderBytesMax + 1), Buffer.alloc(10, 0xa2)]))
   cases.push(Buffer.concat([varintBytes(5), Buffer.from([0xa2, 0xff, 0xff, 0xff, 0xff])]))
   cases.push(Buffer.concat([varintBytes(1_000_000), Buffer.from([0xa1]), Buffer.alloc(999_999, 0x81)]))
   for (const bytes of cases)
@@ -239,7 +240,7 @@ test('zeros at the end are padding', async () => {
   assert.equal((await importing(version2(padded))).blocks, blocks.size)
 })
 
-test('version 2 headers that lie are errors', async () => {
+test('inconsistent version 2 headers are errors', async () => {
   const { car } = await sample()
   const invalid = [
     version2(car, 0, { offset: 3n }),
@@ -257,7 +258,7 @@ test('version 2 headers that lie are errors', async () => {
   )
 })
 
-test('any bytes, and any damage to a CAR, are an error of ours or none', async () => {
+test('arbitrary bytes and damaged CARs either import or give a coded error', async () => {
   const { car } = await sample()
   const expected = async (bytes: Uint8Array) => {
     try {
@@ -282,7 +283,7 @@ test('any bytes, and any damage to a CAR, are an error of ours or none', async (
   )
 })
 
-test('the source is released, and a hanging one does not keep a cancelled import', async () => {
+test('the source is released, and a hanging one does not block a cancelled import', async () => {
   const { car } = await sample()
   let released = 0
   async function* endless() {

@@ -1,17 +1,17 @@
-// Directories that are split and then changed in place: whatever changes, they are what building them anew would make.
+// Incremental changes of sharded directories. After any changes, the result equals a full rebuild.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { exporter } from 'ipfs-unixfs-exporter'
 import { importer } from 'ipfs-unixfs-importer'
 import type { CID } from 'multiformats/cid'
-import { Block, codecs } from '../../../src/core/block.ts'
 import { resolvePath } from '../../../src/content/files/read/resolve.ts'
 import { changeDirectoryLinks } from '../../../src/content/files/unixfs/change-directory.ts'
 import { type PackedLink, packed } from '../../../src/content/files/unixfs/dag-pb.ts'
 import { directoryBlocks } from '../../../src/content/files/unixfs/directory.ts'
 import { hashOf } from '../../../src/content/files/unixfs/hamt.ts'
 import { defaultProfile, type Profile } from '../../../src/content/files/unixfs/profiles.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
 
 /** Split early, so that a few names fill several levels. */
@@ -41,7 +41,7 @@ async function built(profile: Profile, blocks: MemoryBlocks, entries: Iterable<P
   return next.value
 }
 
-test('a directory that is changed in place is the one that would be built anew', async () => {
+test('an incrementally changed directory equals a rebuilt one', async () => {
   const entry = fc.tuple(fc.constantFrom(...names), fc.option(fc.nat(9), { nil: undefined }))
   const rounds = fc.array(fc.array(entry, { minLength: 1, maxLength: 6 }), { minLength: 1, maxLength: 8 })
   let inPlace = 0

@@ -1,4 +1,4 @@
-// What a DAG takes, when an earlier one is known that shares most with it.
+// Estimating the size of a DAG from an earlier DAG that shares most of its blocks.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -22,7 +22,7 @@ async function measured(before: Tree, now: Tree) {
   return { had, whole, found, asked: blocks.asked.length }
 }
 
-test('it is never less than all of it takes', async () => {
+test('the estimate is never below the real size', async () => {
   const { tree } = fc.letrec<{ tree: Tree }>((tie) => ({
     tree: fc.oneof(
       { depthSize: 'small' },

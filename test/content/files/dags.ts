@@ -1,4 +1,4 @@
-// DAGs made by hand, honest or not, for tests of what reads them.
+// Builds valid and malformed DAGs block by block, for tests of the code that reads them.
 import * as dagPb from '@ipld/dag-pb'
 import { UnixFS } from 'ipfs-unixfs'
 import type { CID } from 'multiformats/cid'

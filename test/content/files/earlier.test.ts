@@ -1,4 +1,5 @@
-// What is gone at the source goes here too, and nothing that people have put there, changed or moved.
+// `get --delete` removes the files that the source no longer has, but nothing that the user has added, changed or
+// moved.
 import assert from 'node:assert/strict'
 import { appendFile, mkdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -55,7 +56,7 @@ class Copy {
 
 const file = (text: string): Tree => ({ file: Buffer.from(text) })
 
-test('what is gone at the source is removed, whole folders too, and only when that is asked', async (context) => {
+test('files and directories that the source no longer has are removed, but only on request', async (context) => {
   const copy = new Copy(await temporaryFolder(context))
   const album = { folder: { 'a.jpg': file('a'), deep: { folder: { 'b.jpg': file('b') } } } }
   await copy.get({ album, stays: file('1'), link: { link: 'stays' }, gone: file('2') })
@@ -66,7 +67,7 @@ test('what is gone at the source is removed, whole folders too, and only when th
   assert.deepEqual(await readTree(copy.path), { folder: { stays: { file: new Uint8Array(Buffer.from('3')) } } })
 })
 
-test('what people put there, changed or renamed stays, and is told', async (context) => {
+test('files that the user added, changed or renamed are kept and reported', async (context) => {
   const copy = new Copy(await temporaryFolder(context))
   const album = { folder: { 'a.jpg': file('a'), 'b.jpg': file('b'), 'c.jpg': file('c') } }
   await copy.get({ album })
@@ -83,7 +84,7 @@ test('what people put there, changed or renamed stays, and is told', async (cont
   assert.deepEqual(await copy.has(...names, 'album/c.jpg'), [true, true, true, false])
 })
 
-test('what people have changed while others still came is theirs', async (context) => {
+test('a file that the user changed during the download is kept', async (context) => {
   // A few are written one by one, and many together.
   for (const others of [1, 30]) {
     const copy = new Copy(await temporaryFolder(context))
@@ -102,7 +103,7 @@ test('what people have changed while others still came is theirs', async (contex
   }
 })
 
-test('what was there before, with the same content, is not ours', async (context) => {
+test('a file that already existed with the same content is never removed', async (context) => {
   const copy = new Copy(await temporaryFolder(context))
   await mkdir(copy.path)
   await writeFile(join(copy.path, 'mine'), 'the same')
@@ -110,7 +111,7 @@ test('what was there before, with the same content, is not ours', async (context
   assert.deepEqual(await copy.get({}), { removed: 0, foreign: [join(copy.path, 'mine')] })
 })
 
-test('whatever sources follow each other, the copy is the same as the last, with what people made besides', async (context) => {
+test('after any sequence of sources, the directory has the last one plus the files of the user', async (context) => {
   const home = await temporaryFolder(context)
   const name = fc.constantFrom('a', 'b', 'c')
   const content = fc.constantFrom('1', '2').map(file)
@@ -146,7 +147,7 @@ test('whatever sources follow each other, the copy is the same as the last, with
   )
 })
 
-test('folders that are no more are forgotten', async (context) => {
+test('the records of deleted directories are dropped', async (context) => {
   const home = await temporaryFolder(context)
   const copy = new Copy(home)
   const folders = Array.from({ length: 20 }, (_, index): [string, Tree] => [`${index}`, { folder: { a: file('a') } }])

@@ -1,12 +1,12 @@
-// Adds many folders at the same time, and writes them out again; run where few files may be open.
+// Adds many directories concurrently and writes them out again. It is run with a low limit on open files.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { systemRandom } from '../../../src/base/random.ts'
-import { limits } from '../../../src/core/limits.ts'
 import { addPath } from '../../../src/content/files/add/add.ts'
 import { profileNamed } from '../../../src/content/files/unixfs/profiles.ts'
 import { writeTo } from '../../../src/content/files/write/write.ts'
 import { openStore } from '../../../src/content/store/open.ts'
+import { limits } from '../../../src/core/limits.ts'
 import { deps } from '../store/stores.ts'
 
 const [home = '', folder = '', copies = ''] = process.argv.slice(2)

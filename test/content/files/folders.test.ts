@@ -1,5 +1,5 @@
-// Folders, small and split: listing them, finding a path in them, and measuring what is below, against what was added and
-// against ipfs-unixfs-exporter.
+// Plain and sharded directories: listing, resolving paths and measuring, checked against the added files and against
+// ipfs-unixfs-exporter.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -8,9 +8,6 @@ import fc from 'fast-check'
 import { walkPath } from 'ipfs-unixfs-exporter'
 import { importer } from 'ipfs-unixfs-importer'
 import type { CID } from 'multiformats/cid'
-import { Block, codecs } from '../../../src/core/block.ts'
-import { limits } from '../../../src/core/limits.ts'
-import { parseRef } from '../../../src/core/ref.ts'
 import { addPath } from '../../../src/content/files/add/add.ts'
 import { measureDag, walkDag } from '../../../src/content/files/read/dag.ts'
 import { type Entry, listDirectory } from '../../../src/content/files/read/list.ts'
@@ -18,6 +15,9 @@ import { resolvePath } from '../../../src/content/files/read/resolve.ts'
 import { packed } from '../../../src/content/files/unixfs/dag-pb.ts'
 import { directoryBlocks } from '../../../src/content/files/unixfs/directory.ts'
 import { unixfsV1 } from '../../../src/content/files/unixfs/profiles.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
+import { limits } from '../../../src/core/limits.ts'
+import { parseRef } from '../../../src/core/ref.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
 import { put, putFolder, putNode, putRaw, putSymlink } from './dags.ts'
 import { anyFolder, anyName, makeTree, oracleOptions, type Tree, temporaryFolder, tinyV0, tinyV1 } from './trees.ts'
@@ -75,7 +75,7 @@ test('any tree is listed, and every path in it is found', async (context) => {
     )
 })
 
-test('a split folder lists all its names, and each is found through a few blocks', async () => {
+test('a sharded directory lists all its names, and each is found through a few blocks', async () => {
   const blocks = new MemoryBlocks()
   const names = Array.from({ length: 3000 }, (_, index) => `name ${index} \u{1f4f7}`)
   const cid = await folderOf(blocks, names, 1000)
@@ -89,7 +89,7 @@ test('a split folder lists all its names, and each is found through a few blocks
   await assert.rejects(resolvePath(blocks, { root: cid, path: ['name'] }), { code: 'PATH_NOT_FOUND' })
 })
 
-test('ipfs-unixfs-exporter finds what is in our split folders', async () => {
+test('ipfs-unixfs-exporter finds the entries of our sharded directories', async () => {
   const blocks = new MemoryBlocks()
   const store = {
     get: async function* (cid: CID) {
@@ -109,7 +109,7 @@ test('ipfs-unixfs-exporter finds what is in our split folders', async () => {
   )
 })
 
-test('folders that ipfs-unixfs-importer splits by other fan-outs are read', async () => {
+test('directories that ipfs-unixfs-importer shards with other fan-outs are read', async () => {
   const names = Array.from({ length: 200 }, (_, index) => `name ${index}`)
   for (const shardFanoutBits of [3, 4, 5, 10]) {
     const blocks = new MemoryBlocks()
@@ -122,7 +122,7 @@ test('folders that ipfs-unixfs-importer splits by other fan-outs are read', asyn
   }
 })
 
-test('a listing of many entries stays ahead by a few blocks and can be left', async () => {
+test('a long listing reads a few blocks ahead and can be ended early', async () => {
   const blocks = new MemoryBlocks()
   const cid = await folderOf(
     blocks,
@@ -134,7 +134,7 @@ test('a listing of many entries stays ahead by a few blocks and can be left', as
   assert.ok(blocks.asked.length <= 2 + 2 * limits.readAheadBlocks, `${blocks.asked.length} blocks`)
 })
 
-test('others get their turn while a folder is listed that never ends and is all here', async () => {
+test('listing a practically endless local directory yields to the event loop', async () => {
   const blocks = new MemoryBlocks()
   let shard = await putNode(blocks, { type: 'hamt-sharded-directory', fanout: 256n })
   const slots = Array.from({ length: 256 }, (_, slot) => slot.toString(16).toUpperCase().padStart(2, '0'))
@@ -194,7 +194,7 @@ test('paths go through dag-cbor and plain dag-pb', async () => {
   await assert.rejects(resolvePath(blocks, parseRef(`${strange}/a`)), { code: 'CODEC_UNSUPPORTED' })
 })
 
-test('folders that are none, or none that end, are errors', async () => {
+test('listing a non-directory or an endlessly nested one is an error', async () => {
   const blocks = new MemoryBlocks()
   const file = await putRaw(blocks, 'x')
   await assert.rejects(list(blocks, file), { code: 'NOT_DIRECTORY' })
@@ -223,7 +223,7 @@ test('leaves whose sizes are known are measured without being read', async () =>
   assert.deepEqual(blocks.asked.map(String), [cid, unknown].map(String))
 })
 
-test('a DAG is walked and measured once per block, even where ways through it are without number', async () => {
+test('a DAG is walked and measured once per block, even with exponentially many paths', async () => {
   const blocks = new MemoryBlocks()
   const leaf = await putRaw(blocks, '12345')
   let cid = await putNode(blocks, undefined, [{ cid: leaf }, { cid: leaf }])

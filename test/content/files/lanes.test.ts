@@ -19,7 +19,7 @@ test('no more tasks run at a time than there are lanes', async () => {
   assert.deepEqual([most, running], [3, 0])
 })
 
-test('the first failure cancels the others, and comes out when they have ended', async () => {
+test('the first failure cancels the other tasks, and is thrown when they have ended', async () => {
   const failure = new Error('first')
   const ended: string[] = []
   const work = async () => {
@@ -54,7 +54,7 @@ test('a producer that fails by itself waits for its tasks too', async () => {
   assert.ok(ended)
 })
 
-test('slots are never overdrawn, everyone is served, in order', async () => {
+test('slots are never overdrawn, and all requests are served in order', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(fc.integer({ min: 1, max: 12 }), { maxLength: 30 }), async (amounts) => {
       const slots = new Slots(10)

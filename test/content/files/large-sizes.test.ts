@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { Block, codecs } from '../../../src/core/block.ts'
 import { decodePb, encodePb } from '../../../src/content/files/unixfs/dag-pb.ts'
 import { unixfsV1 } from '../../../src/content/files/unixfs/profiles.ts'
 import { fileBlock, unixfsOf } from '../../../src/content/files/unixfs/unixfs.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
 
 const GiB = 2 ** 30
 const { cid } = Block.of(codecs.raw, Buffer.from('leaf'))

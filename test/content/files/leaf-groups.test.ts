@@ -1,15 +1,16 @@
-// Small files of a folder go from others straight to their places: each is fetched once, lies on the disk once, and is found there again.
+// Small files of a directory are fetched straight to their paths. Each is fetched once, stored on the disk once, and
+// later read from that path.
 import assert from 'node:assert/strict'
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import type { CID } from 'multiformats/cid'
 import { seededRandom } from '../../../src/base/random.ts'
-import { Block, codecs } from '../../../src/core/block.ts'
-import type { BlockReader } from '../../../src/core/ports.ts'
 import { encodePb } from '../../../src/content/files/unixfs/dag-pb.ts'
 import { writeTo } from '../../../src/content/files/write/write.ts'
 import { WrittenPieces } from '../../../src/content/files/write/written-pieces.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
+import type { BlockReader } from '../../../src/core/ports.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
 import { piecesDeps } from './pieces.ts'
 import { temporaryFolder } from './trees.ts'
@@ -44,7 +45,7 @@ async function scene(context: TestContext, claimed = (sizeBytes: number) => size
   return { path, leaves, blocks, asked, deps, get, pathOf, assertAll }
 }
 
-test('they come together, and are read from their places for as long as they are what they were', async (context) => {
+test('small files are fetched together, and read from their paths while they are unchanged', async (context) => {
   const { leaves, asked, deps, get, pathOf, assertAll } = await scene(context)
   await get()
   await assertAll()
@@ -56,7 +57,7 @@ test('they come together, and are read from their places for as long as they are
     assert.deepEqual([await deps.read(cid), deps.readable.sizeOf(cid)], [undefined, undefined])
 })
 
-test('what came before a failure stays, and is not asked for again', async (context) => {
+test('files that arrived before a failure are kept and not requested again', async (context) => {
   const { leaves, blocks, asked, get, assertAll } = await scene(context)
   blocks.delete(leaves[299]!.cid)
   await assert.rejects(get(), { code: 'NOT_FOUND' })
@@ -67,7 +68,7 @@ test('what came before a failure stays, and is not asked for again', async (cont
   await assertAll()
 })
 
-test('a file of the same size with other content is not taken for it, nor replaced', async (context) => {
+test('an existing file of the same size with other content is neither accepted nor replaced', async (context) => {
   const { path, get, pathOf } = await scene(context)
   await mkdir(path)
   await writeFile(pathOf(1), 'my own')

@@ -5,11 +5,11 @@ import * as dagCbor from '@ipld/dag-cbor'
 import fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
-import { Block, codecs } from '../../../src/core/block.ts'
-import { decodeCbor } from '../../../src/core/cbor.ts'
 import { scanCborLinks } from '../../../src/content/files/unixfs/cbor-links.ts'
 import { decodePb, encodePb } from '../../../src/content/files/unixfs/dag-pb.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
+import { decodeCbor } from '../../../src/core/cbor.ts'
 
 const cid = fc.constantFrom(
   ...[codecs.raw, codecs.dagPb, codecs.dagCbor].map((codec) => Block.of(codec, Buffer.from('x')).cid),

@@ -1,4 +1,5 @@
-// Folders with those above them: new ones are told, and where none can be made that is an error, and not a loop without end.
+// Creating a directory with its parents: the result says whether it is new, and an impossible path gives an error
+// instead of an endless loop.
 import assert from 'node:assert/strict'
 import { mkdtemp, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -6,7 +7,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { makeFolders } from '../../../src/content/files/system/make-folders.ts'
 
-test('a folder is made with those above it, by one of two who want it', async (context) => {
+test('of two concurrent calls, one creates the directory and its parents', async (context) => {
   const root = await mkdtemp(join(tmpdir(), 'potluck-folders-'))
   context.after(() => rm(root, { recursive: true }))
   const path = join(root, 'a', 'b', 'c')
@@ -16,7 +17,7 @@ test('a folder is made with those above it, by one of two who want it', async (c
   assert.equal(await makeFolders('/'), false)
 })
 
-test('what cannot be made is an error that names the place', async (context) => {
+test('a directory that cannot be created gives an error that names the path', async (context) => {
   const root = await mkdtemp(join(tmpdir(), 'potluck-folders-'))
   context.after(() => rm(root, { recursive: true }))
   await writeFile(join(root, 'file'), '')

@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { systemRandom } from '../../../src/base/random.ts'
-import { limits } from '../../../src/core/limits.ts'
 import { discardingWriter } from '../../../src/content/files/add/add.ts'
 import { AddRun, addFile } from '../../../src/content/files/add/add-file.ts'
 import { addAll, describeAll, moveAll, writeAll } from '../../../src/content/files/system/many-files.ts'
 import { defaultProfile } from '../../../src/content/files/unixfs/profiles.ts'
+import { limits } from '../../../src/core/limits.ts'
 
 async function folder() {
   const path = await mkdtemp(join(tmpdir(), 'potluck-many-'))
@@ -43,7 +43,7 @@ test('many files are written with their bytes, permissions and times, and take t
   }
 })
 
-test('one that cannot be written is told, and holds up no other', async () => {
+test('a file that cannot be written is reported, and does not block the others', async () => {
   await using root = await folder()
   const paths = [join(root.path, 'missing/file'), join(root.path, 'file')]
   const files = paths.map((path) => ({ path, bytes: Buffer.from('x'), mode: 0o644, mtimeMs: 1 }))
@@ -53,14 +53,14 @@ test('one that cannot be written is told, and holds up no other', async () => {
   })
 })
 
-test('one that cannot be written whole leaves nothing behind', async () => {
+test('a partly written file is removed', async () => {
   await using root = await folder()
   const noTime = { path: join(root.path, 'file'), bytes: Buffer.from('x'), mtimeMs: Number.NaN }
   await writeAll(deps, [noTime], async ([written]) => assert.ok(written instanceof Error))
   assert.deepEqual(await readdir(root.path), [])
 })
 
-test('what is in the way stays', async () => {
+test('a move does not replace an existing file', async () => {
   await using root = await folder()
   const [from, to] = [join(root.path, 'from'), join(root.path, 'to')]
   await writeFile(from, 'new')
@@ -70,7 +70,7 @@ test('what is in the way stays', async () => {
   assert.equal(await readFile(from, 'utf8'), 'new')
 })
 
-test('each path is described in its turn', async () => {
+test('stats are returned in the order of the paths', async () => {
   await using root = await folder()
   await writeFile(join(root.path, 'b'), '12345')
   const found = await describeAll(['a', 'b', 'c'].map((name) => join(root.path, name)))
@@ -80,7 +80,7 @@ test('each path is described in its turn', async () => {
   )
 })
 
-test('many small files are added as each by itself would be, and others are left out', async () => {
+test('a batch adds small files as individual adds would, and leaves other files out', async () => {
   await using root = await folder()
   const texts = ['', 'one', 'x'.repeat(limits.inlineBytesMax), 'x'.repeat(limits.inlineBytesMax + 1)]
   const paths = texts.map((_, at) => join(root.path, `${at}`))

@@ -1,4 +1,4 @@
-// A file whose parts are written in any order, some of them past the page cache, is what they make together.
+// A file whose parts are written in any order, some of them with direct I/O, ends up with the right content.
 import assert from 'node:assert/strict'
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -48,7 +48,7 @@ test('parts in any order make the file', async (context) => {
   )
 })
 
-test('a file for its owner alone is so while it is being written', {
+test('a private file is already private while it is being written', {
   skip: process.platform === 'win32' && 'Windows has no permission bits',
 }, async (context) => {
   const folder = await temporaryFolder(context)
@@ -61,7 +61,7 @@ test('a file for its owner alone is so while it is being written', {
   assert.deepEqual([...modes], [0o600])
 })
 
-test('what comes after the end is refused, not written somewhere else', async (context) => {
+test('a write after the end is rejected, and reaches no other file', async (context) => {
   const path = join(await temporaryFolder(context), 'file')
   let late = () => Promise.resolve()
   await fillWhole({ random }, path, async (file) => {

@@ -11,7 +11,7 @@ import { whenFree } from '../../../src/base/open-files.ts'
 import { limits } from '../../../src/core/limits.ts'
 import { temporaryFolder } from './trees.ts'
 
-test('what cannot be opened because too much is open is opened later', async () => {
+test('an open that fails because too many files are open is retried', async () => {
   const codes = ['EMFILE', 'ENFILE', undefined, 'ENOENT']
   const open = async () => {
     const code = codes.shift()
@@ -26,7 +26,9 @@ test('what cannot be opened because too much is open is opened later', async () 
 // Elsewhere the limit is not known.
 const skip = process.platform !== 'linux'
 
-test('many folders are added and written at a time with 100 open files', { skip }, async (context) => {
+test('many directories are added and written concurrently with a limit of 100 open files', {
+  skip,
+}, async (context) => {
   const home = await temporaryFolder(context)
   const folder = join(home, 'from')
   await mkdir(folder)

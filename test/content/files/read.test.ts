@@ -1,5 +1,5 @@
-// Reading: any range of any layout is what Buffer.slice gives, only its blocks are asked for, and DAGs that lie about
-// sizes, types or depth are errors.
+// Reading files: any range of any layout equals the result of Buffer.slice, and only its blocks are requested. DAGs
+// with wrong sizes, wrong types or excessive depth are errors.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -7,11 +7,11 @@ import { exporter } from 'ipfs-unixfs-exporter'
 import { importBytes } from 'ipfs-unixfs-importer'
 import { trickle } from 'ipfs-unixfs-importer/layout'
 import type { CID } from 'multiformats/cid'
-import { Block, codecs } from '../../../src/core/block.ts'
-import { limits } from '../../../src/core/limits.ts'
 import { addStream } from '../../../src/content/files/add/add.ts'
 import { readFile } from '../../../src/content/files/read/read.ts'
 import type { Profile } from '../../../src/content/files/unixfs/profiles.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
+import { limits } from '../../../src/core/limits.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
 import { put, putFolder, putNode, putRaw, putSymlink } from './dags.ts'
 import { oracleOptions, tinyV0, tinyV1 } from './trees.ts'
@@ -138,7 +138,7 @@ test('folders, links and other data are not files', async () => {
   await assert.rejects(read(blocks, await putNode(blocks, undefined)), { code: 'NOT_FILE' })
 })
 
-test('DAGs that lie about their sizes are errors', async () => {
+test('DAGs that declare wrong sizes are errors', async () => {
   const blocks = new MemoryBlocks()
   const leaf = await putRaw(blocks, '12345')
   const link = { cid: leaf, tsize: 5 }
@@ -160,7 +160,7 @@ test('DAGs that lie about their sizes are errors', async () => {
   assert.equal(String(await read(blocks, empty)), '1234512345', 'what is said to be empty is not looked at')
 })
 
-test('a file that is deeper than any file is an error', async () => {
+test('a file beyond the depth limit is an error', async () => {
   const blocks = new MemoryBlocks()
   let cid = await putRaw(blocks, 'x')
   const nest = async (levels: number) => {

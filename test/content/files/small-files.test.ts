@@ -1,10 +1,11 @@
-// Small files take their places together, once they are durable: until then none is there, and afterwards nothing is left over.
+// Small files are moved into place in batches, once they are durable. None appears before that, and no temporary file
+// remains afterwards.
 import assert from 'node:assert/strict'
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { test } from 'node:test'
 import { seededRandom } from '../../../src/base/random.ts'
-import { limits } from '../../../src/core/limits.ts'
+import { fileIoLimits } from '../../../src/content/files/limits.ts'
 import { rename } from '../../../src/content/files/system/disk.ts'
 import { SmallFiles } from '../../../src/content/files/write/small-files.ts'
 import { removeLeftovers } from '../../../src/content/files/write/temporary.ts'
@@ -38,7 +39,7 @@ for (const [how, count, path] of [
     for (const name of names) assert.equal(await readFile(join(folder, name), 'utf8'), name)
   })
 
-test('one that cannot take its place is an error, and leaves nothing behind', async (context) => {
+test('a file that cannot be moved into place is an error, and leaves nothing behind', async (context) => {
   const folder = await temporaryFolder(context)
   for (const others of [0, 50]) {
     const files = new SmallFiles({ random, replaces: true })
@@ -50,7 +51,7 @@ test('one that cannot take its place is an error, and leaves nothing behind', as
   }
 })
 
-test('what is in the way is left to whoever wrote the file, and stays otherwise', async (context) => {
+test('an existing file is not replaced, and is left to the `place` callback', async (context) => {
   const folder = await temporaryFolder(context)
   const files = new SmallFiles({ random, replaces: false })
   await writeFile(join(folder, 'file 7'), 'what was there')
@@ -66,10 +67,10 @@ test('what is in the way is left to whoever wrote the file, and stays otherwise'
   assert.equal(await readFile(join(folder, 'file 7'), 'utf8'), 'what was there')
 })
 
-test('however many there are, a bounded number waits in memory', async (context) => {
+test('only a bounded number of files waits in memory', async (context) => {
   const folder = await temporaryFolder(context)
   const files = new SmallFiles({ random, replaces: false })
-  const bytes = new Uint8Array(limits.bytesPlacedTogether / 20)
+  const bytes = new Uint8Array(fileIoLimits.bytesPlacedTogether / 20)
   const writing = Promise.all(
     Array.from({ length: 100 }, (_, at) => files.write({ ...fileAt(join(folder, `${at}`), ''), bytes })),
   )

@@ -29,7 +29,7 @@ for (const sizeBytes of [0, 5, chunkBytes, chunkBytes + 1, 4 * chunkBytes + 5])
     const leaves = sizeBytes > chunkBytes ? blocks.slice(0, -1) : blocks
     assert.ok(content.equals(Buffer.concat(leaves.map(({ bytes }) => bytes))))
     assert.equal(leaves.filter(({ memory }) => memory).length, Math.min(2, Math.floor(sizeBytes / chunkBytes)))
-    for (const { memory } of leaves) memory?.letGo()
+    for (const { memory } of leaves) memory?.release()
     assert.ok(writer.lend(chunkBytes) && writer.lend(chunkBytes))
   })
 

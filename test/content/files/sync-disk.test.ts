@@ -1,4 +1,4 @@
-// Syncing a whole file system: each who asks gets the answer for its own path, and no path is taken for a command.
+// Syncing a whole file system: each caller gets the result for its own path, and no path is run as a shell command.
 import assert from 'node:assert/strict'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { syncDisk } from '../../../src/content/files/system/sync-disk.ts'
 import { temporaryFolder } from './trees.ts'
 
-test('it says yes only where it was done', async (context) => {
+test('syncDisk returns true only if the sync succeeded', async (context) => {
   const top = await temporaryFolder(context)
   const [odd, lines] = [join(top, ' "$(exit)" \\ é* '), join(top, 'two\nlines')]
   for (const path of [odd, lines]) await mkdir(path)

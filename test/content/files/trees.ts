@@ -1,4 +1,4 @@
-// Small trees of files for tests: made on the disk, read back, and told to ipfs-unixfs-importer, which is the oracle.
+// Small file trees for tests: created on the disk, read back, and passed to ipfs-unixfs-importer, which is the oracle.
 import { mkdir, mkdtemp, readdir, readFile, readlink, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

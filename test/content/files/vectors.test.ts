@@ -6,7 +6,13 @@ import { test } from 'node:test'
 import { addStream, discardingWriter } from '../../../src/content/files/add/add.ts'
 import { packed } from '../../../src/content/files/unixfs/dag-pb.ts'
 import { directoryBlocks } from '../../../src/content/files/unixfs/directory.ts'
-import { defaultProfile, type Profile, profileNamed, unixfsV0, unixfsV1 } from '../../../src/content/files/unixfs/profiles.ts'
+import {
+  defaultProfile,
+  type Profile,
+  profileNamed,
+  unixfsV0,
+  unixfsV1,
+} from '../../../src/content/files/unixfs/profiles.ts'
 import { leafBlock, partOf } from '../../../src/content/files/unixfs/unixfs.ts'
 
 const KiB = 1024

@@ -1,5 +1,5 @@
-// Writing to the disk: what was added comes back, doing it again continues, and no DAG, however it was made, writes
-// outside its target or leaves half a file.
+// Writing to the disk: added content is restored exactly, a second run resumes the first, and no DAG can write outside
+// its target or leave a partial file.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { chmodSync, existsSync, readdirSync, statSync } from 'node:fs'
@@ -9,12 +9,12 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
 import { seededRandom } from '../../../src/base/random.ts'
-import { Block, codecs } from '../../../src/core/block.ts'
-import type { Progress } from '../../../src/core/progress.ts'
 import { addPath } from '../../../src/content/files/add/add.ts'
 import { requireEntryName } from '../../../src/content/files/write/names.ts'
 import { temporaryPath } from '../../../src/content/files/write/temporary.ts'
 import { type WriteOptions, writeTo } from '../../../src/content/files/write/write.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
+import type { Progress } from '../../../src/core/progress.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
 import { putFolder, putNode, putRaw, putSymlink } from './dags.ts'
 import { anyFolder, makeTree, readTree, type Tree, temporaryFolder, tinyV0, tinyV1 } from './trees.ts'
@@ -130,7 +130,7 @@ test('extra files in a folder stay', async (context) => {
   assert.deepEqual((await readdir(home)).sort(), ['mine', 'theirs'])
 })
 
-test('names that lead elsewhere are refused, and nothing is written outside', async (context) => {
+test('names that escape the target are refused, and nothing is written outside', async (context) => {
   const home = await temporaryFolder(context)
   const blocks = new MemoryBlocks()
   const evil = await putRaw(blocks, 'evil')
@@ -180,7 +180,7 @@ test('two entries of one name are refused', async (context) => {
   assert.deepEqual(readdirSync(join(home, 'outside')), [])
 })
 
-test('links that are there are not followed, also not those of an earlier export', async (context) => {
+test('existing links are not followed, including those of an earlier export', async (context) => {
   const home = await temporaryFolder(context)
   const blocks = new MemoryBlocks()
   const outside = join(home, 'outside')
@@ -250,7 +250,7 @@ test('a cancelled write ends with the reason and leaves no half file', async (co
   for (const name of there) assert.equal(await readFile(join(home, 'to', name), 'utf8'), name)
 })
 
-test('what a killed process left is removed, what others are writing stays', async (context) => {
+test('temporary files of a killed process are removed, and those of running writers stay', async (context) => {
   const home = await temporaryFolder(context)
   const blocks = new MemoryBlocks()
   // The id of a process that has just ended is nobody's.
@@ -283,7 +283,7 @@ test('temporary names fit, whatever the name', () => {
   )
 })
 
-test('names that differ in case are two files where the disk says so', async (context) => {
+test('names that differ in case are two files on a case-sensitive disk', async (context) => {
   const home = await temporaryFolder(context)
   await writeFile(join(home, 'probe'), '')
   const folds = existsSync(join(home, 'PROBE'))
@@ -310,7 +310,7 @@ test('names that Windows would take for something else are refused there', () =>
   requireEntryName('console.log', 'win32')
 })
 
-test('a folder that may not be written to is named', {
+test('the error names a directory that is not writable', {
   skip: process.getuid?.() === 0 && 'root may write everywhere',
 }, async (context) => {
   const home = await temporaryFolder(context)
@@ -369,7 +369,7 @@ test('a device, a pipe and a link to an open file are never replaced', async (co
   assert.deepEqual((await readdir(home)).sort(), ['pipe', 'stdout'])
 })
 
-test('what somebody puts in the place of a file while it comes is not overwritten', async (context) => {
+test('a file created at the target during the download is not overwritten', async (context) => {
   const home = await temporaryFolder(context)
   const [from, to] = [join(home, 'from'), join(home, 'to')]
   const large = { file: new Uint8Array(995).fill(7) }

@@ -1,5 +1,5 @@
-// Pieces of files that `get` has written are read from where they lie, and nothing else of those files ever is. What was interrupted is
-// gone on with, and left for nobody for ever.
+// Blocks of the files that `get` wrote are read from those files, and no other bytes of them are ever served.
+// Interrupted files are resumed, and abandoned ones are eventually deleted.
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync } from 'node:fs'
 import { link, readFile, rename, rm, symlink, truncate, writeFile } from 'node:fs/promises'
@@ -8,11 +8,11 @@ import { type TestContext, test } from 'node:test'
 import type { CID } from 'multiformats/cid'
 import { varintBytes } from '../../../src/base/frames.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import { cid as cidShape, count, message, row, text } from '../../../src/core/shapes.ts'
 import { addPath } from '../../../src/content/files/add/add.ts'
 import { leavesOf } from '../../../src/content/files/read/read.ts'
 import { writeTo } from '../../../src/content/files/write/write.ts'
 import { type HalfWritten, WrittenPieces } from '../../../src/content/files/write/written-pieces.ts'
+import { cid as cidShape, count, message, row, text } from '../../../src/core/shapes.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
 import { piecesDeps } from './pieces.ts'
 import { temporaryFolder, tinyV1 } from './trees.ts'
@@ -50,7 +50,7 @@ test('pieces are found where they were written', async (context) => {
   assert.equal(deps.readable.sizeOf(leaves[0]!), undefined, 'what is gone is not offered again')
 })
 
-test('what people have put into such a file is nobody else’s to read', async (context) => {
+test('bytes that the user has written into a fetched file are never served', async (context) => {
   const { content, leaves, path, deps, get } = await scene(context)
   await get()
   await writeFile(path, Buffer.concat([Buffer.from('my secrets'), content.subarray(10, 500)]))
@@ -63,7 +63,7 @@ test('what people have put into such a file is nobody else’s to read', async (
   assert.equal(await deps.read(leaves[2]!), undefined)
 })
 
-test('a file that was interrupted is gone on with, and only what is missing is asked for', async (context) => {
+test('an interrupted file is resumed, and only its missing blocks are requested', async (context) => {
   const { home, content, blocks, cid, leaves, path, deps, get } = await scene(context)
   const missing = await blocks.get(leaves[70]!)
   blocks.delete(missing.cid)
@@ -83,7 +83,7 @@ test('a file that was interrupted is gone on with, and only what is missing is a
   assert.equal(deps.table.size, 0)
 })
 
-test('where a half-written file lies is known as soon as it is gone on with', async (context) => {
+test('the new path of a partial file is recorded as soon as it is resumed', async (context) => {
   const { blocks, cid, leaves, deps, path, pieces, get } = await scene(context)
   blocks.delete(leaves[70]!)
   await assert.rejects(get())
@@ -93,7 +93,7 @@ test('where a half-written file lies is known as soon as it is gone on with', as
   assert.equal(new WrittenPieces(deps).halfWritten().get(key)?.path, taken.path)
 })
 
-test('a file that somebody has put in the place of a half-written one is not written to', async (context) => {
+test('a file substituted for a partial file is not written to', async (context) => {
   const { home, content, blocks, leaves, path, get } = await scene(context)
   const missing = await blocks.get(leaves[70]!)
   blocks.delete(missing.cid)
@@ -109,7 +109,7 @@ test('a file that somebody has put in the place of a half-written one is not wri
   assert.deepEqual(await readFile(path), content)
 })
 
-test('nothing stays of what somebody has written behind a half-written file', async (context) => {
+test('bytes appended to a partial file do not end up in the result', async (context) => {
   const { home, content, blocks, leaves, path, get } = await scene(context)
   const missing = await blocks.get(leaves[70]!)
   blocks.delete(missing.cid)
@@ -121,7 +121,7 @@ test('nothing stays of what somebody has written behind a half-written file', as
   assert.deepEqual(await readFile(path), content)
 })
 
-test('a half-written file that nobody comes back for is deleted after a week', async (context) => {
+test('an abandoned partial file is deleted after a week', async (context) => {
   const { home, blocks, leaves, table, clock, pieces, get } = await scene(context)
   blocks.delete(leaves[70]!)
   await assert.rejects(get())

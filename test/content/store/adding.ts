@@ -1,6 +1,6 @@
-// A program to be killed: it adds small DAGs to the store of a home, pins them, unpins old ones and, if told so, collects
-// all the while. It says each thing only when it is durable, and never ends by itself. Arguments: home, seed, whether to
-// collect.
+// A program for crash tests to kill. It adds small DAGs to a home's store, pins them, unpins old ones, and optionally
+// collects garbage throughout. It prints each step only once that is durable, and never exits by itself. Arguments:
+// home, seed, whether to collect.
 import { createHash } from 'node:crypto'
 import { writeSync } from 'node:fs'
 import { seededRandom } from '../../../src/base/random.ts'

@@ -1,10 +1,10 @@
 // The aliases of sealed blocks, added faster than the disk takes them.
 import assert from 'node:assert/strict'
 import test from 'node:test'
+import { Aliases } from '../../../src/content/store/aliases.ts'
 import { sha256 } from '../../../src/core/block.ts'
 import { limits } from '../../../src/core/limits.ts'
 import { hide, plainCid, sealedCid } from '../../../src/core/sealed.ts'
-import { Aliases } from '../../../src/content/store/aliases.ts'
 import { MemoryTable } from '../../twins/table.ts'
 
 test('a backlog of aliases starts one flush, and all of it becomes durable', async ({ mock }) => {

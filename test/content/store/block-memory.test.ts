@@ -1,4 +1,5 @@
-// Memory that is used again: never lent twice at a time, back whatever becomes of a block, and written before it is back.
+// The buffer pool: a buffer is never lent twice at once, always returns to the pool, and is not reused before its block
+// is written.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { truncateSync } from 'node:fs'
@@ -6,20 +7,20 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { Block, codecs, type LentMemory } from '../../../src/core/block.ts'
-import { limits } from '../../../src/core/limits.ts'
 import { addPath } from '../../../src/content/files/add/add.ts'
 import { readFile } from '../../../src/content/files/read/read.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
 import { unixfsV1 } from '../../../src/content/files/unixfs/profiles.ts'
 import { BlockMemory } from '../../../src/content/store/block-memory.ts'
+import { storeLimits } from '../../../src/content/store/limits.ts'
 import { openMemoryStore } from '../../../src/content/store/memory.ts'
 import { lentInMemoryMax, MemoryDisk } from '../../../src/content/store/memory-disk.ts'
+import { Block, codecs, type LentMemory } from '../../../src/core/block.ts'
 import { temporaryFolder } from '../files/trees.ts'
 
 const KiB = 1024
 
-test('however it is taken, held and let go, no two have the same memory, and all of it comes back', () => {
+test('in any order of lending, holding and releasing, no buffer is shared and all return to the pool', () => {
   const step = fc.oneof(fc.constant('lend'), fc.constant('hold'), fc.constant('let go'))
   fc.assert(
     fc.property(fc.array(fc.tuple(step, fc.nat(1_000)), { maxLength: 200 }), (steps) => {
@@ -29,31 +30,31 @@ test('however it is taken, held and let go, no two have the same memory, and all
         const one = held[number % Math.max(1, held.length)]
         if (what === 'lend') {
           const lent = memory.lend(100 * KiB + number)
-          assert.equal(lent === undefined, held.length === limits.lentBlocksMax)
+          assert.equal(lent === undefined, held.length === storeLimits.lentBlocksMax)
           if (lent) held.push({ lent, holders: 1 })
         } else if (one && what === 'hold') {
           one.lent.hold()
           one.holders++
         } else if (one) {
-          one.lent.letGo()
+          one.lent.release()
           if (--one.holders === 0) held.splice(held.indexOf(one), 1)
         }
         assert.equal(new Set(held.map(({ lent }) => lent.bytes.byteOffset)).size, held.length)
       }
-      for (const { lent, holders } of held) for (let left = holders; left > 0; left--) lent.letGo()
-      for (let count = 0; count < limits.lentBlocksMax; count++) assert.ok(memory.lend(100 * KiB))
+      for (const { lent, holders } of held) for (let left = holders; left > 0; left--) lent.release()
+      for (let count = 0; count < storeLimits.lentBlocksMax; count++) assert.ok(memory.lend(100 * KiB))
     }),
   )
 })
 
-test('memory that was let go can be neither held nor let go again', () => {
+test('a released buffer can be neither held nor released again', () => {
   const lent = new BlockMemory(0).lend(100 * KiB)!
-  lent.letGo()
+  lent.release()
   assert.throws(() => lent.hold())
-  assert.throws(() => lent.letGo())
+  assert.throws(() => lent.release())
 })
 
-test('a block is written whole, though its memory is used for another as soon as it is back', async () => {
+test('a block is written intact although its buffer is reused as soon as it is free', async () => {
   const disk = new MemoryDisk()
   const store = await openMemoryStore({ disk, linksOf, commit: () => new Promise((resolve) => setImmediate(resolve)) })
   const writer = store.writer(store.lease('test'))
@@ -66,7 +67,7 @@ test('a block is written whole, though its memory is used for another as soon as
       const memory = writer.lend!(bytes.byteLength)
       memory?.bytes.set(bytes)
       await writer.put(memory ? Block.verify(cid, memory.bytes, memory) : block)
-      memory?.letGo()
+      memory?.release()
     }
     blocks.push(block)
   }
@@ -77,7 +78,7 @@ test('a block is written whole, though its memory is used for another as soon as
   assert.ok(lent.every(Boolean), 'all of it is back')
 })
 
-test('a file is added by way of memory that is used again, which is back though the file shrinks meanwhile', async (context) => {
+test('adding a file uses pooled buffers, and returns them even if the file shrinks meanwhile', async (context) => {
   const path = join(await temporaryFolder(context), 'file')
   const disk = new MemoryDisk()
   const store = await openMemoryStore({ disk, linksOf, commit: () => new Promise((resolve) => setImmediate(resolve)) })

@@ -1,5 +1,5 @@
-// Blocks that lie in clones of users' files. Whatever happens to the files, what is pinned can be read; what nobody needs is gone with
-// its bytes; and content is not kept twice. Tried in memory, and on a real disk where that can clone files.
+// Blocks stored in clones of users' files. Whatever happens to the files, pinned content stays readable, garbage is
+// removed from the disk, and nothing is stored twice. Tested in memory, and on a real disk if it can clone files.
 import assert from 'node:assert/strict'
 import { constants } from 'node:fs'
 import { copyFile, readdir, rename, rm, writeFile } from 'node:fs/promises'
@@ -9,7 +9,6 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
 import { seededRandom } from '../../../src/base/random.ts'
-import { limits } from '../../../src/core/limits.ts'
 import { AddRun, addFile } from '../../../src/content/files/add/add-file.ts'
 import { defaultProfile } from '../../../src/content/files/unixfs/profiles.ts'
 import { Catalog } from '../../../src/content/store/catalog.ts'
@@ -17,6 +16,7 @@ import { StoreError } from '../../../src/content/store/errors.ts'
 import { openMemoryStore } from '../../../src/content/store/memory.ts'
 import { MemoryDisk, openMemoryDisk } from '../../../src/content/store/memory-disk.ts'
 import { openStore, Store } from '../../../src/content/store/open.ts'
+import { limits } from '../../../src/core/limits.ts'
 import { deps, node, putAll, raw, withFolder } from './stores.ts'
 
 const pieceBytes = limits.inlineBytesMax + 1
@@ -78,7 +78,7 @@ async function withWorld(files: Record<string, string>, work: (world: World) => 
   await work(world)
 }
 
-test('a clone takes the place of blocks that were here', () =>
+test('a clone replaces existing copies of its blocks', () =>
   withWorld({ '/a': 'xyz' }, async (world) => {
     await putAll(world.store, [raw(piece('x')), raw(piece('y'))])
     const before = world.store.stats()
@@ -91,7 +91,7 @@ test('a clone takes the place of blocks that were here', () =>
     assert.deepEqual(world.kept, ['xyz'])
   }))
 
-test('a changed file costs what has changed, and an earlier version can still be read', () =>
+test('a changed file takes space only for its changes, and the earlier version stays readable', () =>
   withWorld({ '/a': 'abcdef' }, async (world) => {
     await world.add('/a')
     world.files.set('/a', fileOf('abcdeF'))
@@ -110,7 +110,7 @@ test('two files that have a little in common both stay clones', () =>
     assert.deepEqual(world.kept, ['abcd', 'axyz'])
   }))
 
-test('what nobody needs is gone with its bytes, also where the rest of the file is needed', () =>
+test('garbage in a clone is removed from the disk, even if the rest of the file is needed', () =>
   withWorld({ '/a': 'abcdes' }, async (world) => {
     const root = await world.add('/a')
     const rest = node([...'abcde'].map((letter) => raw(piece(letter)).cid))
@@ -125,13 +125,13 @@ test('what nobody needs is gone with its bytes, also where the rest of the file 
     assert.deepEqual(world.kept, [])
   }))
 
-test('a clone that was away is not removed when it is back', () =>
+test('a clone that reappears after being missing is not removed', () =>
   withWorld({ '/a': 'a', '/b': 'c' }, async (world) => {
     await world.add('/a')
     const { files } = world.disk
     const all = [...files]
     files.clear()
-    assert.equal((await world.store.look(undefined, 100)).lost.length, 1)
+    assert.equal((await world.store.checkFiles(undefined, 100)).lost.length, 1)
     for (const [fileId, file] of all) files.set(fileId, file)
     // Clones are tidied after that.
     await world.add('/b')
@@ -140,7 +140,7 @@ test('a clone that was away is not removed when it is back', () =>
     await world.requireWhole('ac')
   }))
 
-test('on a full disk clones go that nobody needs, whatever cannot be written', async () => {
+test('on a full disk, unneeded clones are deleted although others cannot be rewritten', async () => {
   const disk = new MemoryDisk()
   const letters = new Map([
     ['/a', 'abcd'],
@@ -165,7 +165,7 @@ test('on a full disk clones go that nobody needs, whatever cannot be written', a
   await world.requireWhole('abc')
 })
 
-test('a store that is closed does not write out all that is left of a clone first', async () => {
+test('closing the store does not wait for a clone to be rewritten', async () => {
   const [old, more] = ['ABCDEFGHIJKLMNOPQR', 'abcdefghijklmnopqrstuvwxyz']
   await withWorld({ '/a': old + more }, async (world) => {
     await world.add('/a')
@@ -194,7 +194,7 @@ test('a collection leaves a clone alone that is being filled', () =>
     assert.equal(lettersIn((await store.get(raw(piece('b')).cid)).bytes), 'b')
   }))
 
-test('whatever is added, changed, let go or interrupted: what is pinned is there, and nothing else in the end', () =>
+test('after any adds, changes, releases and interruptions, exactly the pinned content remains', () =>
   fc.assert(
     fc.asyncProperty(fc.array(fc.nat(11), { minLength: 4, maxLength: 24 }), fc.nat(), (steps, seed) =>
       withWorld({}, async (world) => {

@@ -1,4 +1,4 @@
-// A block that is collected while its file is looked for is not damaged.
+// A block that is collected while its file is checked for existence does not count as damaged.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { rm } from 'node:fs/promises'
@@ -12,7 +12,7 @@ for (const [cause, expected] of [
   ['a collection', 0],
   ['another program', 1],
 ])
-  test(`a file that ${cause} deletes during a look counts as ${expected} damaged blocks`, (t) =>
+  test(`a file that ${cause} deletes during a check counts as ${expected} damaged blocks`, (t) =>
     withFolder(async (directory) => {
       await using store = await openStore(deps, { directory })
       await putAll(store, [raw(randomBytes(100_000))])
@@ -25,6 +25,6 @@ for (const [cause, expected] of [
         await (expected ? rm(join(directory, 'blocks'), { recursive: true }) : store.gc())
         return await this.sizeOf(name)
       })
-      await store.look(undefined, 10)
+      await store.checkFiles(undefined, 10)
       assert.deepEqual([damaged, store.stats().blocks], [expected, 0])
     }))

@@ -1,18 +1,19 @@
-// Collection by itself, in virtual time over the store in memory: it begins when room runs short or pins went, not again and
-// again for nothing, never takes what a pin or a running operation needs, and stops when it is told to.
+// Automatic garbage collection, in virtual time on the store in memory. It starts when space is short or pins were
+// removed, does not repeat uselessly, never deletes what a pin or a running operation needs, and can be stopped.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { silentLog } from '../../../src/base/log.ts'
 import { WorkerLoop } from '../../../src/base/worker.ts'
-import type { Block } from '../../../src/core/block.ts'
-import { times } from '../../../src/core/times.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
 import { Collecting, nextCollectionMs, pressure } from '../../../src/content/store/collecting.ts'
 import { type DiskSpace, diskSpace } from '../../../src/content/store/disk-space.ts'
+import { storeTimes } from '../../../src/content/store/limits.ts'
 import { openMemoryStore } from '../../../src/content/store/memory.ts'
 import { MemoryDisk } from '../../../src/content/store/memory-disk.ts'
 import type { Store } from '../../../src/content/store/open.ts'
+import type { Block } from '../../../src/core/block.ts'
+import { times } from '../../../src/core/times.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { node, putAll, raw, withFolder } from './stores.ts'
 
@@ -72,7 +73,7 @@ async function pinned(store: Store, blocks: Block[]): Promise<Block> {
   return root
 }
 
-test('what nobody needs goes when the store is nearly full, and not before; pins stay', () =>
+test('garbage is collected when the store is nearly full, and not before; pins stay', () =>
   collectingStore(async ({ clock, store, startedMs, collecting }) => {
     const kept = Array.from({ length: 5 }, () => blockOf(100_000))
     await pinned(store, kept)
@@ -81,24 +82,24 @@ test('what nobody needs goes when the store is nearly full, and not before; pins
     assert.equal(startedMs.length, 0)
     assert.match(collecting.status(), /not needed: the store has 781 KiB of 977 KiB/)
     await putAll(store, [blockOf(150_000)])
-    await clock.advance(times.collectPollMs)
+    await clock.advance(storeTimes.collectPollMs)
     assert.equal(startedMs.length, 1)
     assert.match(collecting.status(), /^2 blocks \(439 KiB\) were deleted$/)
     for (const { cid } of kept) assert.ok(store.has(cid))
   }))
 
-test('so it does when the disk is nearly full, whoever fills it', () =>
+test('garbage is collected when the disk is nearly full, even if other programs fill it', () =>
   collectingStore(async (world) => {
     const { clock, store, startedMs } = world
     await putAll(store, [blockOf(60_000)])
     await clock.advance(hour)
     assert.equal(startedMs.length, 0)
     world.space = { freeBytes: 4, totalBytes: 100 }
-    await clock.advance(times.collectPollMs)
+    await clock.advance(storeTimes.collectPollMs)
     assert.equal(store.stats().blocks, 0)
   }))
 
-test('a store that is full of what is pinned is not collected again and again', () =>
+test('a store full of pinned content is not collected repeatedly', () =>
   collectingStore(async ({ clock, store, startedMs, collecting }) => {
     const root = await pinned(
       store,
@@ -115,11 +116,11 @@ test('a store that is full of what is pinned is not collected again and again', 
     assert.equal(startedMs.length, 1)
     const before = startedMs.length
     await store.pins.remove(root.cid, { kind: 'withdrawn' })
-    await clock.advance(times.collectPollMs)
+    await clock.advance(storeTimes.collectPollMs)
     assert.deepEqual([startedMs.length, store.stats().blocks], [before + 1, 0])
   }))
 
-test('whatever comes and goes, collections keep their distance', () =>
+test('collections keep their minimum interval under any workload', () =>
   collectingStore(async ({ clock, store, startedMs, collecting }) => {
     for (let round = 0; round < 100; round++) {
       await putAll(store, [blockOf(950_000)])
@@ -130,7 +131,7 @@ test('whatever comes and goes, collections keep their distance', () =>
     assert.ok(gaps.length >= 5 && gaps.every((gap) => gap >= times.collectSoonMs), gaps.join(' '))
   }))
 
-test('after pins went, what only they kept goes soon, however much room there is', () =>
+test('unpinned content is collected soon, however much space is free', () =>
   collectingStore(async ({ clock, store, startedMs, collecting }) => {
     const [first, second] = [await pinned(store, [blockOf(1_000)]), await pinned(store, [blockOf(1_000)])]
     await clock.advance(hour)
@@ -147,7 +148,7 @@ test('after pins went, what only they kept goes soon, however much room there is
     assert.equal(startedMs.length, 1)
   }))
 
-test('what a running operation has brought stays, and goes once it has ended without a pin', () =>
+test('the blocks of a running operation stay, and are collected once it ends without a pin', () =>
   collectingStore(async ({ clock, store, startedMs, collecting }) => {
     const lease = store.lease('fetching')
     const writer = store.writer(lease)
@@ -166,7 +167,7 @@ test('what a running operation has brought stays, and goes once it has ended wit
     assert.equal(store.stats().blocks, 0)
   }))
 
-test('it stops in the middle, and nothing that is pinned is hurt', async () => {
+test('a collection can be stopped midway without harming pinned content', async () => {
   const clock = new VirtualClock()
   const waits: (() => void)[] = []
   let slow = false
@@ -237,7 +238,7 @@ test('without pressure, collections scan at most twice what was written, and gar
   fc.assert(property, { seed: 1 })
 })
 
-test('pressure: by what the store may have, by what the disk has left, or none', () => {
+test('pressure comes from the capacity of the store or the free space of the disk', () => {
   const unbounded = Number.POSITIVE_INFINITY
   assert.equal(pressure(900, 1_000, roomy), undefined)
   assert.match(pressure(901, 1_000, roomy) ?? '', /901 B of 1000 B/)
@@ -265,7 +266,7 @@ test('one long read keeps the store within the bound of the cache, whatever othe
 test('the cache takes a quarter of the free space at most', () =>
   collectingStore(async (world) => {
     world.space = { freeBytes: 40_000, totalBytes: 100_000 }
-    await world.clock.advance(times.collectPollMs)
+    await world.clock.advance(storeTimes.collectPollMs)
     assert.equal(world.store.cache.bytesMax, 10_000)
   }))
 

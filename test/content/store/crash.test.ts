@@ -1,5 +1,5 @@
-// A process that writes to the store is killed outright, again and again in one home, at moments of its own making: right after
-// it said something. Whatever it had acknowledged is there, nothing is damaged, and nothing is left lying about.
+// A process that writes to the store is killed repeatedly in one home, each time right after it reports a step.
+// Everything that it acknowledged survives, nothing is damaged, and no stray files remain.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -93,7 +93,7 @@ test(`a process that is killed ${kills} times while it adds and collects loses n
     await assertWhole(store, told, home)
   }))
 
-test('a process that is told to end in the middle of a transaction ends', async () => {
+test('a process that is terminated during a transaction exits', async () => {
   await withFolder(async (home) => {
     const child = spawn(process.execPath, [leaving, home], { timeout: 60_000, killSignal: 'SIGKILL', stdio: 'pipe' })
     const said = child.stdout.toArray()

@@ -1,12 +1,12 @@
-// A catalog whose file is damaged: every kind is told as damage, with the way out, and none ends the process. The way out
-// works: with the catalog moved away, large blocks are found again.
+// A damaged catalog file: every kind of damage is reported with advice on recovery, and none crashes the process. The
+// advice works: with the catalog moved away, large blocks are recovered.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { cp, open, rename, stat, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import type { Block } from '../../../src/core/block.ts'
 import { openStore } from '../../../src/content/store/open.ts'
+import type { Block } from '../../../src/core/block.ts'
 import { deps, putAll, raw, withFolder } from './stores.ts'
 
 const large = raw(randomBytes(100_000))
@@ -69,7 +69,7 @@ const cases: [what: string, damage: (path: string) => Promise<unknown>][] = [
 ]
 
 for (const [what, damage] of cases)
-  test(`${what} is told as damage, and there is a way out`, () =>
+  test(`${what} is reported as damage, and can be recovered from`, () =>
     withDamage(damage, async (directory) => {
       await assert.rejects(openStore(deps, { directory }), { code: 'CATALOG_DAMAGED', message: /move the folder away/ })
       await rename(join(directory, 'catalog'), join(directory, 'catalog.damaged'))
@@ -77,7 +77,7 @@ for (const [what, damage] of cases)
       assert.deepEqual((await store.get(large.cid)).bytes, large.bytes)
     }))
 
-test('damage further in is told as damage by whoever reads there', async () => {
+test('damage deeper in the file is reported by the read that reaches it', async () => {
   let met = 0
   const eighth = Math.ceil(sizeBytes / pageBytes / 8) * pageBytes
   for (let at = 2 * pageBytes; at < sizeBytes; at += eighth)
@@ -98,7 +98,7 @@ test('damage further in is told as damage by whoever reads there', async () => {
   assert.ok(met > 2, `${met}`)
 })
 
-test('a file that ends a few pages early is whole as far as anybody can tell', () =>
+test('a slightly truncated file does not crash the process', () =>
   withDamage(
     (path) => truncate(path, sizeBytes - pageBytes),
     async (directory) => {

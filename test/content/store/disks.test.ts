@@ -47,7 +47,7 @@ async function versionOf(home) {
   return version
 }
 
-test('large and small blocks go to the disks by their room, and only nodes to the home', () =>
+test('large and small blocks are spread over the disks by free space, and only nodes stay in the home', () =>
   withDisks(async ({ home, a, b, reopen }) => {
     const [earlier, blocks] = [some(2, 50_000), [...some(40, 100_000), ...some(300, 2_000)]]
     {
@@ -126,7 +126,7 @@ test('a disk is found at another path, in the place of another, and after it was
     await assertReadable(store, blocks)
   }))
 
-test('a removal without room refuses, and one with room leaves nothing behind', () =>
+test('a removal is refused without enough space, and otherwise leaves nothing behind', () =>
   withDisks(async ({ a, b, reopen }) => {
     await using store = await reopen()
     await store.diskChanges.add(a)

@@ -1,5 +1,5 @@
-// A disk that is full, for real: a small one is mounted, which needs root. What was acknowledged stays, the failure is said
-// as what it is, and the store works again once there is room.
+// A real full disk: a small one is mounted, which needs root. Acknowledged data survives, the error names the cause,
+// and the store works again once there is space.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
@@ -39,7 +39,7 @@ function withSmallDisk(
 
 const blocksOf = (count: number, size: number) => Array.from({ length: count }, () => raw(randomBytes(size)))
 
-test('a disk that large blocks fill is said, and nothing that was acknowledged is lost', options, (t) =>
+test('a disk filled by large blocks is reported, and nothing acknowledged is lost', options, (t) =>
   withSmallDisk(t, '24m', async (disk) => {
     await using store = await openStore(deps, { directory: disk })
     const first = blocksOf(8, 1 << 20)
@@ -54,7 +54,7 @@ test('a disk that large blocks fill is said, and nothing that was acknowledged i
   }),
 )
 
-test('a catalog that cannot grow is said, works again later, and closes', options, (t) =>
+test('a catalog that cannot grow reports that, works again later, and closes', options, (t) =>
   withSmallDisk(t, '2m', async (disk) => {
     const first = blocksOf(8, 1_000)
     const more = blocksOf(64, 4_000)
@@ -74,7 +74,7 @@ test('a catalog that cannot grow is said, works again later, and closes', option
   }),
 )
 
-test('a full disk on btrfs is said, and does not end the process', options, (t) =>
+test('a full disk on btrfs is reported, and does not end the process', options, (t) =>
   withSmallDisk(
     t,
     '128m',

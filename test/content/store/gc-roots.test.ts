@@ -3,10 +3,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { textOf } from '../../../src/base/bytes.ts'
-import type { Block } from '../../../src/core/block.ts'
 import { FingerprintSet, FlagMap, seededHash } from '../../../src/content/store/marks.ts'
 import { openMemoryStore } from '../../../src/content/store/memory.ts'
 import { MemoryDisk } from '../../../src/content/store/memory-disk.ts'
+import type { Block } from '../../../src/core/block.ts'
 import { both, deps, node, putAll, raw } from './stores.ts'
 
 const parent = (...children: Block[]) => node(children.map(({ cid }) => cid))
@@ -53,7 +53,7 @@ both('a node that was never fetched stops no collection', ({ withStore }) =>
   }),
 )
 
-test('the children of a lost node stay, across restarts and touches, while later garbage goes', async () => {
+test('the children of a lost node survive restarts and touches, while later garbage is collected', async () => {
   const disk = new MemoryDisk()
   const leaf = raw('the only copy')
   const inner = parent(leaf)
@@ -76,7 +76,7 @@ test('the children of a lost node stay, across restarts and touches, while later
   assert.equal(disk.maps.get('losses')!.size, 0)
 })
 
-test('a node that the collection itself finds rotten protects its children', async () => {
+test('a node that the collection itself finds corrupt protects its children', async () => {
   const disk = new MemoryDisk()
   const store = await openMemoryStore({ ...deps, disk })
   const leaf = raw('the only copy')

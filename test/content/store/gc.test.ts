@@ -1,5 +1,5 @@
-// Collection against a dumb oracle: whatever the order of puts, pins, leases and collections, what a pin or a lease needs is
-// there, and what nothing needs goes.
+// Garbage collection against a simple oracle: in any order of puts, pins, leases and collections, the blocks that a pin
+// or lease needs stay, and all others are deleted.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { copyFile, readdir } from 'node:fs/promises'
@@ -50,7 +50,7 @@ both('a block that is a leaf to one pin and a node to another keeps what is belo
   }),
 )
 
-both('pinning the bytes of a node as a leaf does not let go of what is below the node', ({ withStore }) =>
+both('pinning the bytes of a node as a leaf does not release its children', ({ withStore }) =>
   withStore(async (store) => {
     const below = raw('below')
     const top = node([below.cid], 'top')
@@ -65,7 +65,7 @@ both('pinning the bytes of a node as a leaf does not let go of what is below the
   }),
 )
 
-both('a root under a name is kept until another takes its place, and is no pin', ({ withStore }) =>
+both('a named root is kept until it is replaced, and is not a pin', ({ withStore }) =>
   withStore(async (store) => {
     const [first, second] = [raw('first'), raw('second')]
     const [one, other] = [node([first.cid], 'one'), node([second.cid], 'other')]
@@ -160,7 +160,7 @@ both('a lease that ends during a collection has its late pin respected', ({ with
   }),
 )
 
-both('adding again what a collection is about to take keeps it', ({ withStore }) =>
+both('a block that is added again just before a collection would delete it stays', ({ withStore }) =>
   withStore(async (store) => {
     const blocks = Array.from({ length: 2_000 }, (_, index) => raw(`again ${index}`))
     await putAll(store, blocks)

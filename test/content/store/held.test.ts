@@ -1,4 +1,5 @@
-// How much of a store is held for the cluster: every block once, whoever else needs it, and no more than is there.
+// Counting the bytes that a store holds for the cluster: each block counts once, however many roots need it, and only
+// while it is stored.
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
@@ -6,11 +7,11 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
 import { textOf } from '../../../src/base/bytes.ts'
-import type { Block } from '../../../src/core/block.ts'
 import { decodeEntry, encodeEntry } from '../../../src/content/store/entry.ts'
 import { openMemoryStore } from '../../../src/content/store/memory.ts'
 import { MemoryDisk } from '../../../src/content/store/memory-disk.ts'
 import type { Store } from '../../../src/content/store/open.ts'
+import type { Block } from '../../../src/core/block.ts'
 import { both, deps, node, putAll, raw } from './stores.ts'
 
 const sizeOf = (...blocks: Block[]) => blocks.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
@@ -31,7 +32,7 @@ const counting = (store: Store, ...roots: Block[]) => {
   return { held, counted: () => counted }
 }
 
-both('what two held pins share counts once, and what one had alone goes with it', ({ withStore }) =>
+both('blocks shared by two held pins count once, and unshared ones stop counting with their pin', ({ withStore }) =>
   withStore(async (store) => {
     const [shared, own, other] = [raw(randomBytes(100_000)), raw('own'), raw('other')]
     const [a, b] = [node([shared.cid, own.cid], 'a'), node([shared.cid, other.cid], 'b')]
@@ -48,7 +49,7 @@ both('what two held pins share counts once, and what one had alone goes with it'
   }),
 )
 
-both('what only its owner keeps does not count, whatever of it was held before', ({ withStore }) =>
+both('blocks kept only by a local pin do not count, even if they were held before', ({ withStore }) =>
   withStore(async (store) => {
     const [shared, own] = [raw(randomBytes(100_000)), raw('own')]
     const [mine, theirs] = [node([shared.cid, own.cid], 'mine'), node([shared.cid], 'theirs')]
@@ -68,7 +69,7 @@ both('what only its owner keeps does not count, whatever of it was held before',
   }),
 )
 
-both('what is on its way keeps its room through a collection, and loses it when it is given up', ({ withStore }) =>
+both('leased blocks keep counting through a collection, and stop when they are abandoned', ({ withStore }) =>
   withStore(async (store) => {
     const [leaf, before] = [raw(randomBytes(50_000)), raw(randomBytes(40_000))]
     const old = node([before.cid], 'old')
@@ -92,7 +93,7 @@ both('what is on its way keeps its room through a collection, and loses it when 
   }),
 )
 
-test('a lease tells what counts anew under it, and the store what of that it has lost', async () => {
+test('a lease reports its newly held bytes, and the store reports the held bytes that it lost', async () => {
   const disk = new MemoryDisk()
   const store = await openMemoryStore({ ...deps, disk })
   const [shared, own, kept] = [raw('shared'), raw('own'), raw('kept by its owner before')]
@@ -140,46 +141,48 @@ function writeAsBefore(disk: MemoryDisk): void {
   meta.set('blocks', index.size)
 }
 
-both('whatever is held, let go and collected in any order, the sum is that of the blocks', ({ withPlace }) =>
-  withPlace(async ({ open }) => {
-    const leaves = Array.from({ length: 6 }, (_, index) => raw(randomBytes(100 + 10_000 * index)))
-    const step = fc.record({
-      kind: fc.constantFrom('hold', 'keep', 'let go', 'collect', 'reopen'),
-      of: fc.uniqueArray(fc.nat({ max: leaves.length - 1 }), { minLength: 1 }),
-    })
-    let run = 0
-    let store = await open()
-    const held = new Map<string, Block[]>()
-    const count = () => store.countHeld(() => ({ isHeld: (root) => held.has(root.toString()), done: () => {} }))
-    count()
-    const property = fc.asyncProperty(fc.array(step, { maxLength: 12 }), async (steps) => {
-      for (const { kind, of } of steps) {
-        const parts = of.map((index) => leaves[index]!)
-        const root = node(
-          parts.map(({ cid }) => cid),
-          `${++run}`,
-        )
-        if (kind === 'hold') {
-          held.set(root.cid.toString(), [...parts, root])
-          await hold(store, [...parts, root])
-        } else if (kind === 'keep') await putAll(store, [...parts, root])
-        else if (kind === 'let go') {
-          const [first] = held
-          if (first) {
-            held.delete(first[0])
-            await store.pins.remove(first[1].at(-1)!.cid, { kind: 'withdrawn' })
-          }
-        } else if (kind === 'reopen') {
-          await store[Symbol.asyncDispose]()
-          store = await open()
-          count()
-        } else await store.gc()
-        const blocks = new Map([...held.values()].flat().map((block) => [block.cid.toString(), block]))
-        if (kind === 'collect') assert.equal(store.heldBytes, sizeOf(...blocks.values()))
-        else assert.ok(store.heldBytes! >= sizeOf(...blocks.values()))
-      }
-    })
-    await fc.assert(property, { numRuns: 30 })
-    await store[Symbol.asyncDispose]()
-  }),
+both(
+  'after any order of holding, releasing and collecting, the held bytes equal the sum of the blocks',
+  ({ withPlace }) =>
+    withPlace(async ({ open }) => {
+      const leaves = Array.from({ length: 6 }, (_, index) => raw(randomBytes(100 + 10_000 * index)))
+      const step = fc.record({
+        kind: fc.constantFrom('hold', 'keep', 'let go', 'collect', 'reopen'),
+        of: fc.uniqueArray(fc.nat({ max: leaves.length - 1 }), { minLength: 1 }),
+      })
+      let run = 0
+      let store = await open()
+      const held = new Map<string, Block[]>()
+      const count = () => store.countHeld(() => ({ isHeld: (root) => held.has(root.toString()), done: () => {} }))
+      count()
+      const property = fc.asyncProperty(fc.array(step, { maxLength: 12 }), async (steps) => {
+        for (const { kind, of } of steps) {
+          const parts = of.map((index) => leaves[index]!)
+          const root = node(
+            parts.map(({ cid }) => cid),
+            `${++run}`,
+          )
+          if (kind === 'hold') {
+            held.set(root.cid.toString(), [...parts, root])
+            await hold(store, [...parts, root])
+          } else if (kind === 'keep') await putAll(store, [...parts, root])
+          else if (kind === 'let go') {
+            const [first] = held
+            if (first) {
+              held.delete(first[0])
+              await store.pins.remove(first[1].at(-1)!.cid, { kind: 'withdrawn' })
+            }
+          } else if (kind === 'reopen') {
+            await store[Symbol.asyncDispose]()
+            store = await open()
+            count()
+          } else await store.gc()
+          const blocks = new Map([...held.values()].flat().map((block) => [block.cid.toString(), block]))
+          if (kind === 'collect') assert.equal(store.heldBytes, sizeOf(...blocks.values()))
+          else assert.ok(store.heldBytes! >= sizeOf(...blocks.values()))
+        }
+      })
+      await fc.assert(property, { numRuns: 30 })
+      await store[Symbol.asyncDispose]()
+    }),
 )

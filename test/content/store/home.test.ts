@@ -1,6 +1,6 @@
-// What happens to a home while it is in use: it is deleted, moved, replaced or written over, or loses the files of its blocks.
-// Nothing is called durable that nobody would find again, nothing of another home is touched, and what was only out of sight
-// counts again when it is back.
+// A home directory that is deleted, moved, replaced or overwritten while in use, or that loses block files. No write is
+// acknowledged that a restart would not find, another home's files are never touched, and files that were only hidden
+// count again when they return.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { copyFileSync } from 'node:fs'
@@ -9,10 +9,10 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { lineLog } from '../../../src/base/log.ts'
 import { type StepResult, whileActive } from '../../../src/base/worker.ts'
-import { limits } from '../../../src/core/limits.ts'
-import { times } from '../../../src/core/times.ts'
+import { storeLimits, storeTimes } from '../../../src/content/store/limits.ts'
 import { MissingFiles } from '../../../src/content/store/missing.ts'
 import { openStore, type Store } from '../../../src/content/store/open.ts'
+import { limits } from '../../../src/core/limits.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { deps, putAll, raw, withFolder } from './stores.ts'
 
@@ -83,7 +83,7 @@ test('a catalog that was written over by an older one is noticed', () =>
     assert.throws(() => store.requireHome(), { code: 'HOME_GONE', message: /replaced by an older one/ })
   }))
 
-test('a home whose blocks were deleted goes on, and tells what is lost', () =>
+test('a store whose block files were deleted keeps working, and reports the loss', () =>
   withHome(async (store, home) => {
     const [first, second] = [large(), large()]
     await putAll(store, [first, second])
@@ -99,9 +99,9 @@ test('a home whose blocks were deleted goes on, and tells what is lost', () =>
 const shardsOf = async (home: string) =>
   (await readdir(join(home, 'blocks'))).map((shard) => join(home, 'blocks', shard))
 
-test('what is lost is noticed with the next look, all of it, and told once', () =>
+test('the next check finds all missing files, and reports them once', () =>
   withHome(async (store, home) => {
-    const blocks = Array.from({ length: limits.filesLookedForLeast + 50 }, large)
+    const blocks = Array.from({ length: storeLimits.filesCheckedMin + 50 }, large)
     await putAll(store, [...blocks, raw('in the catalog')])
     const [told, lost]: [string[], number[]] = [[], []]
     const missing = new MissingFiles({
@@ -116,7 +116,7 @@ test('what is lost is noticed with the next look, all of it, and told once', () 
         if (result.next !== 'now') return result
       }
     }
-    assert.deepEqual(await rounds(), whileActive(times.filesLookMs))
+    assert.deepEqual(await rounds(), whileActive(storeTimes.filesCheckMs))
     assert.deepEqual([told, lost], [[], []])
     await rm(join(home, 'blocks'), { recursive: true })
     await rounds()
@@ -140,7 +140,7 @@ test('blocks that were only moved away count again when they are back', () =>
     assert.equal(store.has(other.cid), false)
   }))
 
-test('blocks on a disk that is not there are not taken for lost', () =>
+test('blocks on an absent disk do not count as lost', () =>
   withFolder(async (folder) => {
     const [home, disk] = [join(folder, 'home'), join(folder, 'disk')]
     await mkdir(home)

@@ -1,17 +1,18 @@
-// What the store in memory is for: every way in which a disk loses what was not durable, each at a moment of the test's choosing.
+// Uses the store in memory to test every way in which a disk can lose data that is not yet durable, each at a chosen
+// moment.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { seededRandom } from '../../../src/base/random.ts'
-import type { Block } from '../../../src/core/block.ts'
-import { limits } from '../../../src/core/limits.ts'
 import type { BlockFiles } from '../../../src/content/store/block-files.ts'
 import { Catalog } from '../../../src/content/store/catalog.ts'
 import { SpreadFiles } from '../../../src/content/store/disks/spread-files.ts'
 import { StoreError } from '../../../src/content/store/errors.ts'
+import { storeLimits } from '../../../src/content/store/limits.ts'
 import { memoryTable, openMemoryStore } from '../../../src/content/store/memory.ts'
 import { MemoryDisk, openMemoryDisk } from '../../../src/content/store/memory-disk.ts'
 import { Store } from '../../../src/content/store/open.ts'
 import { StoreWriter } from '../../../src/content/store/writer.ts'
+import type { Block } from '../../../src/core/block.ts'
 import { deps, node, putAll, raw } from './stores.ts'
 
 const large = (salt: string) => raw(Buffer.alloc(100_000, salt))
@@ -71,7 +72,7 @@ test('a crash loses what was put and not flushed, and nothing else', async () =>
   assert.deepEqual((await after.verify()).problems, [])
 })
 
-test('a crash at any write leaves a store that is whole, with all that was acknowledged', async () => {
+test('a crash at any write leaves a consistent store with everything that was acknowledged', async () => {
   let crashed = true
   for (let fatal = 0; crashed; fatal++) {
     const disk = new MemoryDisk()
@@ -109,7 +110,7 @@ test('a crash at any write leaves a store that is whole, with all that was ackno
   }
 })
 
-test('power that fails at any write takes nothing acknowledged, and leaves nothing half-written that counts', async () => {
+test('a power loss at any write loses nothing acknowledged, and lists no partly written block', async () => {
   let failed = true
   for (let fatal = 0; failed; fatal++) {
     failed = false
@@ -179,7 +180,7 @@ test('a write can be seen before it is durable, and is durable only when it reso
   assert.deepEqual((await disk.open()).table('state').get('a'), Uint8Array.of(1))
 })
 
-test('a write that fails changes nothing, and the next one goes on', async () => {
+test('a failed write changes nothing, and the next one succeeds', async () => {
   const disk = new SlowDisk()
   const store = await disk.open()
   const table = store.table('state')
@@ -204,7 +205,7 @@ test('a write that fails changes nothing, and the next one goes on', async () =>
     )
 })
 
-test('a full disk is said by the flush, and the figures stay right', async () => {
+test('the flush reports a full disk, and the counts stay correct', async () => {
   const disk = new MemoryDisk()
   let full = false
   const commit = async () => {
@@ -240,7 +241,7 @@ test('a table by itself needs no store', async () => {
   assert.equal(writes, 1, 'writes that are asked for together share a commit')
 })
 
-test('a writer that ends before it has flushed takes its blocks with it', async () => {
+test('a writer disposed of before its flush deletes its blocks', async () => {
   const disk = new MemoryDisk()
   const store = await openMemoryStore({ ...deps, disk })
   const blocks = Array.from({ length: 40 }, (_, index) => large(`${index}`))
@@ -259,7 +260,7 @@ test('a writer that ends before it has flushed takes its blocks with it', async 
   assert.deepEqual((await store.get(cid)).bytes, blocks[0]!.bytes)
 })
 
-test('a disk that is full takes nothing from what a failed writer had written', async () => {
+test('the files of a writer that failed on a full disk are collected', async () => {
   const disk = new MemoryDisk()
   let room = 12
   const commit = async () => {
@@ -274,7 +275,7 @@ test('a disk that is full takes nothing from what a failed writer had written', 
   await putAll(store, blocks)
 })
 
-test('a file that cannot be removed costs no block', async () => {
+test('failing to remove a file loses no block', async () => {
   const { environment, files, host } = openMemoryDisk(new MemoryDisk(), async () => {})
   const catalog = new Catalog(environment, 'memory')
   const stubborn = new Proxy(files, {
@@ -303,11 +304,11 @@ test('a file that cannot be removed costs no block', async () => {
   }
 })
 
-test('copies in place of references, and references twice, take no more commits than new blocks', async () => {
+test('replacing references with copies needs few commits, even if each reference was put twice', async () => {
   const { environment, files, host } = openMemoryDisk(new MemoryDisk(), async () => {})
   const catalog = new Catalog(environment, 'memory')
   const reader = new Store({ ...deps, host }, catalog, files)
-  const blocks = Array.from({ length: limits.writeBlocksMax + 2_000 }, (_, index) => raw(`block ${index}`))
+  const blocks = Array.from({ length: storeLimits.writeBlocksMax + 2_000 }, (_, index) => raw(`block ${index}`))
   {
     await using writer = new StoreWriter({
       catalog,
@@ -346,7 +347,7 @@ test('copies in place of references, and references twice, take no more commits 
     assert.deepEqual(Buffer.from((await reader.get(block.cid)).bytes), Buffer.from(block.bytes))
 })
 
-test('what a machine without power goes on to write is never there', async () => {
+test('writes made after a power loss never reach the disk', async () => {
   const disk = new MemoryDisk()
   let isOff = false
   const commit = () => (isOff ? new Promise<void>(() => {}) : Promise.resolve())

@@ -1,16 +1,15 @@
-// Blocks that are only passed on: hashed once in a minute as long as nobody has written to their file, in memory that always comes
-// back, and told as rotten or gone as all others are.
+// Reads that only forward a block's bytes: an unchanged file is hashed once a minute, buffers always return to the
+// pool, and corrupt or missing blocks are reported as for any read.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import type { Block } from '../../../src/core/block.ts'
-import { limits } from '../../../src/core/limits.ts'
-import { times } from '../../../src/core/times.ts'
 import { BlockMemory } from '../../../src/content/store/block-memory.ts'
+import { storeLimits, storeTimes } from '../../../src/content/store/limits.ts'
 import { openStore } from '../../../src/content/store/open.ts'
 import { PassingReader } from '../../../src/content/store/passing.ts'
+import type { Block } from '../../../src/core/block.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { deps, putAll, raw, storeKinds, withFolder } from './stores.ts'
 
@@ -29,16 +28,16 @@ function place() {
   const reader = new PassingReader({ catalog: { entry }, files: { memory, readInto }, clock })
   const isGiven = async (options = {}) => {
     const found = await reader.read(block.cid, options)
-    found?.memory?.letGo()
+    found?.memory?.release()
     const lent = memory.lend(100_000)
     assert.ok(lent, 'the memory is back')
-    lent.letGo()
+    lent.release()
     return found !== undefined
   }
   return { clock, file, isGiven }
 }
 
-test('what was hashed is not hashed again for a minute, unless its file was changed', async () => {
+test('a verified block is not hashed again for a minute, unless its file changes', async () => {
   const { clock, file, isGiven } = place()
   assert.equal(await isGiven(), true)
   file.bytes[5]! ^= 1
@@ -46,7 +45,7 @@ test('what was hashed is not hashed again for a minute, unless its file was chan
   file.changedMs++
   assert.equal(await isGiven(), false)
   file.changedMs--
-  await clock.advance(times.hashedForMs)
+  await clock.advance(storeTimes.hashedForMs)
   assert.equal(await isGiven(), false)
 })
 
@@ -57,7 +56,7 @@ test('a reader can have a block hashed each time', async () => {
   assert.equal(await isGiven({ isPassing: 'rehashed' }), false)
 })
 
-test('a file that was changed a moment ago may be changed again without showing it', async () => {
+test('a file that has just changed is hashed again, since its timestamp may hide a second change', async () => {
   const { clock, file, isGiven } = place()
   file.changedMs = clock.nowMs()
   assert.equal(await isGiven(), true)
@@ -66,9 +65,9 @@ test('a file that was changed a moment ago may be changed again without showing 
 })
 
 for (const { kind, withStore } of storeKinds)
-  test(`whoever passes on blocks gets all of them, however many it holds: ${kind}`, () =>
+  test(`a forwarding reader gets every block, however many buffers it holds: ${kind}`, () =>
     withStore(async (store) => {
-      const blocks = Array.from({ length: limits.lentBlocksMax + 5 }, () => raw(randomBytes(50_000)))
+      const blocks = Array.from({ length: storeLimits.lentBlocksMax + 5 }, () => raw(randomBytes(50_000)))
       await putAll(store, blocks)
       for (let round = 0; round < 2; round++) {
         const found = await Promise.all(blocks.map(({ cid }) => store.get(cid, { isPassing: true })))
@@ -76,15 +75,15 @@ for (const { kind, withStore } of storeKinds)
           found.map(({ bytes }) => Buffer.from(bytes).toString('hex')),
           blocks.map(({ bytes }) => Buffer.from(bytes).toString('hex')),
         )
-        for (const { memory } of found) memory?.letGo()
+        for (const { memory } of found) memory?.release()
       }
     }))
 
-test('a file that rots after it was passed on is found out by whoever reads it next', () =>
+test('the next read detects a file that became corrupt after it was forwarded', () =>
   withFolder(async (directory) => {
     await using store = await openStore(deps, { directory })
     await putAll(store, [block])
-    const passOn = async ({ cid }: Block) => (await store.get(cid, { isPassing: true })).memory?.letGo()
+    const passOn = async ({ cid }: Block) => (await store.get(cid, { isPassing: true })).memory?.release()
     await passOn(block)
     const folder = join(directory, 'blocks')
     const [name] = (await readdir(folder, { recursive: true })).filter((name) => name.length > 20)

@@ -6,13 +6,13 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { textOf } from '../../../src/base/bytes.ts'
-import type { Block } from '../../../src/core/block.ts'
 import { AddRun, addFile } from '../../../src/content/files/add/add-file.ts'
 import { defaultProfile } from '../../../src/content/files/unixfs/profiles.ts'
 import { storeTimes } from '../../../src/content/store/limits.ts'
 import { openMemoryStore } from '../../../src/content/store/memory.ts'
 import { MemoryDisk } from '../../../src/content/store/memory-disk.ts'
 import type { Store } from '../../../src/content/store/open.ts'
+import type { Block } from '../../../src/core/block.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { both, deps, putAll, raw, withStore } from './stores.ts'
 
@@ -90,7 +90,7 @@ test('a pinned reference is lost only with its last location, and its locations 
   assert.equal(rows(), 0)
 })
 
-test('a file that is away keeps its locations for weeks, and not for ever', async () => {
+test('a missing file keeps its locations for weeks, but not forever', async () => {
   const { store, files, clock, write, rows } = await world()
   const block = raw('photo')
   await write('/usb/a', [block])
@@ -152,7 +152,7 @@ test('a file with more locations than fit one transaction is moved and forgotten
   assert.equal(rows(), 0)
 })
 
-test('a rotten block is repaired from a file that still matches, and lost otherwise', async () => {
+test('a corrupt block is repaired from a file that still matches, and lost otherwise', async () => {
   const { disk, store, files, lost, write } = await world()
   const blocks = [raw('small'), raw(randomBytes(50_000))]
   await putAll(
@@ -180,7 +180,7 @@ test("deleted block files are restored from the user's file, and still count as 
     const { heldBytes } = store
     const blocks = join(directory, 'blocks')
     for (const shard of await readdir(blocks)) await rm(join(blocks, shard), { recursive: true })
-    await store.look(undefined, 100)
+    await store.checkFiles(undefined, 100)
     await rm(path)
     const { problems, blocks: count } = await store.verify()
     assert.deepEqual([problems, count, store.heldBytes, store.lostBytes], [[], 4, heldBytes, 0])
@@ -198,7 +198,7 @@ both('a metadata-only root turns owned blocks into references', ({ withStore }) 
     assert.deepEqual([store.stats().blocks, store.isReference(leaf.cid)], [1, true])
     const memory = await store.readable.lendUnverified!(leaf.cid)
     assert.equal(Buffer.compare(memory!.bytes, leaf.bytes), 0)
-    memory!.letGo()
+    memory!.release()
   }),
 )
 

@@ -1,5 +1,5 @@
-// The scrub in virtual time: it reads everything once in a cycle, keeps to its pace and its place, tells of what rotted, and
-// reads what is in the user's own files too.
+// The scrub in virtual time: it reads every block once per cycle, keeps its pace and position, reports corruption, and
+// also verifies blocks in users' files.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { readdir, readFile, stat, writeFile } from 'node:fs/promises'
@@ -7,16 +7,15 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { silentLog } from '../../../src/base/log.ts'
 import { WorkerLoop, whileActive } from '../../../src/base/worker.ts'
-import type { Block } from '../../../src/core/block.ts'
-import { limits } from '../../../src/core/limits.ts'
-import { times } from '../../../src/core/times.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
 import type { BlockFiles } from '../../../src/content/store/block-files.ts'
 import { Catalog } from '../../../src/content/store/catalog.ts'
+import { storeLimits, storeTimes } from '../../../src/content/store/limits.ts'
 import { memoryTable, openMemoryStore } from '../../../src/content/store/memory.ts'
 import { MemoryDisk, openMemoryDisk } from '../../../src/content/store/memory-disk.ts'
 import { Store } from '../../../src/content/store/open.ts'
 import { type Cycle, cycleAfter, Scrub, type ScrubDeps, sane, untilDueMs } from '../../../src/content/store/scrub.ts'
+import type { Block } from '../../../src/core/block.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { deps, putAll, raw, withStore } from './stores.ts'
 
@@ -77,12 +76,12 @@ test('every block is read once in a cycle, spread over all of it, cycle after cy
   assert.equal(blocksRead(), 60)
   await clock.advance(30 * day)
   assert.equal(blocksRead(), 120)
-  assert.ok(read.every(({ bytes }) => bytes < 2 * limits.scrubStepBytes))
+  assert.ok(read.every(({ bytes }) => bytes < 2 * storeLimits.scrubStepBytes))
   await loop.stop()
   assert.equal(clock.pendingTimers, 0)
 })
 
-test('a machine that was off goes on where it was, catches up, and never faster than it may', async () => {
+test('a machine that was off resumes at its position, and catches up within the rate limit', async () => {
   const clock = new VirtualClock()
   const store = await memoryStore(manyBlocks(100, 1 << 20))
   const first = scrubOf(store, clock)
@@ -102,24 +101,24 @@ test('a machine that was off goes on where it was, catches up, and never faster 
   assert.ok(late >= 90 && late < 100, `${late}`)
   const lastMs = second.read.at(-1)!.atMs - startMs
   const bytes = second.read.slice(0, -1).reduce((sum, one) => sum + one.bytes, 0)
-  assert.ok(bytes / (lastMs / 1_000) <= limits.scrubBytesPerSecond * 1.01, `${bytes} bytes in ${lastMs} ms`)
+  assert.ok(bytes / (lastMs / 1_000) <= storeLimits.scrubBytesPerSecond * 1.01, `${bytes} bytes in ${lastMs} ms`)
   await clock.advance(2.9 * day)
   assert.equal(early + second.blocksRead(), 100)
   await after.stop()
 })
 
-test('an empty store costs a look an hour, and small blocks take their time', async () => {
+test('an empty store is checked once an hour, and small blocks count against the rate limit', async () => {
   const clock = new VirtualClock()
   const empty = scrubOf(await memoryStore([]), clock)
   assert.deepEqual(await empty.scrub.step(signal), { next: 'later', delayMs: 0 })
-  assert.deepEqual(await empty.scrub.step(signal), whileActive(times.scrubPollMs))
+  assert.deepEqual(await empty.scrub.step(signal), whileActive(storeTimes.scrubPollMs))
   assert.match(empty.scrub.status(), /read again in 720 h/)
   const small = scrubOf(await memoryStore(manyBlocks(2_000, 10)), clock)
   const step = await small.scrub.step(signal)
   assert.ok(step.next === 'later' && step.delayMs >= 200, JSON.stringify(step))
 })
 
-test('rot is told and set aside, a file of its owner that changed is told, and what is good stays', () =>
+test('corrupt blocks are reported and quarantined, changed referenced files are reported, and intact blocks stay', () =>
   withStore(async (store, directory) => {
     const clock = new VirtualClock()
     const [bad, good, gone] = [raw(randomBytes(200_000)), raw(randomBytes(200_000)), raw(randomBytes(50_000))]
@@ -150,21 +149,21 @@ async function damage(directory: string, block: Block): Promise<void> {
   await writeFile(join(folder, name), bytes)
 }
 
-test('the plan: parts of the cycle are parts of the bytes, and a clock that was wrong does not stop it', () => {
+test('bytes are due in proportion to the elapsed cycle, and a corrected clock does not stall the scrub', () => {
   const cycle: Cycle = { startedMs: 1_000, doneBytes: 50, upTo: Uint8Array.of(1) }
-  assert.equal(untilDueMs(cycle, 100, 1_000), times.scrubCycleMs / 2)
-  assert.equal(untilDueMs({ ...cycle, doneBytes: 500 }, 100, 1_000), times.scrubCycleMs)
+  assert.equal(untilDueMs(cycle, 100, 1_000), storeTimes.scrubCycleMs / 2)
+  assert.equal(untilDueMs({ ...cycle, doneBytes: 500 }, 100, 1_000), storeTimes.scrubCycleMs)
   assert.ok(untilDueMs({ ...cycle, doneBytes: 0, upTo: undefined }, 0, 1_000) <= 0)
   assert.equal(sane(cycle, 1_000), cycle)
   assert.equal(sane(cycle, 999).startedMs, 999)
   const next = cycleAfter(cycle, 2_000)
-  assert.equal(next.startedMs, 1_000 + times.scrubCycleMs)
+  assert.equal(next.startedMs, 1_000 + storeTimes.scrubCycleMs)
   assert.equal(sane(next, 2_000), next)
   assert.equal(sane(next, 0).startedMs, 0)
-  assert.equal(cycleAfter(cycle, 10 * times.scrubCycleMs).startedMs, 10 * times.scrubCycleMs)
+  assert.equal(cycleAfter(cycle, 10 * storeTimes.scrubCycleMs).startedMs, 10 * storeTimes.scrubCycleMs)
 })
 
-test('a sector that the disk cannot read is rot as well', async () => {
+test('an unreadable sector counts as corruption', async () => {
   const { environment, files, host } = openMemoryDisk(new MemoryDisk(), async () => {})
   let sound = true
   const failing: BlockFiles = {

@@ -6,9 +6,10 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
+import { storeLimits } from '../../../src/content/store/limits.ts'
+import { openStore } from '../../../src/content/store/open.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
 import { limits } from '../../../src/core/limits.ts'
-import { openStore } from '../../../src/content/store/open.ts'
 import { until } from '../../twins/until.ts'
 import { both, deps, missing, node, putAll, raw, withFolder, withStore } from './stores.ts'
 
@@ -57,7 +58,7 @@ both('one block has many CIDs, and an identity CID needs no store', ({ withStore
   }),
 )
 
-both('what was flushed is there when the process is not closed but opened anew', ({ withPlace }) =>
+both('flushed blocks are there when the store is reopened without being closed', ({ withPlace }) =>
   withPlace(async ({ open }) => {
     const first = await open()
     const block = raw(randomBytes(100_000))
@@ -68,17 +69,17 @@ both('what was flushed is there when the process is not closed but opened anew',
   }),
 )
 
-both('what is written for long is kept on the way: nobody need flush', ({ withStore }) =>
+both('a long write commits along the way, without a flush', ({ withStore }) =>
   withStore(async (store) => {
     using lease = store.lease('test')
     await using writer = store.writer(lease)
-    const blocks = Array.from({ length: 5 * (limits.writeBytesMax >> 20) }, () => raw(randomBytes(1 << 20)))
+    const blocks = Array.from({ length: 5 * (storeLimits.writeBytesMax >> 20) }, () => raw(randomBytes(1 << 20)))
     for (const block of blocks) await writer.put(block)
     await until('the first of them are there', () => store.has(blocks[0]!.cid))
   }),
 )
 
-test('a file that rots is noticed, set aside, and can be put again', () =>
+test('a corrupt file is detected and quarantined, and its block can be put again', () =>
   withStore(async (store, directory) => {
     const block = raw(randomBytes(200_000))
     await putAll(store, [block])
@@ -100,7 +101,7 @@ test('a file that rots is noticed, set aside, and can be put again', () =>
     assert.deepEqual((await store.verify()).problems, [])
   }))
 
-test('what has rotted without anybody having noticed is written when it is put again', () =>
+test('putting a block again replaces a copy whose corruption was not yet detected', () =>
   withStore(async (store, directory) => {
     const block = raw(randomBytes(200_000))
     await putAll(store, [block])
@@ -113,7 +114,7 @@ test('what has rotted without anybody having noticed is written when it is put a
     assert.deepEqual((await store.get(block.cid)).bytes, block.bytes)
   }))
 
-test('what turns out to have rotted while it is kept from a collection is written when it is put', () =>
+test('a touched block that turns out to be corrupt is written when it is put', () =>
   withStore(async (store, directory) => {
     const block = raw(randomBytes(200_000))
     await putAll(store, [block])
@@ -141,7 +142,7 @@ test('a block that is put twice at once is written once', () =>
     assert.equal((await readdir(join(directory, 'blocks', shard))).length, 1)
   }))
 
-test('a put that is under way when its writer ends says so, and leaves no file', () =>
+test('a put in flight when its writer ends fails, and leaves no file', () =>
   withStore(async (store, directory) => {
     const [fresh, rotten] = [raw(randomBytes(200_000)), raw(randomBytes(200_000))]
     await putAll(store, [rotten])
@@ -171,12 +172,12 @@ both('the bytes of a block that is being committed as a reference are written', 
   }),
 )
 
-both('what has been put counts as here while its commit is under way', ({ withStore }) =>
+both('a block counts as present while its commit is running', ({ withStore }) =>
   withStore(async (store) => {
     using lease = store.lease('test')
     await using writer = store.writer(lease)
     // As many as make the file be committed as soon as it is written.
-    for (let index = 1; index < limits.writeBlocksMax / 4; index++) await writer.put(raw(`small ${index}`))
+    for (let index = 1; index < storeLimits.writeBlocksMax / 4; index++) await writer.put(raw(`small ${index}`))
     const block = raw(randomBytes(200_000))
     await writer.put(block)
     await until('it is committed', async () => {
@@ -186,7 +187,7 @@ both('what has been put counts as here while its commit is under way', ({ withSt
   }),
 )
 
-both('what was touched twice is collected once its lease has ended', ({ withStore }) =>
+both('a block touched twice is collected once its lease has ended', ({ withStore }) =>
   withStore(async (store) => {
     const block = raw(randomBytes(200_000))
     await putAll(store, [block])
@@ -227,7 +228,7 @@ test('files that no block needs are removed by verify, those of blocks stay', ()
     assert.deepEqual(await readdir(join(directory, 'blocks', shard)), [name])
   }))
 
-test('a lost catalog is made again from the files of large blocks', () =>
+test('a lost catalog is rebuilt from the files of large blocks', () =>
   withFolder(async (directory) => {
     const [large, small] = [raw(randomBytes(200_000)), raw('small')]
     {
@@ -309,7 +310,7 @@ both(
     }),
 )
 
-both('tables keep their order, their bounds and each to itself', ({ withPlace }) =>
+both('tables are ordered, respect range bounds, and are isolated from each other', ({ withPlace }) =>
   withPlace(async ({ open }) => {
     {
       await using store = await open()
@@ -331,7 +332,7 @@ both('tables keep their order, their bounds and each to itself', ({ withPlace })
   }),
 )
 
-both('a block that the store holds under a wrong name is never shown', ({ withStore }) =>
+both('a block stored under the wrong hash is never returned', ({ withStore }) =>
   withStore(async (store) => {
     assert.throws(() => Block.verify(missing, Buffer.from('not hello world')), { code: 'MISMATCH' })
     assert.equal(store.has(missing), false)

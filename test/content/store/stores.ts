@@ -1,5 +1,5 @@
-// Stores for the tests: on the disk, in folders of their own that are removed afterwards, and in memory. What is true of one
-// is true of the other.
+// Stores for the tests: on the disk, in temporary directories that are removed afterwards, and in memory. Both kinds
+// must pass the same tests.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,11 +10,11 @@ import type { Abortable } from '../../../src/base/abort.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import { systemRandom } from '../../../src/base/random.ts'
-import { Block, codecs } from '../../../src/core/block.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
 import { openMemoryStore } from '../../../src/content/store/memory.ts'
 import { MemoryDisk } from '../../../src/content/store/memory-disk.ts'
 import { openStore, type Store } from '../../../src/content/store/open.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
 
 export const deps = { clock: systemClock, random: systemRandom, log: silentLog, linksOf }
 

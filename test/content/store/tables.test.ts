@@ -1,5 +1,5 @@
-// Tables against a plain map: whatever is written, in whatever batches, both kinds hold what a map would, in the order of
-// code points, within the bounds that were asked for; and neither minds being changed while it is read.
+// Tables against a plain map. After any batches of writes, tables on the disk and in memory hold what the map does, in
+// code point order and within the requested bounds. Both can be changed while they are read.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -66,7 +66,7 @@ both('a table may change while a range of it is read', ({ withStore }) =>
   }),
 )
 
-both('writes that are under way at once all count, and the last of a key wins', ({ withPlace }) =>
+both('concurrent writes all apply, and the last write of a key wins', ({ withPlace }) =>
   withPlace(async ({ open }) => {
     const value = (index: number) => Uint8Array.of(index)
     {
@@ -87,7 +87,7 @@ both('writes that are under way at once all count, and the last of a key wins', 
   }),
 )
 
-both('what a table lends is a copy, and what it is given is copied', ({ withStore }) =>
+both('a table copies the values that it returns and receives', ({ withStore }) =>
   withStore(async (store) => {
     const table = store.table('copies')
     const given = Buffer.from('given')
@@ -113,7 +113,7 @@ both('a batch with a key that is too long changes nothing', ({ withStore }) =>
   }),
 )
 
-test('texts are in the order of their bytes, and so is the twin of a table', () =>
+test('strings sort by their UTF-8 bytes, also in a MemoryTable', () =>
   fc.assert(
     fc.asyncProperty(fc.uniqueArray(fc.string({ unit: 'binary' }), { maxLength: 12 }), async (names) => {
       const byBytes = names.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))

@@ -12,7 +12,7 @@ export interface MemoryEntry {
   content: AsyncIterable<Uint8Array> | undefined
 }
 
-/** All entries stay in memory until the directory is complete. */
+/** The maximum number of entries, since all stay in memory until the directory is complete. */
 const entriesMax = 500_000
 
 /** Throws NAME_INVALID, TOO_DEEP, DAG_TOO_LARGE, and what the entries and the writer throw. */
@@ -21,7 +21,7 @@ export async function addEntries(
   entries: AsyncIterable<MemoryEntry>,
   options: StreamOptions,
 ): Promise<Pick<Added, 'cid' | 'dagBytes' | 'sizeBytes' | 'blocks' | 'skipped' | 'hidden' | 'misnamed'>> {
-  // The root needs a name in an upload, which does not affect its CID.
+  // `addUpload` needs a name for the root directory. The name does not affect the CID.
   async function* upload(): AsyncGenerator<UploadEntry> {
     yield { type: 'directory', path: ['.'], attributes: {} }
     for await (const { path, content } of entries) {

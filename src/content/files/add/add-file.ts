@@ -1,5 +1,5 @@
-// One file becomes leaves and inner nodes. Reading runs ahead of hashing, within a budget of bytes that all files of one
-// operation share; a file that changes under our hands is refused, because half of each version is neither.
+// Splits one file into leaves and inner nodes. Reading runs ahead of hashing, within a memory budget that all files of
+// one operation share. A file that changes while it is read is rejected, because the result would mix two versions.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { Slots } from '../../../base/slots.ts'
@@ -7,6 +7,7 @@ import { Block, type LentMemory } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockWriter, Clone, OnProgress } from '../../../core/ports.ts'
 import { FilesError } from '../errors.ts'
+import { fileIoLimits } from '../limits.ts'
 import { Seen } from '../read/dag.ts'
 import { closeFile, describe, describeExactly, describeOpen, openToRead, readAt } from '../system/disk.ts'
 import { attributeBytes } from '../unixfs/attributes.ts'
@@ -14,7 +15,7 @@ import { FileLayout } from '../unixfs/layout.ts'
 import type { Profile } from '../unixfs/profiles.ts'
 import { leafBlock, type Part, partOf } from '../unixfs/unixfs.ts'
 
-/** Where the bytes of a leaf lie, if they are to stay there. */
+/** The user's file that contains a leaf. `use` says how the leaf's location is recorded (see `AddFileOptions`). */
 interface Origin {
   path: string
   mtimeMs: number
@@ -22,23 +23,28 @@ interface Origin {
 }
 
 export interface AddFileOptions {
-  /** Raw leaves stay in the file and count as present for pins. */
+  /** Store references to the file instead of its raw leaves. A referenced leaf counts as present for pins. */
   reference: boolean
-  /** Records the locations of raw leaves, which count as no copy: instead of storing the leaves (`only`), or in addition. */
+  /**
+   * Records where raw leaves are in the file, either instead of storing them (`only`) or in addition (`also`). A
+   * location does not count as a copy.
+   */
   locations?: 'only' | 'also' | undefined
 }
 
-/** What is kept of files, folders and links besides their content. It gives them other CIDs. */
+/**
+ * Which metadata of files, directories and symbolic links is stored with their content. Storing it changes the CIDs.
+ */
 export interface Preserving {
   preserveMode?: boolean | undefined
   preserveMtime?: boolean | undefined
 }
 
-/** One adding operation: where blocks go, and what has been done so far. */
+/** The state of one add operation: its block writer, memory budget and running totals. */
 export class AddRun {
   readonly profile: Profile
   readonly signal: AbortSignal | undefined
-  readonly bytesInFlight = new Slots(limits.fileBytesInFlightMax)
+  readonly bytesInFlight = new Slots(fileIoLimits.fileBytesInFlightMax)
   blocks = 0
   files = 0
   sizeBytes = 0
@@ -59,9 +65,9 @@ export class AddRun {
   ) {
     this.#writer = writer
     this.#keeps = options
-    // As in Kubo: a raw leaf has no place for them.
-    const hasMore = options.preserveMode || options.preserveMtime
-    this.profile = hasMore ? { ...options.profile, rawLeaves: false } : options.profile
+    // A raw leaf cannot carry a mode or time, so preserving either turns raw leaves off, as in Kubo.
+    const hasAttributes = options.preserveMode || options.preserveMtime
+    this.profile = hasAttributes ? { ...options.profile, rawLeaves: false } : options.profile
     this.signal = options.signal
     this.#onProgress = options.onProgress
     this.#totalBytes = options.totalBytes
@@ -72,7 +78,7 @@ export class AddRun {
     return this.#writer.put(block, { signal: this.signal })
   }
 
-  /** Memory for the bytes of a leaf; undefined if there is none now. The caller holds it. */
+  /** A pooled buffer for a leaf, which the caller must release; undefined if none is available. */
   lend(sizeBytes: number): LentMemory | undefined {
     return this.#writer.lend?.(sizeBytes)
   }
@@ -81,14 +87,17 @@ export class AddRun {
     for (const block of blocks) await this.put(block)
   }
 
-  /** The file as it is now, if the store can keep it without a second copy of its bytes. */
+  /** A copy-on-write clone of the file; undefined if cloning is impossible or not worthwhile. */
   async clone(path: string, sizeBytes: number): Promise<Clone | undefined> {
-    // Smaller blocks cost less in the catalog, and leaves that are not raw have more in them than the file.
+    // Small blocks are cheaper to store in the catalog, and only raw leaves are exact byte ranges of the file.
     if (sizeBytes <= limits.inlineBytesMax || !this.profile.rawLeaves) return undefined
     return await this.#writer.clone?.(path)
   }
 
-  /** The next leaf of the file at `path`; its bytes stay where they are if there is an origin or a clone. */
+  /**
+   * Adds the next leaf of the file at `path`. Its bytes are not copied if there is a `clone`, or an `origin` whose use
+   * is not `also`. `more` is the encoded mode and time of a file that has only this leaf.
+   */
   async putLeaf(
     bytes: Uint8Array,
     offset: number,
@@ -103,15 +112,15 @@ export class AddRun {
       origin?: Origin | undefined
       clone?: Clone | undefined
       more?: Uint8Array | undefined
-      /** Where the bytes are, if they are there only for now. */
+      /** The pooled buffer that holds the bytes, if any. It will be reused. */
       memory?: LentMemory | undefined
-      /** Of these bytes as a raw leaf, if somebody has hashed them already. */
+      /** The CID of the bytes as a raw leaf, if they have already been hashed. */
       cid?: CID | undefined
     } = {},
   ): Promise<Part> {
     this.signal?.throwIfAborted()
     const block = cid ? Block.known(cid, bytes, memory) : leafBlock(this.profile, bytes, { more, memory })
-    // An empty leaf has nothing that could stay.
+    // An empty leaf has no bytes to refer to, so it is stored normally.
     const length = bytes.byteLength
     const reference = origin && length > 0 && { path: origin.path, mtimeMs: origin.mtimeMs, offset, length }
     const options = { signal: this.signal }
@@ -121,11 +130,11 @@ export class AddRun {
     else if (reference && origin.use === 'reference') await this.#writer.putReference(block, reference, options)
     else if (!reference || origin.use === 'also' || !this.#writer.putLocation) await this.#writer.put(block, options)
     this.sizeBytes += bytes.byteLength
-    this.tell(path)
+    this.reportProgress(path)
     return partOf(block, bytes.byteLength)
   }
 
-  /** The permissions and times of what is at a path, as its node keeps them; undefined if none are asked for. */
+  /** The mode and modification time of a path, encoded for its node; undefined if neither is preserved. */
   async attributesOf(path: string, { isLink = false } = {}): Promise<Uint8Array | undefined> {
     const keepsMode = this.#keeps.preserveMode && !isLink
     if (!keepsMode && !this.#keeps.preserveMtime) return undefined
@@ -141,18 +150,18 @@ export class AddRun {
     if (this.#seen.add(cid)) this.dagBytes += bytes.byteLength
   }
 
-  tell(note: string): void {
+  reportProgress(note: string): void {
     this.#onProgress?.({ phase: 'reading', done: this.sizeBytes, total: this.#totalBytes, unit: 'bytes', note })
   }
 
   skip(path: string, kind: string): void {
     this.skipped++
-    this.tell(`skipped '${path}': it is ${kind}`)
+    this.reportProgress(`skipped '${path}': it is ${kind}`)
   }
 
   skipMisnamed(path: string): void {
     this.misnamed++
-    this.tell(`skipped '${path}': its name is not valid UTF-8`)
+    this.reportProgress(`skipped '${path}': its name is not valid UTF-8`)
   }
 }
 
@@ -177,7 +186,7 @@ export async function addFile(run: AddRun, path: string, options: AddFileOptions
   } finally {
     await closeFile(descriptor, path)
   }
-  // That does not change any more, whatever becomes of the file.
+  // Read from the clone, which stays unchanged whatever happens to the original.
   const cloned = await openToRead(clone!.path)
   try {
     return await addOpen(run, { descriptor: cloned, path, sizeBytes, origin, clone })
@@ -219,8 +228,9 @@ interface Pending {
 }
 
 /**
- * The chunks of an open file in order, each within the budget until the next is asked for. One empty chunk if it is empty. They lie in
- * memory that is used again: new memory for each is mapped first, and stays with the process for long.
+ * Yields the chunks of an open file in order, or one empty chunk for an empty file. Each is valid, and counts against
+ * the memory budget, until the next is requested. Buffers are pooled, because fresh ones must be mapped and are slow to
+ * return to the system.
  */
 async function* chunksOf(run: AddRun, descriptor: number, path: string, sizeBytes: number): AsyncGenerator<Chunk> {
   if (sizeBytes === 0) return yield { bytes: new Uint8Array(0), offset: 0 }
@@ -236,25 +246,25 @@ async function* chunksOf(run: AddRun, descriptor: number, path: string, sizeByte
     bytes.catch(() => {})
     pending.push({ bytes, memory, giveBack })
   }
-  const letGo = async ({ memory, giveBack }: Pending) => {
-    ;(await memory)?.letGo()
+  const releaseChunk = async ({ memory, giveBack }: Pending) => {
+    ;(await memory)?.release()
     const give = await giveBack
     give()
   }
   try {
     for (let offset = 0; offset < sizeBytes; ) {
-      while (asked < sizeBytes && pending.length < limits.fileChunksAhead) ask()
+      while (asked < sizeBytes && pending.length < fileIoLimits.fileChunksAhead) ask()
       const bytes = await pending[0]!.bytes
       if (!bytes) throw changed(path)
       yield { bytes, offset, memory: await pending[0]!.memory }
       offset += bytes.byteLength
-      await letGo(pending.shift()!)
+      await releaseChunk(pending.shift()!)
     }
   } finally {
-    // The descriptor stays open until nobody reads from it.
+    // Wait for the reads in flight, because the caller closes the descriptor next.
     for (const each of pending) {
       await each.bytes.catch(() => {})
-      await letGo(each)
+      await releaseChunk(each)
     }
   }
 }

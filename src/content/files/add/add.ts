@@ -1,6 +1,6 @@
-// Adding: files, folders and streams become UnixFS DAGs whose blocks go to a writer. What a CID means depends on the
-// bytes, the names and the profile alone, so the same folder has the same CID here, on another machine and in Kubo.
-// Links inside a folder are kept as links and never followed. Nothing is flushed here: the caller commits.
+// Converts files, directories and streams to UnixFS DAGs, and passes their blocks to a writer. A CID depends only on
+// the bytes, the names and the profile, so a directory gets the same CID on every machine and in Kubo. Symbolic links
+// inside a directory are stored as links and never followed. The caller flushes the writer.
 import { basename, join, resolve, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -9,6 +9,7 @@ import type { BlockWriter } from '../../../core/ports.ts'
 import type { Reporting } from '../../../core/progress.ts'
 import { FilesError } from '../errors.ts'
 import { Lanes } from '../lanes.ts'
+import { fileIoLimits } from '../limits.ts'
 import { describe, readFolder, readLink, realPath } from '../system/disk.ts'
 import { addAll } from '../system/many-files.ts'
 import { putDirectory } from '../unixfs/change-directory.ts'
@@ -28,13 +29,13 @@ export interface StreamOptions extends Abortable, Reporting {
 export interface AddOptions extends StreamOptions, Preserving {
   /** Leave the bytes of leaves in the user's files. Needs a profile with raw leaves. */
   reference?: boolean
-  /** Take entries of folders whose names begin with a dot. A path that is named itself is always taken. */
+  /** Include directory entries whose names begin with a dot. The path given by the caller is always included. */
   hidden?: boolean
   /** Globs of entries to leave out, as in a .gitignore. */
   ignore?: string[]
-  /** A folder that is never taken, nor what is in it: the peer's own home, which holds its secrets. */
+  /** A directory that is excluded with all its contents: the peer's home directory, which holds its secrets. */
   except?: string
-  /** Real paths that are left out too: the blocks on the peer's other disks. */
+  /** Further real paths to exclude: the block directories on the peer's added disks. */
   exceptBlocks?: readonly string[]
   /** Put the result in a directory of its own, under its name. */
   wrap?: boolean
@@ -42,7 +43,7 @@ export interface AddOptions extends StreamOptions, Preserving {
 
 export interface Added {
   cid: CID
-  /** As it was given; `-` for a stream. */
+  /** The path that the caller gave; `-` for a stream. */
   path: string
   /** Bytes of content. */
   sizeBytes: number
@@ -52,15 +53,15 @@ export interface Added {
   blocks: number
   /** Files and symbolic links. */
   files: number
-  /** Entries passed over: sockets, pipes and devices have no content, and the excepted folder is not for others. */
+  /** Skipped entries: sockets, pipes and devices, which have no content, and the excluded directories. */
   skipped: number
-  /** Entries left out because their names begin with a dot. Folders count as one. */
+  /** Entries left out because their names begin with a dot. A directory counts as one entry. */
   hidden: number
-  /** Entries left out because their names are not UTF-8, which could not be kept. Folders count as one. */
+  /** Entries left out because their names are not valid UTF-8 and cannot be stored. A directory counts as one entry. */
   misnamed: number
 }
 
-/** Takes blocks and keeps none: for learning a CID without storing anything. */
+/** A writer that discards all blocks, for computing a CID without storing anything. */
 export const discardingWriter: BlockWriter = {
   put: async () => {},
   putReference: async () => {},
@@ -70,8 +71,9 @@ export const discardingWriter: BlockWriter = {
 }
 
 /**
- * Adds a file or a whole folder; a link that is named itself is followed. Throws NOT_FOUND_PATH, PERMISSION, FILE_CHANGED,
- * SPECIAL_FILE, NAME_INVALID, OPTION_CONFLICT, TOO_DEEP, and what the writer throws. Blocks put before that stay put.
+ * Adds a file or a whole directory. If `path` itself is a symbolic link, it is followed. Throws NOT_FOUND_PATH,
+ * PERMISSION, FILE_CHANGED, SPECIAL_FILE, NAME_INVALID, OPTION_CONFLICT, TOO_DEEP, and what the writer throws. Blocks
+ * written before an error are not removed.
  */
 export async function addPath(deps: { writer: BlockWriter }, path: string, options: AddOptions): Promise<Added> {
   if (options.reference && !options.profile.rawLeaves)
@@ -101,7 +103,7 @@ export async function addPath(deps: { writer: BlockWriter }, path: string, optio
   await using lanes = new Lanes(limits.filesInFlightMax, options)
   const isLeftOut = leavingOut(options)
   await using total = stats.isDirectory() ? new Total(place, isLeftOut, lanes) : undefined
-  const onProgress = total ? total.telling(options.onProgress) : options.onProgress
+  const onProgress = total ? total.withTotal(options.onProgress) : options.onProgress
   const totalBytes = stats.isFile() ? stats.size : undefined
   const run = new AddRun(deps.writer, { ...options, onProgress, signal: lanes.signal, totalBytes })
   const root = stats.isDirectory()
@@ -110,7 +112,7 @@ export async function addPath(deps: { writer: BlockWriter }, path: string, optio
   return added(run, path, options.wrap ? await wrapped(run, root, path) : root)
 }
 
-/** Adds what comes out of a stream as one file. */
+/** Adds the content of a stream as one file. */
 export async function addStream(
   deps: { writer: BlockWriter },
   pieces: AsyncIterable<Uint8Array>,
@@ -126,7 +128,7 @@ export async function addStream(
   return added(run, '-', root)
 }
 
-/** Which entries of a folder are none of those that were asked for. */
+/** Returns a predicate for the directory entries that the options `ignore` and `hidden` exclude. */
 function leavingOut({ ignore = [], hidden = false }: AddOptions): LeftOut {
   const isIgnored = ignoring(ignore)
   return (entry, relative) => (!hidden && entry.name.startsWith('.')) || isIgnored(relative, entry.isDirectory())
@@ -143,42 +145,43 @@ async function wrapped(run: AddRun, { cid, tsize }: Part, path: string): Promise
   return await putDirectory({ profile: run.profile, writer: run }, [packed({ name, cid, tsize })])
 }
 
-/** A folder whose entries are not all known yet. */
-interface OpenFolder {
+/** A directory whose entries have not all been added yet. */
+interface OpenDirectory {
   path: string
-  /** Relative to the added folder; empty for that itself. */
+  /** The path relative to the directory being added; empty for that directory itself. */
   relative: string
   name: string
-  parent: OpenFolder | undefined
+  parent: OpenDirectory | undefined
   entries: PackedLink[]
-  /** Entries still on their way, and one more while the folder is being walked. */
+  /** The number of entries still being added, plus one while the directory is being walked. */
   waiting: number
 }
 
-/** A file or link in a folder, to be added. */
+/** A file or symbolic link that is waiting to be added. */
 interface Found {
-  folder: OpenFolder
+  folder: OpenDirectory
   name: string
   path: string
 }
 
-/** For fewer it is not worth it to ask another thread. */
-const manyFiles = 32
+/** The smallest batch of files that is worth sending to the worker thread (system/file-thread.ts). */
+const batchFilesMin = 32
 
-// One walker goes through the tree in depth and starts a task for each file. Whoever brings the last entry of a folder
-// makes the folder's blocks, within its own lane, and so on upwards: folders never pile up, whatever their shape.
+// Adds a directory tree. One walker traverses it depth-first and starts a task for each file. The task that completes a
+// directory's last entry also writes that directory's blocks, and continues with its parent. Completed directories
+// therefore never accumulate in memory, whatever the shape of the tree.
 class Tree {
   readonly #run: AddRun
   readonly #lanes: Lanes
   readonly #options: AddOptions
   readonly #except: ReadonlySet<string | undefined>
   readonly #ignored: (path: string, isFolder: boolean) => boolean
-  /** What is small is read together, unless more than its bytes is to be kept of it. */
-  readonly #isTogether: boolean
-  /** Files that wait for more. */
+  /** Whether small files can be read in batches, which support neither references nor attributes. */
+  readonly #canBatch: boolean
+  /** Files collected for the next batch. */
   #found: Found[] = []
-  /** Files to be added each by itself. */
-  #apart: Found[] = []
+  /** Files to be added individually. */
+  #unbatched: Found[] = []
   #root: Part | undefined
 
   /** `except` is a real path. */
@@ -188,7 +191,7 @@ class Tree {
     this.#options = options
     this.#except = new Set([except, ...(options.exceptBlocks ?? [])])
     this.#ignored = ignoring(options.ignore ?? [])
-    this.#isTogether = !options.reference && !options.preserveMode && !options.preserveMtime
+    this.#canBatch = !options.reference && !options.preserveMode && !options.preserveMtime
   }
 
   async add(path: string): Promise<Part> {
@@ -196,11 +199,11 @@ class Tree {
     do {
       await this.#start()
       await this.#lanes.idle()
-    } while (this.#apart.length > 0)
+    } while (this.#unbatched.length > 0)
     return this.#root!
   }
 
-  async #walk(folder: OpenFolder, depth: number): Promise<void> {
+  async #walk(folder: OpenDirectory, depth: number): Promise<void> {
     if (depth > limits.pathDepthMax)
       throw new FilesError('TOO_DEEP', `'${folder.path}' is more than ${limits.pathDepthMax} folders deep`)
     const { entries, misnamed } = await readFolder(folder.path)
@@ -231,21 +234,21 @@ class Tree {
 
   async #take(file: Found): Promise<void> {
     this.#found.push(file)
-    if (this.#found.length >= limits.filesReadTogether) await this.#start()
+    if (this.#found.length >= fileIoLimits.filesReadTogether) await this.#start()
   }
 
-  /** Starts with what has been found: with many files at once, and by itself with each that was not for that. */
+  /** Starts adding the collected files, as a batch if possible, and starts a task for each file that needs its own. */
   async #start(): Promise<void> {
     const found = this.#found
     this.#found = []
-    if (this.#isTogether && found.length >= manyFiles) await this.#lanes.start(() => this.#together(found))
-    else this.#apart.push(...found)
-    const apart = this.#apart
-    this.#apart = []
-    for (const file of apart) await this.#lanes.start(() => this.#file(file))
+    if (this.#canBatch && found.length >= batchFilesMin) await this.#lanes.start(() => this.#addBatch(found))
+    else this.#unbatched.push(...found)
+    const unbatched = this.#unbatched
+    this.#unbatched = []
+    for (const file of unbatched) await this.#lanes.start(() => this.#file(file))
   }
 
-  async #together(files: Found[]): Promise<void> {
+  async #addBatch(files: Found[]): Promise<void> {
     const parts = await addAll(
       this.#run,
       files.map(({ path }) => path),
@@ -253,7 +256,7 @@ class Tree {
     for (const [at, file] of files.entries()) {
       const part = parts[at]
       if (part) await this.#settle(file.folder, { name: file.name, cid: part.cid, tsize: part.tsize })
-      else this.#apart.push(file)
+      else this.#unbatched.push(file)
     }
   }
 
@@ -274,7 +277,7 @@ class Tree {
     await this.#settle(folder, { name, cid, tsize })
   }
 
-  async #settle(folder: OpenFolder, entry?: Link): Promise<void> {
+  async #settle(folder: OpenDirectory, entry?: Link): Promise<void> {
     if (entry) folder.entries.push(packed(entry))
     folder.waiting--
     if (folder.waiting > 0) return

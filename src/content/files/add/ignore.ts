@@ -1,6 +1,6 @@
-// Which entries of a folder are left out: the rules of a .gitignore, given as globs. A glob without a slash is about
-// names at any depth, one with a slash about paths below the added folder; a slash at the end means folders only; `!`
-// takes an entry back in; the last glob that matches decides. All pure.
+// Decides which directory entries to leave out, by the rules of .gitignore. A glob without a slash matches names at any
+// depth, and one with a slash matches paths relative to the added directory. A trailing slash matches only directories,
+// `!` includes an entry again, and the last matching glob decides. Pure.
 import { posix } from 'node:path'
 
 interface Rule {
@@ -10,7 +10,10 @@ interface Rule {
   ignores: boolean
 }
 
-/** Tells whether to leave out the entry at `path`, relative to the added folder, with forward slashes. */
+/**
+ * Returns a predicate that is true for ignored entries. `path` is relative to the added directory, with forward
+ * slashes.
+ */
 export function ignoring(globs: string[]): (path: string, isFolder: boolean) => boolean {
   const rules = globs.map((glob) => ruleOf(glob.normalize('NFC')))
   return (path, isFolder) => {
@@ -28,7 +31,7 @@ function ruleOf(text: string): Rule {
 
 function matches({ glob, ofPath }: Rule, path: string): boolean {
   const subject = ofPath ? path : posix.basename(path)
-  // In a shell `*` passes over names that begin with a dot, in a .gitignore it does not.
+  // Unlike in a shell, `*` in a .gitignore matches a leading dot, so try again with the dots masked.
   const undotted = (text: string): string => text.replaceAll('.', '\ue000')
   return posix.matchesGlob(subject, glob) || posix.matchesGlob(undotted(subject), undotted(glob))
 }

@@ -1,5 +1,5 @@
-// Cuts a stream into the chunks of a file's leaves, in memory that the store lends: new memory for each would have to be mapped,
-// copied again for a direct write, and collected.
+// Splits a stream into the chunks of a file's leaves, using the store's pooled buffers. A fresh buffer for each chunk
+// would have to be mapped, copied again for direct I/O, and garbage-collected.
 import type { LentMemory } from '../../../core/block.ts'
 import { Source } from '../pull.ts'
 import type { AddRun } from './add-file.ts'
@@ -19,22 +19,28 @@ export async function* chunksOfStream(run: AddRun, pieces: AsyncIterable<Uint8Ar
   try {
     for (let piece = await source.next(run); piece; piece = await source.next(run))
       for (let at = 0; at < piece.byteLength; isEmpty = false) {
-        if (!chunk) memory = run.lend(chunkBytes)
-        chunk ??= memory?.bytes ?? Buffer.allocUnsafeSlow(chunkBytes)
         const part = piece.subarray(at, at + chunkBytes - used)
+        // Start with a small buffer: many short streams that each allocated a whole chunk would cause full GC runs.
+        if (isEmpty && part.byteLength < chunkBytes / 4) chunk = new Uint8Array(part.byteLength)
+        else if (chunk?.byteLength !== chunkBytes) {
+          const begun = chunk ?? []
+          memory = run.lend(chunkBytes)
+          chunk = memory?.bytes ?? Buffer.allocUnsafeSlow(chunkBytes)
+          chunk.set(begun)
+        }
         chunk.set(part, used)
         at += part.byteLength
         used += part.byteLength
         if (used < chunkBytes) continue
         yield { bytes: chunk, memory }
-        memory?.letGo()
+        memory?.release()
         chunk = memory = undefined
         used = 0
       }
     // A copy, so that a small file does not keep a large buffer alive.
     if (chunk || isEmpty) yield { bytes: new Uint8Array(chunk?.subarray(0, used) ?? []), memory: undefined }
   } finally {
-    memory?.letGo()
+    memory?.release()
     source.release()
   }
 }

@@ -1,19 +1,20 @@
-// How much there is to add: who waits wants to know how long. It is counted while the work goes on, and only when that takes long;
-// what cannot be read is no matter here, since the work itself will say so.
+// Computes the total size of a directory that is being added, so that progress can show how much is left. The count
+// runs concurrently, and starts only once the add has proved to be large. Read errors are ignored, because the add
+// itself reports them.
 import { join } from 'node:path'
 import { type Abortable, linkedController } from '../../../base/abort.ts'
 import { limits } from '../../../core/limits.ts'
 import type { OnProgress } from '../../../core/ports.ts'
 import { describe, type FolderEntry, readFolder } from '../system/disk.ts'
 
-/** Whether an entry is not taken; `relative` to the added folder. */
+/** True if an entry is excluded. `relative` is its path within the added directory. */
 export type LeftOut = (entry: FolderEntry, relative: string) => boolean
 
 export class Total implements AsyncDisposable {
   readonly #root: string
   readonly #isLeftOut: LeftOut
   readonly #stop: ReturnType<typeof linkedController>
-  #told = 0
+  #reports = 0
   #counting: Promise<void> | undefined
   #bytes: number | undefined
 
@@ -23,12 +24,12 @@ export class Total implements AsyncDisposable {
     this.#stop = linkedController(signal)
   }
 
-  /** Adds the total to what is told of the work, as soon as it is known. */
-  telling(onProgress: OnProgress | undefined): OnProgress | undefined {
+  /** Wraps a progress callback, so that its reports include the total as soon as that is known. */
+  withTotal(onProgress: OnProgress | undefined): OnProgress | undefined {
     if (!onProgress) return undefined
     return (progress) => {
       const { pieces, bytes } = limits.addedBeforeCounting
-      if (++this.#told >= pieces || progress.done >= bytes) this.#counting ??= this.#count()
+      if (++this.#reports >= pieces || progress.done >= bytes) this.#counting ??= this.#count()
       onProgress({ ...progress, total: this.#bytes && Math.max(this.#bytes, progress.done) })
     }
   }

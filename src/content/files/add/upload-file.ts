@@ -1,4 +1,5 @@
-// One file of an upload becomes leaves and inner nodes, in the balanced or the trickle layout, as in Kubo.
+// Converts one uploaded file to a DAG, in one of Kubo's two layouts: balanced, or trickle, in which a node has leaves
+// followed by subtrees of increasing depth.
 import type { Abortable } from '../../../base/abort.ts'
 import { Source } from '../pull.ts'
 import { FileLayout } from '../unixfs/layout.ts'
@@ -8,7 +9,7 @@ import type { AddRun } from './add-file.ts'
 /** Subtrees of each depth below a node of the trickle layout. */
 const subtreesPerDepth = 4
 
-/** `more` are the encoded attributes of the root; they need a profile without raw leaves. */
+/** Returns the file's root. `more` is its encoded mode and time, which need a profile without raw leaves. */
 export async function addUploadedFile(
   run: AddRun,
   { path, content, more }: { path: string; content: AsyncIterable<Uint8Array>; more: Uint8Array | undefined },
@@ -53,7 +54,7 @@ class Chunks {
     return this.#rest !== undefined
   }
 
-  /** Shorter than a chunk only at the end. */
+  /** The next `chunkBytes` bytes, or fewer at the end of the content. */
   async next(): Promise<Uint8Array> {
     const pieces: Uint8Array[] = []
     for (let left = this.#chunkBytes; left > 0 && (await this.hasMore()); ) {

@@ -1,5 +1,6 @@
-// An upload is a sequence of files, directories and links with paths. It becomes one DAG for each top-level entry, or one for all
-// if it is wrapped, with the CIDs that Kubo gives. Nothing is read from this machine's disk, and nothing is flushed.
+// Converts an upload, a sequence of files, directories and symbolic links with paths, to DAGs with the CIDs that Kubo
+// gives. Each top-level entry becomes one DAG; with `wrap`, all go into one directory. Nothing is read from this
+// machine's disk. The caller flushes the writer.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -31,9 +32,9 @@ export interface UploadOptions extends Abortable, Reporting {
   profile: Profile
   wrap: boolean
   keepsEmptyDirectories: boolean
-  /** Of directories that have no entry of their own. */
+  /** The attributes of directories that paths imply, and that have no entry of their own. */
   attributes: KeptAttributes
-  /** Files, links and directories, including those that paths imply. */
+  /** The limit on files, links and directories, including those that paths imply. */
   entriesMax: number
   onAdded(added: { path: string; cid: CID; tsize: number }): void
 }

@@ -1,6 +1,7 @@
-// CAR: a DAG as one stream of bytes. Written as version 1; read as 1 or 2, from anyone: lengths are limited before memory
-// is taken, every block is verified before it is put, and errors say at which byte. Nothing larger than a block is held,
-// so that a file of any size passes through. @ipld/car's readers neither verify nor limit, hence our own framing.
+// CAR files, which hold a DAG as one byte stream. Writes version 1, and reads versions 1 and 2. Input is untrusted:
+// lengths are checked before memory is allocated, every block is verified before it is stored, and errors give the byte
+// offset. At most one block is buffered, so files of any size can be streamed. The framing is implemented here because
+// @ipld/car's readers neither verify nor limit.
 // Format: https://ipld.io/specs/transport/car/
 import { decode as decodeCbor, encode as encodeCbor } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
@@ -12,6 +13,7 @@ import { limits } from '../../../core/limits.ts'
 import type { BlockReader, BlockWriter } from '../../../core/ports.ts'
 import type { Reporting } from '../../../core/progress.ts'
 import { FilesError } from '../errors.ts'
+import { fileIoLimits } from '../limits.ts'
 import { Source } from '../pull.ts'
 import { walkDag } from './dag.ts'
 
@@ -22,10 +24,10 @@ export interface Imported {
   sizeBytes: number
 }
 
-/** Small frames are gathered into pieces of this size: a socket or file does not want 40 bytes at a time. */
+/** Small frames are combined into pieces of this size, because tiny writes to a socket or file are inefficient. */
 const pieceBytes = 64 * 1024
 
-/** The DAGs below the roots as CAR version 1, in depth, each block once. Throws as `walkDag` does. */
+/** The DAGs below the roots as CAR version 1, depth-first, each block once. Throws as `walkDag` does. */
 export function exportCar(reader: BlockReader, roots: CID[], options: Abortable = {}): AsyncGenerator<Uint8Array> {
   return carOf(roots, walkDag(reader, roots, options))
 }
@@ -33,12 +35,12 @@ export function exportCar(reader: BlockReader, roots: CID[], options: Abortable 
 /** These blocks as CAR version 1. */
 export async function* carOf(roots: CID[], blocks: AsyncIterable<Block>): AsyncGenerator<Uint8Array> {
   const header = encodeCbor({ version: 1, roots })
-  if (header.byteLength > limits.carHeaderBytesMax)
+  if (header.byteLength > fileIoLimits.carHeaderBytesMax)
     throw new FilesError('DAG_TOO_LARGE', `${roots.length} roots do not fit into the header of one CAR`)
   let gathered = [varintBytes(header.byteLength), header]
   let gatheredBytes = header.byteLength
   for await (const { cid, bytes } of blocks) {
-    // A CID that carries its block needs no copy of it.
+    // An identity CID contains its block, so the block is not written separately.
     if (inlineBytes(cid)) continue
     gathered.push(varintBytes(cid.bytes.byteLength + bytes.byteLength), cid.bytes)
     const large = bytes.byteLength >= pieceBytes
@@ -55,8 +57,8 @@ export async function* carOf(roots: CID[], blocks: AsyncIterable<Block>): AsyncG
 }
 
 /**
- * Puts the blocks of a CAR. Throws CAR_INVALID, CAR_TRUNCATED, MISMATCH, HASH_UNSUPPORTED, BLOCK_TOO_LARGE, each with the
- * offset, and what the writer throws; blocks before that have been put. Nothing is flushed.
+ * Passes the blocks of a CAR to the writer, without flushing it. Throws CAR_INVALID, CAR_TRUNCATED, MISMATCH,
+ * HASH_UNSUPPORTED, BLOCK_TOO_LARGE, and what the writer throws. Blocks written before an error are not removed.
  */
 export async function importCar(
   deps: { writer: BlockWriter },
@@ -80,7 +82,7 @@ export async function importCar(
   }
 }
 
-/** The roots that a CAR names, by its beginning. Throws CAR_INVALID, and CAR_TRUNCATED if its header is not whole. */
+/** Reads only the roots from a CAR's header. Throws CAR_INVALID, and CAR_TRUNCATED if the header is incomplete. */
 export async function carRoots(pieces: AsyncIterable<Uint8Array>): Promise<CID[]> {
   const source = new Source(pieces)
   try {
@@ -90,7 +92,7 @@ export async function carRoots(pieces: AsyncIterable<Uint8Array>): Promise<CID[]
   }
 }
 
-/** The stream as frames, with the offset that errors name. */
+/** Reads frames from the stream, and tracks the offset for error messages. */
 class CarInput {
   readonly #reader: ByteReader
   readonly #options: Abortable
@@ -122,7 +124,7 @@ class CarInput {
     return this.#framed(() => this.#reader.varint(this.#options))
   }
 
-  /** The next bytes, however many there are, at most `length` and a piece. */
+  /** The next available bytes: at least one, and at most `length` or `pieceBytes`. */
   async some(length: number): Promise<Uint8Array> {
     if (await this.atEnd()) return await this.exact(1)
     return await this.exact(Math.min(length, this.#reader.buffered, pieceBytes))
@@ -173,9 +175,10 @@ async function readHeader(input: CarInput): Promise<{ version: 1; roots: CID[] }
   const length = await input.varint().catch((error) => {
     throw codeOf(error) === 'CAR_INVALID' ? notCar('it does not begin with a header') : error
   })
-  if (length === 0 || length > limits.carHeaderBytesMax)
-    throw notCar(`it begins with a header of ${length} bytes, and the most is ${limits.carHeaderBytesMax}`)
-  // A header is a map of one or two entries. Looking at that first tells a cut CAR from something else.
+  if (length === 0 || length > fileIoLimits.carHeaderBytesMax)
+    throw notCar(`it begins with a header of ${length} bytes, and the most is ${fileIoLimits.carHeaderBytesMax}`)
+  // A header is a CBOR map of one or two entries. Checking that first distinguishes a truncated CAR from another
+  // format.
   const kind = await input.exact(1)
   if (kind[0] !== 0xa1 && kind[0] !== 0xa2) throw notCar('it does not begin with a header')
   const header = decodeHeader(Buffer.concat([kind, await input.exact(length - 1)]))
@@ -217,7 +220,7 @@ async function nextBlock(input: CarInput, end: number): Promise<Block | undefine
   }
 }
 
-/** A CID as text may be long, but a multihash that we can check is short: identity's limit and the numbers before it. */
+/** The longest binary CID that can be verified: the largest identity multihash, plus its varint prefixes. */
 const cidBytesMax = limits.identityBytesMax + 32
 
 function splitSection(section: Uint8Array, start: number): [CID, Uint8Array] {
@@ -228,7 +231,7 @@ function splitSection(section: Uint8Array, start: number): [CID, Uint8Array] {
   }
 }
 
-// Some writers pad to a multiple of a disk's sector. Zeros are that; anything after them is damage.
+// Some writers pad a CAR with zeros to a multiple of the sector size. Any other byte after the padding is damage.
 async function requireZeros(input: CarInput, start: number, end: number): Promise<undefined> {
   while (input.offset < end && !(end === Number.POSITIVE_INFINITY && (await input.atEnd()))) {
     const bytes = await input.some(end - input.offset)

@@ -1,4 +1,4 @@
-// A DAG as a whole, whatever its blocks mean: every block once, and how much that is.
+// Walks and measures whole DAGs. It only follows links, so it works on any content, not just on UnixFS.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -7,6 +7,7 @@ import { type Block, codecs } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockReader, BlockStore } from '../../../core/ports.ts'
 import { FilesError } from '../errors.ts'
+import { fileIoLimits } from '../limits.ts'
 import { linksOf } from '../unixfs/links.ts'
 import { type WalkRules, walk } from './walk.ts'
 
@@ -17,8 +18,8 @@ export interface DagSize {
 }
 
 /**
- * Every block at and below the roots, parents first, in depth, each once (see Seen). Throws CODEC_UNSUPPORTED,
- * DAG_INVALID, DAG_TOO_LARGE, and what the reader throws.
+ * Yields every block at and below the roots, depth-first with parents first, each once (see `Seen`). Throws
+ * CODEC_UNSUPPORTED, DAG_INVALID, DAG_TOO_LARGE, and what the reader throws.
  */
 export function walkDag(reader: BlockReader, roots: CID[], options: Abortable = {}): AsyncGenerator<Block, void> {
   const items = roots.map((cid) => ({ cid, depth: 0 }))
@@ -27,8 +28,8 @@ export function walkDag(reader: BlockReader, roots: CID[], options: Abortable = 
 }
 
 /**
- * The same with each block as often as there are ways to it. A few blocks can have more of them than anybody can walk, so this is for
- * whoever reads as they come, and may leave.
+ * Like `walkDag`, but yields a block once for each path to it. A few blocks can have exponentially many paths, so use
+ * this only for a consumer that streams the blocks and can stop early.
  */
 export function walkDagWithRepeats(
   reader: BlockReader,
@@ -44,7 +45,7 @@ export function walkDagWithRepeats(
 
 type SizingReader = BlockReader & Partial<Pick<BlockStore, 'sizeOf'>>
 
-/** Leaves whose sizes the reader knows are not read. Throws as `walkDag` does. */
+/** Counts a DAG's blocks and bytes, without reading leaves whose sizes the reader knows. Throws as `walkDag` does. */
 export async function measureDag(reader: SizingReader, root: CID, options: Abortable = {}): Promise<DagSize> {
   const rules = onceEach({
     leafBytes: (cid) => reader.sizeOf?.(cid),
@@ -65,8 +66,9 @@ export interface MeasuredDag {
 }
 
 /**
- * Never less than `measureDag` finds, where most of a DAG is as it was in an earlier one: only nodes that one of them has alone are read.
- * What the earlier one alone has counts too, and so does what both have at different depths. Throws as `walkDag` does.
+ * An upper bound on the result of `measureDag`, for a DAG that mostly equals an earlier one. Only the nodes that differ
+ * are read. It overestimates, because blocks only in the earlier DAG still count, and blocks that changed depth may
+ * count twice. Throws as `walkDag` does.
  */
 export async function measureLaterDag(
   reader: SizingReader,
@@ -107,7 +109,7 @@ function tooLarge(): FilesError {
 interface Item {
   cid: CID
   depth: number
-  /** Of a leaf that need not be read. */
+  /** The size of a leaf, if it is known without reading the block. */
   leafBytes?: number | undefined
 }
 
@@ -137,7 +139,7 @@ function onceEach<Given>({
 }
 
 function below(block: Block, depth: number): Item[] {
-  // A chain of records is as deep as it is long.
+  // dag-cbor links do not count towards the depth limit, because a chain of records can be of any length.
   if (block.cid.code === codecs.dagCbor) return linksOf(block).map((cid) => ({ cid, depth }))
   if (depth > limits.dagDepthMax)
     throw new FilesError('DAG_INVALID', `block ${block.cid} is more than ${limits.dagDepthMax} levels below its root`)
@@ -145,9 +147,9 @@ function below(block: Block, depth: number): Item[] {
 }
 
 /**
- * The blocks of a DAG that have been met. Whoever walks one must remember all its nodes, or a few blocks that link to each
- * other twice would have more ways through them than anyone can walk. Leaves are the mass, and forgetting one costs a
- * repetition, nothing more.
+ * The blocks that a walk has visited. All inner nodes must be remembered, or a few blocks with duplicate links would
+ * have exponentially many paths to walk. Leaves are far more numerous and are remembered only up to a limit, since
+ * forgetting one merely repeats it.
  */
 export class Seen {
   readonly #nodes = new Set<string>()
@@ -157,16 +159,16 @@ export class Seen {
     return (cid.code === codecs.raw ? this.#leaves : this.#nodes).has(keyOf(cid))
   }
 
-  /** True if no more nodes are remembered. */
+  /** True if the limit on remembered inner nodes has been reached. */
   get isFull(): boolean {
     return this.#nodes.size >= limits.walkNodesMax
   }
 
-  /** False if it is known to have been met before. */
+  /** Returns false if the block is known to have been visited. */
   add(cid: CID): boolean {
     if (this.has(cid)) return false
     if (cid.code !== codecs.raw && !this.isFull) this.#nodes.add(keyOf(cid))
-    if (cid.code === codecs.raw && this.#leaves.size < limits.walkLeavesMax) this.#leaves.add(keyOf(cid))
+    if (cid.code === codecs.raw && this.#leaves.size < fileIoLimits.walkLeavesMax) this.#leaves.add(keyOf(cid))
     return true
   }
 }

@@ -1,5 +1,5 @@
-// Finds the files of which some block cannot be had, given a way to ask which blocks are absent.
-// It reads only nodes with links, and never waits for one that is absent.
+// Finds the files that have an unavailable block. The caller supplies the check for absent blocks. Raw leaves and
+// absent blocks are never read, so the search does not wait for a block that cannot be fetched.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { eachOf } from '../../../base/parallel.ts'
@@ -10,7 +10,7 @@ import { Seen } from './dag.ts'
 
 export interface IncompleteDeps {
   reader: BlockReader
-  /** Returns those of the given objects whose blocks are absent. */
+  /** Returns the CIDs whose blocks are absent. They must be the given objects, since they are compared by identity. */
   absent: (blocks: readonly CID[]) => Promise<readonly CID[]>
 }
 

@@ -1,5 +1,5 @@
-// The entries of a directory, whether it is one block or a HAMT, one by one: a folder of a million files is listed in the
-// memory of a few blocks. Entries of a HAMT come in the order of their hashes.
+// Streams the entries of a directory, whether it is one block or a HAMT, so that listing a million files needs memory
+// for only a few blocks. Entries of a HAMT come in the order of their hashes.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { type Block, codecs } from '../../../core/block.ts'
@@ -23,14 +23,14 @@ export interface Entry {
 }
 
 export interface ListOptions extends Abortable {
-  /** Also what is in the directories below, each after its directory. */
+  /** Also list the contents of subdirectories, each right after its own entry. */
   recursive?: boolean
 }
 
-/** Something on the way to entries: a block with links, or a link that is an entry. */
+/** An item of the walk: a HAMT shard or a directory entry. */
 interface Item {
   cid: CID
-  /** Of the entry, or of the directory that the shard is part of. */
+  /** The path of the entry, or of the directory that the shard belongs to. */
   path: string
   /** The directory's depth below the listed one, and the shard's within its directory. */
   depth: number
@@ -46,7 +46,7 @@ export async function* listDirectory(
   { recursive = false, signal }: ListOptions = {},
 ): AsyncGenerator<Entry, void> {
   const rules = {
-    // A raw block is a file, and the link says how long; anything else must be seen.
+    // A raw block is a file whose size is in its link. Any other block must be read to learn its type.
     cidOf: (item: Item) => (item.kind === 'entry' && item.cid.code === codecs.raw ? undefined : item.cid),
     expand: (item: Item, block: Block | undefined): Expanded<Item, Entry> => {
       if (!block) return { gives: [{ name: item.path, cid: item.cid, type: 'file', sizeBytes: item.tsize }] }
@@ -60,7 +60,7 @@ export async function* listDirectory(
   yield* walk<Item, Entry>(reader, itemsIn(root, rootItem), rules, { signal })
 }
 
-/** The links of one directory, without looking at what they lead to. Throws as `listDirectory` does. */
+/** The links of one directory, without reading their targets. Throws as `listDirectory` does. */
 export function linksIn(reader: BlockReader, root: Block, options: Abortable = {}): AsyncGenerator<Link, void> {
   const rules = {
     cidOf: (item: Item) => (item.kind === 'shard' ? item.cid : undefined),
@@ -70,7 +70,7 @@ export function linksIn(reader: BlockReader, root: Block, options: Abortable = {
   return walk<Item, Link>(reader, itemsIn(root, rootItem), rules, options)
 }
 
-/** The blocks below its root that a directory is split into, and none of what is in it. Throws as `listDirectory` does. */
+/** The HAMT shards below a directory's root, without the blocks of its entries. Throws as `listDirectory` does. */
 export function shardsIn(reader: BlockReader, root: Block, options: Abortable = {}): AsyncGenerator<Block, void> {
   const rules = {
     cidOf: (item: Item) => (item.kind === 'shard' ? item.cid : undefined),
@@ -80,7 +80,7 @@ export function shardsIn(reader: BlockReader, root: Block, options: Abortable = 
   return walk<Item, Block>(reader, itemsIn(root, rootItem), rules, options)
 }
 
-/** What a node is to a person. */
+/** A node's type and size as they are shown to users. */
 export function contentOf(node: UnixfsNode): { type: ContentType; sizeBytes: number | undefined } {
   switch (node.type) {
     case 'file':

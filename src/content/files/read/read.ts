@@ -1,6 +1,6 @@
-// The bytes of a file, in order, any range of it. Only the blocks that hold the range are asked for, a few of them ahead.
-// Nodes claim the sizes of what is below them; every claim is checked against what comes, so that a DAG that lies is an
-// error and never shifted or endless bytes.
+// Reads any byte range of a file, in order. Only the blocks in the range are requested, with some read-ahead. Every
+// size that a node declares for a child is checked against that child, so a malformed DAG causes an error instead of
+// shifted or endless output.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { type Block, codecs } from '../../../core/block.ts'
@@ -10,41 +10,41 @@ import { FilesError } from '../errors.ts'
 import { type UnixfsNode, unixfsOf } from '../unixfs/unixfs.ts'
 import { type Expanded, walk } from './walk.ts'
 
-/** With `isPassing`, bytes are good until the next ones are asked for. */
+/** With `isPassing`, each chunk is valid only until the next is requested. */
 export interface ReadOptions extends Abortable, Passing {
   /** First byte; at or past the end there is nothing to read. */
   offset?: number | undefined
-  /** Bytes, fewer if the file ends before. */
+  /** How many bytes to read; fewer are returned if the file ends first. */
   length?: number | undefined
 }
 
-/** A run of content that lies in one block. */
+/** A range of a file's content that is stored in one block. */
 export interface Leaf {
   cid: CID
-  /** In the file. */
+  /** The offset within the file. */
   offset: number
   length: number
-  /** Undefined if the leaf is raw and was not to be loaded. */
+  /** Undefined for a raw leaf that `skipRaw` left unread. */
   bytes: Uint8Array | undefined
 }
 
 interface Piece {
   cid: CID
   offset: number
-  /** What the parent claims; the root has nobody to claim anything. */
+  /** The size that the parent declares; undefined for the root. */
   sizeBytes: number | undefined
   depth: number
 }
 
 /**
- * The content of a file. The pieces are the caller's to read, not to change. Throws IS_DIRECTORY, NOT_FILE, DAG_INVALID,
- * and what the reader throws.
+ * Yields the content of a file. The caller must not modify the chunks. Throws IS_DIRECTORY, NOT_FILE, DAG_INVALID, and
+ * what the reader throws.
  */
 export async function* readFile(reader: BlockReader, cid: CID, options: ReadOptions = {}): AsyncGenerator<Uint8Array> {
   for await (const { bytes } of leavesOf(reader, cid, options)) yield bytes!
 }
 
-/** The leaves of a file that hold the range, clipped to it. Raw leaves below the root are loaded unless told otherwise. */
+/** The leaves that hold the range, clipped to it. With `skipRaw`, raw leaves below the root are neither read nor clipped. */
 export function leavesOf(
   reader: BlockReader,
   cid: CID,

@@ -1,5 +1,5 @@
-// From a REF to what it names, one name at a time: through directories, HAMTs (a few blocks, however many entries) and
-// maps and lists of dag-cbor and dag-json. Symbolic links are content and are not followed.
+// Resolves the path of a REF one name at a time, through directories, HAMTs (reading a few blocks, however many entries
+// there are), and the maps and lists of dag-cbor and dag-json. Symbolic links are not followed.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -21,7 +21,7 @@ export interface Resolved {
   type: ContentType
   /** Bytes of content, as the block claims; undefined for directories and nodes that are not UnixFS. */
   sizeBytes: number | undefined
-  /** The roots of all that the path leads through, that of the REF first and this one last. */
+  /** The CIDs along the path, from the REF's root to the result. */
   way: CID[]
 }
 
@@ -71,7 +71,7 @@ async function follow(
       `${parent} has codec 0x${block.cid.code.toString(16)}, in which potluck cannot follow a path`,
     )
   const name = ref.path[depth]!
-  // A name that is no UTF-8 is read as one with this character.
+  // Invalid UTF-8 in a name decodes to U+FFFD, so a name with that character cannot be filtered by its bytes.
   const node = unixfsOf(block, name.includes('\ufffd') ? undefined : name)
   if (node.type === 'file') throw notFound(`there is no '${name}' in ${parent}: it is a file, not a folder`)
   if (node.type === 'symlink')

@@ -1,5 +1,5 @@
-// Streams a file or directory as a TAR archive. Entries stay inside the archive's top directory whatever the DAG calls them, and
-// sizes come from the content, not from the links to it.
+// Streams a file or directory as a TAR archive. The DAG is untrusted: a name that would leave the archive's top
+// directory is an error, and a file's size comes from its own root block, not from the directory's link.
 import type { TarHeader } from 'modern-tar'
 import type { CID } from 'multiformats/cid'
 import { toString as bytesToString } from 'uint8arrays/to-string'
@@ -24,7 +24,7 @@ export interface TarOptions extends Abortable {
   defaultMtimeMs?: number
 }
 
-/** Archives `root` and everything below it under `name`. The same content always gives the same bytes. */
+/** Archives `root` and everything below it under `name`. The same content and options always give the same bytes. */
 export async function* tarOf(
   reader: BlockReader,
   root: Resolved,
@@ -35,7 +35,7 @@ export async function* tarOf(
   const { readable, controller } = createTarPacker()
   const output = new ArchiveOutput()
   const collected = collect(readable, output)
-  // The call that causes a packing error throws it too.
+  // A packing error can be ignored here, because the packer call that causes it also throws it.
   collected.catch(() => {})
   for await (const { content, ...header } of entriesOf(reader, root, name, options)) {
     const body = controller.add({ mtime: new Date(0), ...header, pax: paxOf(header) }).getWriter()
@@ -44,7 +44,7 @@ export async function* tarOf(
       yield* output.takeAll()
     }
     await body.close()
-    // Headers wait for content, so that a bad name near the start still gets an error status.
+    // Hold back headers until content follows, so that a bad name near the start fails before an HTTP response begins.
     yield* output.takeBatches()
   }
   controller.finalize()
@@ -85,7 +85,7 @@ async function* entriesOf(
   }
 }
 
-/** A plain header has no declared encoding; only a PAX record tells the reader that a name is UTF-8. */
+/** PAX records for long or non-ASCII names. Unlike a plain header, they declare that a name is UTF-8. */
 function paxOf({ name, linkname = '' }: TarHeader): Record<string, string> {
   const plain = /^[\x20-\x7e]{0,100}$/
   return { ...(!plain.test(name) && { path: name }), ...(!plain.test(linkname) && { linkpath: linkname }) }

@@ -1,7 +1,7 @@
-// Going through a tree of blocks in order, while the next blocks are already on their way. Items wait on a stack; each is
-// expanded, when its turn comes, into what it gives and the items below it. Memory is bounded by the stack's limit and by
-// the few blocks ahead; leaving early cancels what was asked ahead. Some hundred small blocks can lead to more items than anybody
-// can count, and be here already, so that nothing has to be waited for: others get their turn all the same, and whoever would stop it.
+// Walks a tree of blocks in order, with read-ahead. Items wait on a stack, and each is expanded in turn into its
+// results and its children. Memory is bounded by the stack limit and the read-ahead, and ending early cancels the
+// pending reads. A few hundred local blocks can expand to a practically unlimited number of items without any I/O, so
+// the walk regularly yields to the event loop, which lets other work run and lets it be cancelled.
 import type { CID } from 'multiformats/cid'
 import { type Abortable, linkedController } from '../../../base/abort.ts'
 import type { Block } from '../../../core/block.ts'
@@ -20,7 +20,7 @@ export interface WalkRules<Item, Given> {
   expand(item: Item, block: Block | undefined): Expanded<Item, Given>
 }
 
-/** Items found or expanded between two turns of others: some milliseconds of work. */
+/** Items found or expanded before yielding to the event loop: a few milliseconds of work. */
 const itemsInTurn = 1_000
 
 interface Waiting<Item> {
@@ -30,8 +30,8 @@ interface Waiting<Item> {
 }
 
 /**
- * Everything that the items give, in depth, in order. With `isPassing` it is good until the next one is asked for. Throws what the
- * reader and the rules throw, and DAG_TOO_LARGE.
+ * Yields the results of the items depth-first, in order. With `isPassing`, each is valid only until the next is
+ * requested. Throws what the reader and the rules throw, and DAG_TOO_LARGE.
  */
 export async function* walk<Item, Given>(
   reader: BlockReader,
@@ -69,7 +69,7 @@ export async function* walk<Item, Given>(
         below = expanded.below
         if (expanded.gives) yield* expanded.gives
       } finally {
-        given?.memory?.letGo()
+        given?.memory?.release()
       }
       if (!below) continue
       itemsDone += below.length
@@ -82,11 +82,12 @@ export async function* walk<Item, Given>(
     }
   } finally {
     detach()
-    controller.abort(new DOMException('the walk ended', 'AbortError'))
-    // What was asked for ahead comes all the same.
+    // Abort only if items remain: creating the error's stack trace would cost a fifth of a small read.
+    if (stack.length > 0) controller.abort(new DOMException('the walk ended', 'AbortError'))
+    // Blocks that were read ahead may still arrive, and their buffers must be released.
     for (const { block } of stack)
       void block?.then(
-        ({ memory }) => memory?.letGo(),
+        ({ memory }) => memory?.release(),
         () => {},
       )
   }

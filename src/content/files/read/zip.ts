@@ -5,9 +5,9 @@ import { PassThrough } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import type { ZipArchiveEntry, ZipArchiveOutputStream } from 'compress-commons'
 import type { Abortable } from '../../../base/abort.ts'
-import { limits } from '../../../core/limits.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import { FilesError } from '../errors.ts'
+import { fileIoLimits } from '../limits.ts'
 import { ArchiveOutput, insideOf } from './archive.ts'
 import { type Entry as Listed, listDirectory } from './list.ts'
 import { fileOf, readFile } from './read.ts'
@@ -22,7 +22,7 @@ const entryBytes = 74
 const methods = { stored: 0, deflated: 8 } as const
 
 /** A memory budget for central directories. A few blocks can describe more nested directories than fit in memory. */
-export class Room {
+export class ZipMemoryBudget {
   #bytes: number
 
   constructor(bytes: number) {
@@ -41,7 +41,7 @@ export class Room {
 }
 
 /** Shared by all archives of this process. */
-const roomForAll = new Room(limits.zipListsBytes)
+const sharedBudget = new ZipMemoryBudget(fileIoLimits.zipListsBytes)
 
 export interface ZipOptions extends Abortable {
   name: string
@@ -49,14 +49,14 @@ export interface ZipOptions extends Abortable {
   atMs: number
   /** The names of the directory's entries to include; default: all. */
   only?: readonly string[] | undefined
-  room?: Room
+  room?: ZipMemoryBudget
 }
 
 /** Archives the files and directories below `cid` under `name`. Symbolic links are omitted: they are not portable in ZIP. */
 export async function* zipOf(
   reader: BlockReader,
   { cid }: Pick<Resolved, 'cid'>,
-  { name: top, atMs, only, signal, room = roomForAll }: ZipOptions,
+  { name: top, atMs, only, signal, room = sharedBudget }: ZipOptions,
 ): AsyncGenerator<Uint8Array> {
   const entries = only
     ? await selected(reader, cid, only, { signal })
@@ -67,7 +67,7 @@ export async function* zipOf(
   compactDirectory(zip)
   const output = new ArchiveOutput()
   const ended = finished(zip.on('data', (chunk: Uint8Array) => output.write(chunk)))
-  // An abandoned archive never ends.
+  // `ended` rejects if the archive is abandoned, and nothing awaits it then.
   ended.catch(() => {})
   let takenBytes = 0
   try {
@@ -96,7 +96,10 @@ export async function* zipOf(
   }
 }
 
-/** Looks up all names first, so that a missing one fails before the archive begins. */
+/**
+ * Lists the named entries and everything below them. All names are looked up first, so that a missing one fails before
+ * the archive begins.
+ */
 async function selected(
   reader: BlockReader,
   root: Resolved['cid'],
@@ -118,7 +121,7 @@ async function selected(
   })()
 }
 
-/** Backslashes and a leading drive name are replaced, because ZIP readers would treat them as path syntax. */
+/** An entry's path in the archive. Backslashes and a drive's colon become `_`, since readers would interpret them. */
 function pathOf(top: string, name: string, type: 'file' | 'directory'): string {
   const root = insideOf(top.replaceAll('/', '_').replace(/^(\w+):/, '$1_')).join('/') || 'files'
   const path = [root, ...insideOf(name)].join('/').replaceAll('\\', '_') + (type === 'directory' ? '/' : '')
@@ -149,7 +152,7 @@ async function* streamEntry(
       yield* output.takeAll()
     }
   } finally {
-    // Also after a failure, to release the deflate stream. The output of a truncated entry is never sent.
+    // End the entry even after a failure, to free the deflate stream. The end of a truncated entry is never sent.
     source.end()
     await added
   }

@@ -1,5 +1,5 @@
-// What a mounted file system can store, found by trying it on a few temporary files. Mount options change the answers as much as the
-// type does, so the type decides only what cannot be tried.
+// Detects what a mounted file system can store, by testing it with a few temporary files. Mount options affect the
+// results as much as the type does, so the type decides only what cannot be tested.
 
 import { constants } from 'node:fs'
 import fs from 'node:fs/promises'
@@ -17,7 +17,7 @@ export interface Capabilities extends FileSystemType {
   foldsCase: boolean
   /** `equivalent`: the Unicode forms of a name are one file (APFS). `rewritten`: it is also listed in another form (HFS+). */
   unicode: 'distinct' | 'equivalent' | 'rewritten'
-  /** Permission bits are stored, not invented. */
+  /** Permission bits are really stored, not synthesized from mount options. */
   modes: boolean
   /** The precision of modification times, at least 1. */
   timeStepMs: number
@@ -32,7 +32,7 @@ export interface Capabilities extends FileSystemType {
 
 type TimeCapabilities = Pick<Capabilities, 'timeStepMs' | 'earliestMs' | 'latestMs'>
 
-/** FAT stores local time, hence the day of margin. */
+/** The times that FAT can store. The range has a day of margin at each end, because FAT stores local time. */
 const fatTimes: TimeCapabilities = {
   timeStepMs: 2_000,
   earliestMs: Date.UTC(1980, 0, 2),
@@ -40,12 +40,16 @@ const fatTimes: TimeCapabilities = {
 }
 const exactTimes: TimeCapabilities = { timeStepMs: 1, earliestMs: Date.UTC(1601, 0), latestMs: Date.UTC(9999, 0) }
 
-/** Leaves nothing behind, and writes nothing without `mayWrite`. Throws if the directory is missing. */
+/**
+ * Tests the file system of a directory, and removes the test files. Without `mayWrite`, or if writing fails, it returns
+ * an estimate. Throws if the directory is missing.
+ */
 export async function probeCapabilities(
   directory: string,
   { random, mayWrite }: { random: Random; mayWrite: boolean },
 ): Promise<Capabilities> {
-  const estimate = await estimateCapabilities(directory)
+  const type = await fileSystemAt(directory)
+  const estimate = await estimateCapabilities(directory, type)
   if (!mayWrite) return estimate
   const paths = ['probe', 'probe-\u00e9', 'a', 'b', 'c'].map((name) => temporaryPath(join(directory, name), random))
   const [file = '', accented = '', symlink = '', hardLink = '', clone = ''] = paths
@@ -53,13 +57,15 @@ export async function probeCapabilities(
   try {
     await fs.writeFile(file, 'probe', { flag: 'wx', mode: 0o600 })
     const modes = await storesModes(file, clone)
+    const times = await timesOf(file, modes)
     return {
       ...estimate,
+      stableInodes: type.stableInodes && !(type.type === 'unknown' && times.timeStepMs > 1 && !modes),
       probed: true,
       foldsCase: await succeeds(fs.lstat(join(directory, basename(file).replace('probe', 'PROBE')))),
       unicode: await unicodeOf(directory, basename(accented)),
       modes,
-      ...(await timesOf(file, modes)),
+      ...times,
       symlinks: await succeeds(fs.symlink('probe', symlink).then(() => fs.readlink(symlink))),
       hardLinks: await succeeds(fs.link(file, hardLink)),
       clones: await succeeds(fs.copyFile(file, clone, constants.COPYFILE_FICLONE_FORCE)),
@@ -78,20 +84,25 @@ export async function probeCapabilities(
 /** Entries whose modes and times are sampled where nothing can be written. */
 const sampleSize = 32
 
-async function estimateCapabilities(directory: string): Promise<Capabilities> {
-  const [type, top] = await Promise.all([fileSystemAt(directory), fs.stat(directory)])
-  const names = type.stableInodes ? [] : await fs.readdir(directory).catch(() => [])
+async function estimateCapabilities(directory: string, type: FileSystemType): Promise<Capabilities> {
+  const top = await fs.stat(directory)
+  const names = type.stableInodes && type.type !== 'unknown' ? [] : await fs.readdir(directory).catch(() => [])
   const entries = names.slice(0, sampleSize).map((name) => fs.lstat(join(directory, name)).catch(() => top))
   const sample = [top, ...(await Promise.all(entries))]
-  const isCoarse = !type.stableInodes && sample.every(({ ctimeMs }) => ctimeMs % 10 === 0)
-  // Invented modes are the same for files and directories, unless the mount has two masks.
+  const hasRoundTimes = sample.every(({ ctimeMs }) => ctimeMs % 10 === 0)
+  // Synthesized modes are the same for files and directories, unless the mount has a separate mask for each.
   const isUniform = sample.every(({ mode }) => (mode & 0o777) === (top.mode & 0o777))
-  const isInvented = !type.stableInodes && isUniform && (isCoarse || sample.some((entry) => entry.isFile()))
+  // macOS and Windows report no type. There, FAT derives file IDs from positions on the disk, which change and are reused.
+  const hasNoModes = !platform.hasModes || (isUniform && sample.some((entry) => entry.isFile()))
+  const stableInodes = type.stableInodes && !(type.type === 'unknown' && hasRoundTimes && hasNoModes)
+  const isCoarse = !stableInodes && hasRoundTimes
+  const isInvented = !stableInodes && isUniform && (isCoarse || sample.some((entry) => entry.isFile()))
   const modes = platform.hasModes && !type.type.endsWith('FAT') && !isInvented
   return {
     ...type,
+    stableInodes,
     probed: false,
-    // Assuming that names are folded costs a directory listing; assuming that they are not can cost a file.
+    // Wrongly assuming that names are folded costs a directory listing. Wrongly assuming the opposite can lose a file.
     foldsCase: true,
     unicode: 'equivalent',
     modes,
@@ -103,7 +114,10 @@ async function estimateCapabilities(directory: string): Promise<Capabilities> {
   }
 }
 
-/** Two modes, since a mount may invent either. One that refuses `chmod` may still store the mode that a file is created with. */
+/**
+ * True if permission bits are stored. Tests two modes, since one could match a synthesized mode by chance. Each file is
+ * created with its mode, because a mount that refuses `chmod` may still store that.
+ */
 async function storesModes(file: string, second: string): Promise<boolean> {
   await fs.writeFile(second, '', { flag: 'wx', mode: 0o700 })
   const keeps = async (path: string, mode: number): Promise<boolean> => {
@@ -129,7 +143,7 @@ async function timesOf(file: string, modes: boolean): Promise<TimeCapabilities> 
   const timeStepMs = [2_000, 1_000, 10].find((stepMs) => storedMs % stepMs === 0) ?? 1
   // Times cannot be set at all: no time from another machine is in range.
   if (Math.abs(storedMs - oddMs) > 2_000) return { timeStepMs, earliestMs: 0, latestMs: 0 }
-  // FAT drivers answer from their cache with times that they cannot write to the disk.
+  // This looks like FAT. Its range cannot be tested, because drivers report cached times that they cannot store.
   if (timeStepMs > 1 && !modes) return { ...fatTimes, timeStepMs }
   const latestMs = Math.max(await stored(exactTimes.latestMs), 2 ** 31 * 1_000 - 1_000)
   const earliestMs = Math.min(await stored(0), await stored(exactTimes.earliestMs), fatTimes.earliestMs)

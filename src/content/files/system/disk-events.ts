@@ -1,5 +1,5 @@
-// What Linux reports about directories and mounts without accessing a disk.
-// All watchers of a process share one queue of events, and Node.js does not report when it overflows.
+// Notices changes to directories and mounts on Linux, without polling a disk. It also estimates when events were lost:
+// all watchers of a process share one queue, and Node.js does not report when it overflows.
 import { readFileSync, watch } from 'node:fs'
 import { readdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -7,25 +7,28 @@ import { fileSystemAt } from './mounts.ts'
 
 export interface DiskEvents {
   /**
-   * A text that changes when a disk is mounted or unmounted, or a directory above one of the paths is moved. Watchers report neither.
-   * The kernel keeps directories that are asked for so often in memory.
+   * A fingerprint that changes when a disk is mounted or unmounted, or a directory above one of the paths is moved.
+   * Watchers report neither. Polling it accesses no disk, because the kernel caches frequently used directories.
    */
   places(paths: readonly string[]): Promise<string>
   /**
-   * Calls back when one of the directories goes, or an entry comes or goes in it. Of `trees` a few subdirectories are watched too.
-   * Undefined if the system would not report all of that.
+   * Calls the listener when one of the directories is removed, or gains or loses an entry. For each of `trees`, a few
+   * subdirectories are watched too. Undefined if the system would not report all of these events.
    */
   watch(directories: readonly string[], trees: readonly string[], listener: () => void): Promise<Disposable | undefined>
-  /** Calls back when any watcher of this process may have missed events. The returned function stops that. */
+  /** Calls the listener when any watcher of this process may have missed events. The returned function unsubscribes. */
   onOverflow(listener: (events: number) => void): () => void
 }
 
 /** Enough to notice that files are deleted all over a tree. */
 const subdirectoriesWatched = 8
-/** The queue is read in one turn of the event loop. It holds 16,384 events by default, and those of closed watchers are not counted. */
+/**
+ * This many events in one turn of the event loop, which drains the queue, count as a possible overflow. The queue holds
+ * 16,384 by default, but events of closed watchers fill it without being counted here.
+ */
 const eventsPerTurnMax = 2_048
 
-/** Containers, snap packages and logins mount things there all day. */
+/** Mounts to ignore, because containers, snap packages and logins change them all the time. */
 const transientMounts = /^(?:\S+ ){4}\/(?:run\/(?!media\/)|snap\/|var\/lib\/(?:docker|containers)\/).*\n/gm
 
 const overflowListeners = new Set<(events: number) => void>()
@@ -43,7 +46,7 @@ export function countEvent(): void {
 export const diskEvents: DiskEvents = {
   async places(paths) {
     const identify = (path: string): Promise<string> =>
-      stat(path).then(
+      stat(path, { bigint: true }).then(
         ({ dev, ino }) => `${dev}:${ino}`,
         () => '',
       )
@@ -79,7 +82,7 @@ export const diskEvents: DiskEvents = {
 
 function mountTable(): string {
   try {
-    // Not in the thread pool: five of its round trips cost more than the read.
+    // Read synchronously: five round trips to the thread pool would cost more than the read.
     return readFileSync('/proc/self/mountinfo', 'utf8').replace(transientMounts, '')
   } catch {
     return ''

@@ -1,5 +1,5 @@
-// The narrow door to the file system: the few calls that this folder makes, as promises, with errors that name the path.
-// Plain descriptors and callbacks instead of FileHandles: with many small files those cost more than the files.
+// Promise wrappers for the file system calls on users' files, with errors that name the path. They use plain
+// descriptors and callbacks, because for small files a FileHandle costs more than the I/O.
 
 import fs from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
@@ -12,10 +12,11 @@ import { Slots } from '../../../base/slots.ts'
 import { limits } from '../../../core/limits.ts'
 import { diskError, FilesError } from '../errors.ts'
 import type { Place } from '../write/placed.ts'
+import { exactId, type FileId, fileIdOf, isRounded } from './file-id.ts'
 import { makeFolders as makeAll } from './make-folders.ts'
 import { isAttributeRefusal } from './refusals.ts'
 
-// Windows has neither: there, opening a link or a pipe by name is as safe as it gets.
+// Windows has neither flag, so opening a symbolic link or a pipe cannot be guarded against there.
 const noFollow = fs.constants.O_NOFOLLOW ?? 0
 const noWait = fs.constants.O_NONBLOCK ?? 0
 
@@ -38,10 +39,10 @@ function call<T>(doing: string, path: string, start: (done: (error: unknown, val
 const retry = sharingRetry()
 const reading = new Slots(limits.userFilesOpenMax)
 const writing = new Slots(limits.userFilesOpenMax)
-/** By descriptor, how to let another be opened. */
+/** For each open descriptor, the function that frees its slot in the limit on open files. */
 const open = new Map<number, () => void>()
 
-/** Opens a file when there is room for it, until `closeFile`. */
+/** Waits for a free slot and opens a file. `closeFile` frees the slot. */
 async function openFile(
   doing: string,
   path: string,
@@ -62,15 +63,17 @@ async function openFile(
   }
 }
 
-/** Opens for reading. Follows no link and never waits: a pipe in the place of a file opens at once, and is no file. */
+/**
+ * Opens for reading, without following a symbolic link or blocking on a pipe. The caller must check the file's type.
+ */
 export function openToRead(path: string): Promise<number> {
   const flags = fs.constants.O_RDONLY | noFollow | noWait
   return openFile('read', path, { slots: reading, flags, target: path })
 }
 
 /**
- * Creates a file that must not exist yet; errors name `target`, which people know. One that will get permissions is its owner's alone
- * until then: whoever opened it before could go on reading.
+ * Creates a file that must not exist yet. Errors name `target`, the path that the user knows. If a mode will be set
+ * later, only the owner has access until then, because another user who opened the file earlier could keep reading.
  */
 export function createNew(path: string, target: string, { mode }: Attributes = {}): Promise<number> {
   const { O_WRONLY, O_CREAT, O_EXCL } = fs.constants
@@ -79,8 +82,9 @@ export function createNew(path: string, target: string, { mode }: Attributes = {
 }
 
 /**
- * Opens a file to go on writing it; undefined if there is none that this user has made and that has one name alone: who may write to
- * the folder could have put another in its place. One that is too long is none either: what is too much would stay.
+ * Opens a partial file to resume writing. Undefined unless it is a regular file of this user with a single hard link,
+ * because anyone with write access to the directory could have substituted it. Also undefined if it is longer than
+ * `mostBytes`, because the excess would remain.
  */
 export async function openBegun(path: string, mostBytes: number): Promise<number | undefined> {
   const flags = fs.constants.O_RDWR | noFollow | noWait
@@ -93,7 +97,7 @@ export async function openBegun(path: string, mostBytes: number): Promise<number
   return undefined
 }
 
-/** Opens a file that was written, to make it durable: some systems want that from a writer. */
+/** Opens a file for writing, even a read-only one, because some systems need write access to sync it. */
 export async function openToSync(path: string, target: string): Promise<number> {
   const opening = (): Promise<number> =>
     openFile('write', path, { slots: writing, flags: fs.constants.O_WRONLY | noFollow, target })
@@ -104,7 +108,7 @@ export async function openToSync(path: string, target: string): Promise<number> 
   return await opening().finally(() => setAttributes(path, { mode }))
 }
 
-/** Opens a file that is being written a second time, for writes past the page cache; undefined where there are none. */
+/** Opens a second descriptor, for direct I/O, on a file that is being written; undefined if that is unsupported. */
 export async function openDirect(path: string): Promise<number | undefined> {
   const { O_DIRECT, O_WRONLY } = fs.constants
   if (O_DIRECT === undefined) return undefined
@@ -114,48 +118,67 @@ export async function openDirect(path: string): Promise<number | undefined> {
 
 export async function closeFile(descriptor: number, path: string): Promise<void> {
   const giveBack = open.get(descriptor)
-  // Before it is closed: the number may be another file's at once.
+  // Forget the descriptor first, because its number can be reused as soon as it is closed.
   open.delete(descriptor)
   await call<void>('close', path, (done) => fs.close(descriptor, done)).finally(giveBack)
 }
 
-export function describeOpen(descriptor: number, path: string): Promise<fs.Stats> {
-  return call<fs.Stats>('read', path, (done) => fs.fstat(descriptor, done))
+export type Stats = Omit<fs.Stats, 'ino'> & { ino: FileId }
+
+/** `stat` with an exact file ID. It makes a second call, with bigints, only if the ID is too large for a number. */
+function statExactly(
+  stat: (options: fs.StatOptions, done: (error: unknown, stats?: fs.Stats | fs.BigIntStats) => void) => void,
+  done: (error: unknown, stats?: Stats) => void,
+): void {
+  stat({ bigint: false }, (error, first) => {
+    const stats = first as fs.Stats | undefined
+    if (!stats || !isRounded(stats.ino)) return done(error, stats)
+    stat({ bigint: true }, (_, second) =>
+      done(undefined, Object.assign(stats, { ino: exactId(stats.ino, second as fs.BigIntStats | undefined) })),
+    )
+  })
 }
 
-/** What is at the path itself, a link not followed; undefined if nothing. */
-export function describe(path: string): Promise<fs.Stats | undefined> {
-  return call<fs.Stats | undefined>('read', path, (done) =>
-    fs.lstat(path, (error, stats) => done(codeOf(error) === 'ENOENT' ? undefined : error, stats)),
+export function describeOpen(descriptor: number, path: string): Promise<Stats> {
+  return call<Stats>('read', path, (done) => statExactly((options, next) => fs.fstat(descriptor, options, next), done))
+}
+
+/** `lstat` of a path; undefined if it does not exist. */
+export function describe(path: string): Promise<Stats | undefined> {
+  return call<Stats | undefined>('read', path, (done) =>
+    statExactly(
+      (options, next) => fs.lstat(path, options, next),
+      (error, stats) => done(codeOf(error) === 'ENOENT' ? undefined : error, stats),
+    ),
   )
 }
 
-/** How something lies on the disk: it has another mark when anything was done to it since, be it that only its name was changed. */
+/** A fingerprint of a file's state on the disk. Any modification, even a rename, changes `mark`. */
 export interface Mark extends Place {
   mark: string
   isFolder: boolean
 }
 
 /**
- * The mark of what is at the path; undefined if nothing. For what has just been read or written: the system has it in memory, and
- * to wait for another thread would take ten times as long.
+ * The fingerprint of a path; undefined if it does not exist. It blocks, so use it for files just read or written: their
+ * metadata is cached, and the thread pool would take ten times as long.
  */
 export function markAt(path: string): Mark | undefined {
   const stats = fs.lstatSync(path, { bigint: true, throwIfNoEntry: false })
   if (!stats) return undefined
   const mark = [stats.ino, stats.ctimeNs, stats.size].map((figure) => figure.toString(36)).join(' ')
-  // As Node.js has it where whole numbers are not asked for.
+  // Computed as Node.js does without `bigint`, so that the two values compare equal.
   const ctimeMs = Number(stats.ctimeNs / 1_000_000_000n) * 1_000 + Number(stats.ctimeNs % 1_000_000_000n) / 1e6
-  return { mark, ino: Number(stats.ino), ctimeMs, isFolder: stats.isDirectory() }
+  return { mark, ino: fileIdOf(stats.ino), ctimeMs, isFolder: stats.isDirectory() }
 }
 
-/** Permission bits of what is at the path itself, and when it changed last, to the nanosecond. */
+/** The permission bits and the modification time in nanoseconds, without following a symbolic link. */
 export async function describeExactly(path: string): Promise<{ mode: number; mtimeNs: bigint }> {
   const stats = await call<fs.BigIntStats>('read', path, (done) => fs.lstat(path, { bigint: true }, done))
   return { mode: Number(stats.mode) & 0o7777, mtimeNs: stats.mtimeNs }
 }
 
-/** Fills a buffer of exactly `length` bytes, a new one unless there is one; undefined if the file ends before. */
+/** Reads exactly `length` bytes into `bytes`, by default a new buffer; undefined if the file ends first. */
 export async function readAt(
   descriptor: number,
   path: string,
@@ -174,7 +197,10 @@ export async function readAt(
   return bytes
 }
 
-/** All of a small file; a link is not followed. Throws NOT_FOUND_PATH, and SPECIAL_FILE if it is no file or too large. */
+/**
+ * Reads a whole small file, without following a symbolic link. Throws NOT_FOUND_PATH, and SPECIAL_FILE if it is too
+ * large or not a regular file.
+ */
 export async function readSmall(path: string, mostBytes: number): Promise<Uint8Array> {
   const descriptor = await openToRead(path)
   try {
@@ -199,15 +225,15 @@ export function setLength(descriptor: number, path: string, sizeBytes: number): 
   return call<void>('write', path, (done) => fs.ftruncate(descriptor, sizeBytes, done))
 }
 
-/** What a file has besides its bytes. */
+/** A file's metadata. */
 export interface Attributes {
   /** Permission bits. */
   mode?: number | undefined
-  /** When its bytes changed last, in milliseconds since 1970. */
+  /** The modification time, in milliseconds since 1970. */
   mtimeMs?: number | undefined
 }
 
-/** Node.js takes a number below zero for the present, and a date before 1970 for what it is. */
+/** Converts a time for `utimes`. Node.js takes a negative number as "now", so a time before 1970 becomes a Date. */
 function timeOf(mtimeMs: number): number | Date {
   return mtimeMs < 0 ? new Date(mtimeMs) : mtimeMs / 1_000
 }
@@ -216,7 +242,7 @@ function setAttribute(path: string, start: (done: (error: unknown) => void) => v
   return call<void>('write', path, (done) => start((error) => done(isAttributeRefusal(error) ? undefined : error)))
 }
 
-/** Gives an open file its attributes; what is undefined stays, and so does what the disk refuses to set. */
+/** Sets the attributes of an open file. Those that are undefined, or that the file system refuses, stay unchanged. */
 export async function setOpen(descriptor: number, path: string, { mode, mtimeMs }: Attributes): Promise<void> {
   if (mode !== undefined) await setAttribute(path, (done) => fs.fchmod(descriptor, mode, done))
   if (mtimeMs === undefined) return
@@ -224,7 +250,7 @@ export async function setOpen(descriptor: number, path: string, { mode, mtimeMs 
   await setAttribute(path, (done) => fs.futimes(descriptor, time, time, done))
 }
 
-/** The same by path, for folders too; a link is followed. */
+/** Sets the attributes of a file or directory by path, following symbolic links. Refusals are ignored. */
 export async function setAttributes(path: string, { mode, mtimeMs }: Attributes): Promise<void> {
   if (mode !== undefined) await setAttribute(path, (done) => fs.chmod(path, mode, done))
   if (mtimeMs === undefined) return
@@ -237,7 +263,7 @@ export function syncFile(descriptor: number, path: string): Promise<void> {
   return call<void>('write', path, (done) => fs.fsync(descriptor, done))
 }
 
-/** The same by path, and for a folder: the names in it. Where the system cannot do that there is nothing to wait for. */
+/** Syncs a file, or the entries of a directory, by path. Does nothing where the system does not support that. */
 export async function syncPath(path: string): Promise<void> {
   const writable = platform.syncNeedsWriteAccess ? await openToSync(path, path).catch(() => undefined) : undefined
   const descriptor = writable ?? (await openToRead(path))
@@ -256,25 +282,25 @@ export function rename(from: string, to: string): Promise<void> {
   return retry(() => call<void>('write', to, (done) => fs.rename(from, to, done)))
 }
 
-/** Gives a file a second name; false if something has that name already. Throws what the disk throws if it knows no second names. */
+/** Creates a hard link; false if the name is taken. Throws if the file system has no hard links. */
 export function linkFile(path: string, second: string): Promise<boolean> {
   return call<boolean>('create', second, (done) =>
     fs.link(path, second, (error) => (codeOf(error) === 'EEXIST' ? done(undefined, false) : done(error, true))),
   )
 }
 
-/** Gives a file or link another path; false if something is there already. */
+/** Moves a file or symbolic link without replacing anything; false if the target exists. */
 export async function moveNew(from: string, to: string): Promise<boolean> {
   const wouldFollow = platform.linkFollowsSymlinks && (await describe(from))?.isSymbolicLink()
   const isLinked = wouldFollow ? undefined : await linkFile(from, to).catch(() => undefined)
   if (isLinked === false) return false
   if (isLinked === undefined) {
-    // No second names on this disk, or none for links: a short moment is left in which somebody else may write there.
+    // No hard link is possible, so check and then rename. That leaves a short race with other programs.
     if (await describe(to)) return false
     await rename(from, to)
     return true
   }
-  // Whoever deletes the directory at this moment takes both names.
+  // The old name may be gone already, if another program is deleting the directory.
   await remove(from).catch((error: unknown) => (codeOf(error) === 'NOT_FOUND_PATH' ? undefined : Promise.reject(error)))
   return true
 }
@@ -287,19 +313,19 @@ export function realPath(path: string): Promise<string> {
   return call<string>('read', path, (done) => fs.realpath.native(path, done))
 }
 
-/** The same for what may be missing: it would be made in the nearest folder above it that is there. */
+/** Like `realPath`, for a path that may not exist yet: resolves its nearest existing ancestor and appends the rest. */
 export async function futurePath(path: string): Promise<string> {
   const full = resolve(path)
   const above = dirname(full)
   return await realPath(full).catch(async () => (above === full ? full : join(await futurePath(above), basename(full))))
 }
 
-/** The target of a link, as the bytes that it is. */
+/** The target of a symbolic link, as raw bytes. */
 export function readLink(path: string): Promise<Uint8Array> {
   return call<Uint8Array>('read', path, (done) => fs.readlink(path, { encoding: 'buffer' }, done))
 }
 
-/** Throws TARGET_EXISTS if something is there already. */
+/** Creates a symbolic link. Throws TARGET_EXISTS if the path exists. */
 export function makeLink(target: Uint8Array, path: string): Promise<void> {
   const bytes = Buffer.from(target)
   // Node.js detects whether the target is a directory only if it is given as a string.
@@ -308,14 +334,14 @@ export function makeLink(target: Uint8Array, path: string): Promise<void> {
   )
 }
 
-/** Makes a folder; false if something is there already. */
+/** Creates a directory; false if the path exists. */
 export function makeFolder(path: string): Promise<boolean> {
   return call<boolean>('create', path, (done) =>
     fs.mkdir(path, (error) => (codeOf(error) === 'EEXIST' ? done(undefined, false) : done(error, true))),
   )
 }
 
-/** Removes an empty folder; false if something is in it. */
+/** Removes a directory; false if it is not empty. */
 export function removeFolder(path: string): Promise<boolean> {
   const isFull = (error: unknown) => ['ENOTEMPTY', 'EEXIST'].includes(codeOf(error) ?? '')
   return retry(() =>
@@ -325,17 +351,23 @@ export function removeFolder(path: string): Promise<boolean> {
   )
 }
 
-/** Makes a folder and those above it; true if it is new. Links on the way are the user's own and are followed. */
+/**
+ * Creates a directory and its parents; true if it is new. Symbolic links in the path are the user's own and are
+ * followed.
+ */
 export async function makeFolders(path: string): Promise<boolean> {
   return await onDisk(path, () => makeAll(path)).catch((error) => {
     throw diskError(error, 'create', path)
   })
 }
 
-/** An entry of a folder, as far as it matters here. */
+/** The parts of a directory entry that callers use. */
 export type FolderEntry = Pick<fs.Dirent, 'name' | 'isFile' | 'isDirectory' | 'isSymbolicLink' | 'isSocket' | 'isFIFO'>
 
-/** The entries of a folder, in no order, and the names of those that are not UTF-8: such a name could not be kept as it is. */
+/**
+ * The entries of a directory, unordered. Names that are not valid UTF-8 cannot be preserved, and are listed in
+ * `misnamed`.
+ */
 export async function readFolder(path: string): Promise<{ entries: FolderEntry[]; misnamed: string[] }> {
   const listed = await whenFree(() =>
     call<fs.Dirent[]>('read', path, (done) => fs.readdir(path, { withFileTypes: true }, done)),
@@ -344,6 +376,10 @@ export async function readFolder(path: string): Promise<{ entries: FolderEntry[]
   const isSure = (name: string) => !name.includes('\ufffd')
   const entries: FolderEntry[] = listed.filter(({ name }) => isSure(name))
   const misnamed: string[] = []
+  for (const [at, entry] of platform.listsReparsePointsAsLinks ? entries.entries() : []) {
+    const stats = entry.isSymbolicLink() && (await describe(join(path, entry.name)).catch(() => undefined))
+    if (stats) entries[at] = Object.assign(stats, { name: entry.name })
+  }
   if (entries.length === listed.length) return { entries, misnamed }
   for (const bytes of await call<Buffer[]>('read', path, (done) => fs.readdir(path, { encoding: 'buffer' }, done))) {
     const name = bytes.toString()

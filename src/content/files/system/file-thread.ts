@@ -1,5 +1,5 @@
-// The thread that does what `many-files.ts` asks for: plain calls to the file system, one after another. Each costs it some
-// microseconds, where a call from the main thread costs ten times as much, and may take as long as a slow disk wants.
+// The worker thread of many-files.ts, which makes synchronous file system calls in sequence. Each costs a few
+// microseconds, a tenth of an asynchronous call from the main thread, and a slow disk blocks only this thread.
 
 import fs from 'node:fs'
 import { dirname } from 'node:path'
@@ -7,29 +7,32 @@ import { parentPort } from 'node:worker_threads'
 import { free } from '../../../base/bytes.ts'
 import { Block, codecs } from '../../../core/block.ts'
 import { renameUnlessTaken } from './exchange.ts'
+import { systemFunction } from './ffi.ts'
+import { exactId, type FileId, isRounded } from './file-id.ts'
 import { areInUse, areLockedBySqlite } from './in-use.ts'
 import { isLocalDisk } from './mounts.ts'
 import { isAttributeRefusal } from './refusals.ts'
 
-/** What is at a path, a link not followed. */
+/** The result of `lstat`, as plain data. */
 export interface Described {
-  /** With the kind of what it is, as the system has it. */
+  /** The file type and permission bits, as in `st_mode`. */
   mode: number
   size: number
   mtimeMs: number
   ctimeMs: number
-  /** When it was made; 0 where the disk does not know. */
+  /** The creation time; 0 if the file system does not record it. */
   birthtimeMs: number
-  ino: number
+  ino: FileId
   dev: number
   nlink: number
+  blocks: number
 }
 
 export interface NewSmallFile {
   path: string
-  /** Where its bytes end in those of all, which lie one after another. */
+  /** The end offset of its content in the task's `bytes`, which holds all files in sequence. */
   end: number
-  /** Permission bits; those of any new file if left out. */
+  /** Permission bits; undefined for the default of new files. */
   mode: number | undefined
   mtimeMs: number | undefined
 }
@@ -38,7 +41,8 @@ export type Task =
   | { do: 'look'; paths: string[] }
   | { do: 'check use'; paths: string[] }
   | { do: 'check locks'; paths: string[] }
-  /** `hashes`: the CID of each as a raw leaf is wanted too. */
+  | { do: 'sync'; paths: string[] }
+  /** With `hashes`, each file's CID as a raw leaf is computed too. */
   | { do: 'read'; paths: string[]; mostBytes: number; hashes: boolean }
   | { do: 'write'; files: NewSmallFile[]; bytes: Uint8Array }
   | { do: 'move'; moves: { from: string; to: string }[]; replaces: boolean }
@@ -49,29 +53,34 @@ export interface Failed {
 }
 
 /**
- * What became of one thing that was asked. `undefined`: nothing is there. `true`: it is written. `false`: something was in the way.
- * A number: where its bytes end in those of all.
+ * The result for one file of a task. `undefined`: there is no such file. `true`: it was written. `false`: the target of
+ * a move exists. A number: the end offset of its content in the returned `bytes`. Checks answer with a boolean.
  */
 export type Result = Described | Failed | boolean | number | undefined
 
 export interface Done {
-  /** In the order of what was asked. */
+  /** In the order of the task's files. */
   results: Result[]
   bytes?: Uint8Array
-  /** The bytes of a CID for each file, also for those that could not be read. */
+  /** The binary CIDs of the files, concatenated. A file that could not be read has zeros in its place. */
   cids?: Uint8Array | undefined
 }
 
 const { O_RDONLY, O_WRONLY, O_CREAT, O_EXCL, O_NOFOLLOW = 0, O_NONBLOCK = 0 } = fs.constants
 
+function idOf({ ino }: fs.Stats, statAgain: () => fs.BigIntStats | undefined): FileId {
+  return isRounded(ino) ? exactId(ino, statAgain()) : ino
+}
+
 function describe(path: string): Described | undefined {
   const stats = fs.lstatSync(path, { throwIfNoEntry: false })
   if (!stats) return undefined
-  const { mode, size, mtimeMs, ctimeMs, birthtimeMs, ino, dev, nlink } = stats
-  return { mode, size, mtimeMs, ctimeMs, birthtimeMs, ino, dev, nlink }
+  const { mode, size, mtimeMs, ctimeMs, birthtimeMs, dev, nlink, blocks } = stats
+  const ino = idOf(stats, () => fs.lstatSync(path, { bigint: true, throwIfNoEntry: false }))
+  return { mode, size, mtimeMs, ctimeMs, birthtimeMs, ino, dev, nlink, blocks }
 }
 
-/** One that cannot be written leaves nothing behind. */
+/** Creates and writes a file, and removes it again if writing fails. */
 function write(file: NewSmallFile, bytes: Uint8Array): true {
   const { path, mode } = file
   const descriptor = fs.openSync(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW, mode ?? 0o666)
@@ -88,7 +97,7 @@ function write(file: NewSmallFile, bytes: Uint8Array): true {
 
 function fill(descriptor: number, { mode, mtimeMs }: NewSmallFile, bytes: Uint8Array): void {
   for (let at = 0; at < bytes.byteLength; ) at += fs.writeSync(descriptor, bytes, at)
-  // Some bits are masked when it is made.
+  // The umask may have cleared some bits at creation.
   if (mode !== undefined && (fs.fstatSync(descriptor).mode & 0o7777) !== mode)
     setAttribute(() => fs.fchmodSync(descriptor, mode))
   if (mtimeMs === undefined) return
@@ -131,7 +140,10 @@ function move(from: string, to: string, replaces: boolean): Described | false | 
   return describe(to)
 }
 
-/** The whole of a file into these bytes, if nobody writes to it meanwhile: how many they are. Undefined if it is none, or too large. */
+/**
+ * Reads a whole file into `bytes` and returns its length. Undefined if it is not a regular file, is too large, or
+ * changed during the read.
+ */
 function read(path: string, bytes: Uint8Array): number | undefined {
   const descriptor = fs.openSync(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK)
   try {
@@ -142,7 +154,8 @@ function read(path: string, bytes: Uint8Array): number | undefined {
       count = fs.readSync(descriptor, bytes, at, before.size - at, at)
     // By path, not by descriptor: a file that was replaced meanwhile has changed too.
     const after = describe(path)
-    const isSame = after?.size === at && after.mtimeMs === before.mtimeMs && after.ino === before.ino
+    const ino = idOf(before, () => fs.fstatSync(descriptor, { bigint: true }))
+    const isSame = after?.size === at && after.mtimeMs === before.mtimeMs && after.ino === ino
     return isSame && at === before.size ? at : undefined
   } finally {
     fs.closeSync(descriptor)
@@ -160,10 +173,39 @@ function each<T>(items: readonly T[], work: (item: T, at: number) => Result): Re
   })
 }
 
+const plainSync = systemFunction(
+  (ffi) => ffi.dlopen(null, { fsync: { arguments: ['int32'], return: 'int32' } }).functions.fsync,
+)
+
+/**
+ * Makes files durable on macOS with one flush of each drive's cache. The first file of each device gets that flush,
+ * after all other files have had the C library's cheaper `fsync`; fcntl(2) guarantees that this persists them too.
+ * Returns an empty list if that `fsync` is unavailable.
+ */
+function syncWithOneFlush(paths: readonly string[]): Result[] {
+  const fsync = plainSync()
+  if (!fsync) return []
+  using held = new DisposableStack()
+  const firsts = new Map<number, { at: number; descriptor: number }>()
+  const results = each(paths, (path, at) => {
+    using opened = new DisposableStack()
+    const descriptor = opened.adopt(fs.openSync(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK), fs.closeSync)
+    const { dev } = fs.fstatSync(descriptor)
+    if (!firsts.has(dev)) {
+      firsts.set(dev, { at, descriptor })
+      held.use(opened.move())
+    } else if (fsync(descriptor) !== 0) throw new Error('fsync failed')
+    return true
+  })
+  for (const { at, descriptor } of firsts.values()) [results[at]] = each([descriptor], (one) => void fs.fsyncSync(one))
+  return results
+}
+
 function carryOut(task: Task): Done {
   if (task.do === 'look') return { results: each(task.paths, describe) }
   if (task.do === 'check use') return { results: areInUse(task.paths) }
   if (task.do === 'check locks') return { results: areLockedBySqlite(task.paths) }
+  if (task.do === 'sync') return { results: syncWithOneFlush(task.paths) }
   if (task.do === 'move') return { results: moveAll(task) }
   if (task.do === 'read') return readAll(task)
   let start = 0
@@ -176,23 +218,23 @@ function carryOut(task: Task): Done {
   return { results }
 }
 
-/** Of a raw leaf: two, and a SHA-256 behind two more. */
+/** The length of a raw leaf's CID: one byte each for version, codec, hash code and digest length, then the SHA-256. */
 const cidBytes = 36
-/** Where files are read to, before it is known how much they are together. */
-let room = new Uint8Array(0)
+/** A reusable buffer into which files are read before their total size is known. */
+let readBuffer = new Uint8Array(0)
 
 function readAll({ paths, mostBytes, hashes }: Extract<Task, { do: 'read' }>): Done {
-  if (room.byteLength < paths.length * mostBytes) room = new Uint8Array(paths.length * mostBytes)
+  if (readBuffer.byteLength < paths.length * mostBytes) readBuffer = new Uint8Array(paths.length * mostBytes)
   const cids = hashes ? new Uint8Array(paths.length * cidBytes) : undefined
   let end = 0
   const results = each(paths, (path, at) => {
-    const length = read(path, room.subarray(end, end + mostBytes))
+    const length = read(path, readBuffer.subarray(end, end + mostBytes))
     if (length === undefined) return undefined
-    cids?.set(Block.of(codecs.raw, room.subarray(end, end + length)).cid.bytes, at * cidBytes)
+    cids?.set(Block.of(codecs.raw, readBuffer.subarray(end, end + length)).cid.bytes, at * cidBytes)
     end += length
     return end
   })
-  return { results, bytes: room.slice(0, end), cids }
+  return { results, bytes: readBuffer.slice(0, end), cids }
 }
 
 parentPort?.on('message', (task: Task) => {

@@ -1,14 +1,16 @@
 // Which files other programs are using, on macOS and Windows. The calls are synchronous: this runs in the file thread.
+
 import { spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import { codeOf } from '../../../base/errors.ts'
+import { fileIdOf } from './file-id.ts'
 
 /** With paths of up to 1,024 bytes this stays below the limit on the size of a command line. */
 const pathsPerCall = 200
 const lsofTimeoutMs = 15_000
 const lsofOutputBytesMax = 16 * 1024 * 1024
 
-/** Those that a visible process has open for writing or locked. None if `lsof` is missing. */
+/** The paths of the files that a visible process has locked or open for writing; empty if `lsof` is missing. */
 export function usedByLsof(files: readonly { path: string; stats: fs.BigIntStats }[]): string[] {
   const used: string[] = []
   for (let at = 0; at < files.length; at += pathsPerCall) {
@@ -23,7 +25,7 @@ export function usedByLsof(files: readonly { path: string; stats: fs.BigIntStats
     })
     const descriptors = (stdout ?? '').split(/^f/m).filter((fields) => /^(a[wu]|l\S)$/m.test(fields))
     const inodes = new Set(descriptors.map((fields) => /^i(\d+)$/m.exec(fields)?.[1]))
-    for (const { path, stats } of batch) if (inodes.has(String(stats.ino))) used.push(path)
+    for (const { path, stats } of batch) if (inodes.has(String(fileIdOf(stats.ino)))) used.push(path)
     if (error) break
   }
   return used

@@ -1,9 +1,11 @@
-// Which files a program has open for writing, mapped for writing or locked, read from /proc. Locks are visible for all users, the rest
-// for processes that this user may inspect. The calls are synchronous and many: this runs in the file thread.
+// Finds the files that a program has locked, or has open or mapped for writing. On Linux this reads /proc, which shows
+// the locks of all users, but open files only for processes that this user may inspect. Other systems use
+// in-use-without-proc.ts. The many synchronous calls run in the worker thread (file-thread.ts).
 
 import fs from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { platform } from '../../../base/platform.ts'
+import { fileIdOf } from './file-id.ts'
 import { refusesExclusiveOpen, usedByLsof } from './in-use-without-proc.ts'
 import { parseMounts } from './mounts.ts'
 
@@ -12,7 +14,7 @@ interface Candidate {
   stats: fs.BigIntStats
 }
 
-/** All false where the system does not report it. */
+/** For each path, whether a program is using the file. All false where the system does not report that. */
 export function areInUse(paths: readonly string[]): boolean[] {
   if (platform.openFilesFrom === 'exclusive open') return paths.map(refusesExclusiveOpen)
   const candidates = paths.flatMap((path): Candidate[] => {
@@ -29,26 +31,29 @@ function usedByProc(candidates: Candidate[]): Set<string> {
   const used = new Set<string>()
   for (const id of candidates.length > 0 ? list('/proc').filter((name) => /^\d+$/.test(name)) : []) {
     const maps = readText(`/proc/${id}/maps`)
-    // Threads of the kernel have no files, and those of other users' processes are hidden too.
+    // Empty for kernel threads, which have no files, and for other users' processes, whose descriptors are hidden too.
     if (maps === '') continue
     for (const path of writtenBy(id, byName)) used.add(path)
     for (const mapped of identitiesIn(maps, / .w.s \w+ (\w+):(\w+) (\d+) /g)) held.add(mapped)
   }
-  // The list is read in pieces, and skips entries if locks come and go meanwhile.
+  // Read /proc/locks a second time: it is read in pieces, and can skip entries if locks change meanwhile.
   for (const identity of locked()) held.add(identity)
   const mounts = parseMounts(readText('/proc/self/mountinfo'))
   for (const { path, stats } of candidates) if (held.has(identityOf(mounts, path, stats))) used.add(path)
   return used
 }
 
-/** /proc names the device of the mount, which on btrfs is not the one that `stat` reports. */
+/** A file's device and inode as /proc shows them. The device is the mount's, which on btrfs differs from `stat`'s. */
 function identityOf(mounts: ReadonlyMap<string, string>, path: string, { ino }: fs.BigIntStats): string {
   let point = path
   while (!mounts.has(point) && point !== dirname(point)) point = dirname(point)
-  return `${mounts.get(point)} ${ino}`
+  return `${mounts.get(point)} ${fileIdOf(ino)}`
 }
 
-/** SQLite's exclusive lock, without which it never writes to a database file: a write lock that ends with its range for readers. */
+/**
+ * Matches SQLite's exclusive lock, which it holds for every write to a database file: a write lock that ends at the
+ * last byte of SQLite's shared-lock range.
+ */
 const sqliteWriteLock = /^\d+: (?:POSIX|OFDLCK) +\w+ +WRITE .* (\w+):(\w+):(\d+) \d+ 1073742335$/gm
 
 /** True for each database to which SQLite may be writing. All false where the system does not list locks. */
@@ -67,7 +72,10 @@ function locked(): Generator<string> {
   return identitiesIn(readText('/proc/locks'), /^\d+: (?:POSIX|FLOCK|OFDLCK) .* (\w+):(\w+):(\d+) /gm)
 }
 
-/** Names are compared first: `stat` on somebody's file on a dead network mount would hang. */
+/**
+ * The candidates that a process has locked or open for writing. Names are compared first, because `stat` on an
+ * unrelated file on a dead network mount would hang.
+ */
 function* writtenBy(id: string, byName: ReadonlyMap<string, Candidate[]>): Generator<string> {
   for (const descriptor of list(`/proc/${id}/fd`)) {
     const link = `/proc/${id}/fd/${descriptor}`
@@ -77,13 +85,16 @@ function* writtenBy(id: string, byName: ReadonlyMap<string, Candidate[]>): Gener
     const isWritable = attempt(() => fs.lstatSync(link).mode & 0o200)
     if (!isWritable && !/^lock:.* (POSIX|FLOCK|OFDLCK) /m.test(readText(`/proc/${id}/fdinfo/${descriptor}`))) continue
     const open = attempt(() => fs.statSync(link, { bigint: true }))
-    // A pass-through mount shows the same file under another device number.
+    // A pass-through mount shows the same file under another device number, so an equal mtime also counts as a match.
     for (const { path, stats } of named)
       if (stats.ino === open?.ino && (stats.dev === open.dev || stats.mtimeNs === open.mtimeNs)) yield path
   }
 }
 
-/** The pattern captures major and minor in hexadecimal, then the inode. */
+/**
+ * Yields each match in the format of `identityOf`. The pattern must capture the major and minor device numbers in
+ * hexadecimal, and then the inode.
+ */
 function* identitiesIn(text: string, pattern: RegExp): Generator<string> {
   for (const [, major, minor, inode] of text.matchAll(pattern))
     yield `${Number.parseInt(major!, 16)}:${Number.parseInt(minor!, 16)} ${inode}`
@@ -92,7 +103,7 @@ function* identitiesIn(text: string, pattern: RegExp): Generator<string> {
 const readText = (path: string): string => attempt(() => fs.readFileSync(path, 'utf8')) ?? ''
 const list = (path: string): string[] => attempt(() => fs.readdirSync(path)) ?? []
 
-/** Processes end and close files at any moment, and those of other users are hidden. */
+/** Ignores errors, because processes exit and close files at any moment, and those of other users are hidden. */
 function attempt<T>(call: () => T): T | undefined {
   try {
     return call()

@@ -6,7 +6,7 @@ import type * as xattrModule from '@napi-rs/xattr'
 
 type Xattr = typeof xattrModule
 
-/** In a variable, so that bundlers leave the native module where it is. */
+/** The name is in a variable so that bundlers do not try to include the native module. */
 const libraryName: string = '@napi-rs/xattr'
 
 export type LocalAttribute = 'owner' | 'group' | 'extended attributes'
@@ -21,7 +21,10 @@ function library(): Promise<Xattr | undefined> {
   return loaded
 }
 
-/** These describe the old content or grant it privileges. The kernel drops or rewrites them on a write, too. */
+/**
+ * Attributes that are not inherited, because they describe the old content or grant it privileges. The kernel also
+ * drops or rewrites them on a write.
+ */
 const boundToContent = /^(security\.(capability|ima|evm)|com\.apple\.(decmpfs|provenance|macl))$/
 /** Set by users and their programs, unlike labels that a system puts on every file. */
 const setByUsers = /^(user\.|system\.posix_acl_|com\.apple\.(metadata:_kMDItemUserTags|ResourceFork))/
@@ -47,7 +50,7 @@ export async function writeNote(path: string, name: string, text: string | undef
   )
 }
 
-/** Copies them to a new file, whose mode stays. Returns those that this user may not set. */
+/** Copies the local attributes to a new file, without changing its mode. Returns those that this user may not set. */
 export async function inheritAttributes(from: string, to: string): Promise<LocalAttribute[]> {
   const [old, fresh, names] = await Promise.all([lstat(from), lstat(to), namesAt(from)])
   const lost = new Set<LocalAttribute>()

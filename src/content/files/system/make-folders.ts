@@ -1,9 +1,12 @@
-// Making a folder with those above it. Node.js can do that too, but its way never ends where nothing can be made, as in `/proc`.
+// Creates a directory and its parents. The recursive `mkdir` of Node.js is avoided, because it loops forever where
+// directories cannot be created, as in `/proc`.
 import { mkdir, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { codeOf } from '../../../base/errors.ts'
 
-/** True if it is new. Links on the way are followed. Throws what the system says of the first folder that cannot be made. */
+/**
+ * True if the directory is new. Follows symbolic links. Throws the system's error for the first directory that fails.
+ */
 export async function makeFolders(path: string, { mode }: { mode?: number | undefined } = {}): Promise<boolean> {
   try {
     return await makeOne(path, mode)
@@ -19,7 +22,7 @@ async function makeOne(path: string, mode: number | undefined): Promise<boolean>
     await mkdir(path, { mode })
     return true
   } catch (error) {
-    // The system may have something else to say first, as that this disk can only be read.
+    // An existing directory can cause an error other than EEXIST, such as EROFS, so check for it explicitly.
     const found = await stat(path).catch(() => undefined)
     if (found?.isDirectory()) return false
     throw error

@@ -1,5 +1,5 @@
-// Doing the same with many small files at once, in a thread of their own. Each call to the file system that the main thread makes and
-// waits for costs it more than the call itself, and a small file takes about ten.
+// Batch operations on many small files, run in a worker thread. The overhead of an asynchronous call from the main
+// thread exceeds the cost of the system call itself, and each small file needs about ten calls.
 
 import { Worker } from 'node:worker_threads'
 import { systemClock } from '../../../base/clock.ts'
@@ -8,9 +8,9 @@ import { platform } from '../../../base/platform.ts'
 import type { Random } from '../../../base/random.ts'
 import { cidFrom } from '../../../core/cid.ts'
 import { limits } from '../../../core/limits.ts'
-import { times } from '../../../core/times.ts'
 import type { AddRun } from '../add/add-file.ts'
 import { diskError } from '../errors.ts'
+import { fileIoTimes } from '../limits.ts'
 import type { Part } from '../unixfs/unixfs.ts'
 import { temporaryPath, underWay } from '../write/temporary.ts'
 import { type Attributes, describe, moveNew, rename } from './disk.ts'
@@ -23,7 +23,10 @@ export interface SmallFile extends Attributes {
   bytes: Uint8Array
 }
 
-/** Tasks queue in the thread, so that it starts the next one without waiting for the main thread. It ends when it has been idle. */
+/**
+ * A worker thread that exits after being idle for a while. Tasks are queued in the worker, so that it starts the next
+ * one without waiting for the main thread.
+ */
 class FileThread {
   isOpen = true
   readonly #worker = begin()
@@ -47,7 +50,7 @@ class FileThread {
     this.#waiting.shift()?.resolve(done)
     if (this.#waiting.length > 0) return
     this.#worker.unref()
-    this.#cancelEnd = systemClock.timer(times.fileThreadMs, () => this.#end())
+    this.#cancelEnd = systemClock.timer(fileIoTimes.fileThreadMs, () => this.#end())
   }
 
   #end(error?: unknown): void {
@@ -57,7 +60,7 @@ class FileThread {
   }
 }
 
-/** By disk, so that one that hangs holds up no other. */
+/** One thread per disk, so that a disk that hangs does not block the others. */
 const threads = new Map<string, FileThread>()
 
 function perform(task: Task, transfer: ArrayBuffer[] = []): Promise<Done> {
@@ -77,7 +80,7 @@ function begin(): Worker {
   })
 }
 
-/** What is at each of these paths; undefined where nothing is. */
+/** `lstat` of each path; undefined for a path that does not exist. */
 export async function describeAll(paths: string[]): Promise<(Described | undefined | Error)[]> {
   const { results } = await perform({ do: 'look', paths })
   return results.map((each, at) =>
@@ -85,12 +88,31 @@ export async function describeAll(paths: string[]): Promise<(Described | undefin
   )
 }
 
-/** Those of the files that a program has open for writing or locked, as far as the system tells. */
+/** Makes files durable with one flush of each drive, and skips missing ones. False if that is unavailable. Throws disk errors. */
+export async function syncWithOneFlush(files: readonly { at: string; path: string }[]): Promise<boolean> {
+  const { results } = await perform({ do: 'sync', paths: files.map(({ at }) => at) })
+  for (const [at, result] of results.entries()) {
+    const error = isFailed(result) && diskError(errorOf(result), 'write', files[at]!.path)
+    if (error && error.code !== 'NOT_FOUND_PATH') throw error
+  }
+  return results.length === files.length
+}
+
+/**
+ * Like `syncWithOneFlush`, for files and directories that must all exist. False after any failure; syncing them one by
+ * one then reports the error.
+ */
+export async function trySyncWithOneFlush(paths: string[]): Promise<boolean> {
+  const { results } = await perform({ do: 'sync', paths })
+  return results.length === paths.length && !results.some(isFailed)
+}
+
+/** The files that a program has locked or open for writing, as far as the system reports it. */
 export function filesInUse(paths: string[]): Promise<ReadonlySet<string>> {
   return checked('check use', paths)
 }
 
-/** Those of the files on which SQLite holds its exclusive lock, as far as the system tells. */
+/** The files on which SQLite holds its exclusive lock, as far as the system reports it. */
 export function filesLockedBySqlite(paths: string[]): Promise<ReadonlySet<string>> {
   return checked('check locks', paths)
 }
@@ -102,8 +124,8 @@ async function checked(check: 'check use' | 'check locks', paths: string[]): Pro
 }
 
 /**
- * Adds files of one small block each. Undefined for one that is no such file, that is being written, or that cannot be read: whoever
- * adds it by itself is told which.
+ * Adds files that each fit into one small block. The result is undefined for a file that is larger, is being written,
+ * or cannot be read. The caller should add that file individually, which reports any error.
  */
 export async function addAll(run: AddRun, paths: string[]): Promise<(Part | undefined)[]> {
   const mostBytes = Math.min(limits.inlineBytesMax, run.profile.chunkBytes)
@@ -132,8 +154,8 @@ export async function addAll(run: AddRun, paths: string[]): Promise<(Part | unde
 }
 
 /**
- * Writes new files, not synced, beside their paths, and gives `place` their temporary paths, or why there is none. What that leaves
- * there is its own to remove.
+ * Writes new files under temporary names beside their targets, without syncing them. Calls `place` with the temporary
+ * path or the error of each. `place` must remove the temporary files that it does not move.
  */
 export async function writeAll(
   { random }: { random: Random },
@@ -160,8 +182,8 @@ export async function writeAll(
 }
 
 /**
- * Gives files other names; undefined where something has that name already, unless files may be replaced, and null where the file
- * was gone right after the move.
+ * Renames files and returns their new stats. The result is undefined if the target exists and `replaces` is false, and
+ * null if the file disappeared right after the move.
  */
 export async function moveAll(
   moves: { from: string; to: string }[],
@@ -188,7 +210,7 @@ function isFailed(result: Result): result is Failed {
   return typeof result === 'object' && 'message' in result
 }
 
-/** A failure comes from the thread as plain data. */
+/** Rebuilds an Error from the plain data that the thread has sent. */
 function errorOf({ code, message }: Failed): Error {
   return Object.assign(new Error(message), { code })
 }

@@ -1,5 +1,5 @@
-// Which file systems are mounted where, and what follows from their type. Only Linux reports either; elsewhere the table is empty and
-// every type is unknown.
+// Reads the mount table, and looks up the properties of a file system by its type. This works only on Linux; elsewhere
+// the table is empty and every type is `unknown`.
 
 import { readFileSync, statfsSync } from 'node:fs'
 import { readFile, readlink, stat, statfs } from 'node:fs/promises'
@@ -9,7 +9,8 @@ import { platform } from '../../../base/platform.ts'
 
 /** Device numbers as `major:minor`, by mount point. A bind mount is listed although `stat` cannot tell it from a directory. */
 export async function readMounts(): Promise<ReadonlyMap<string, string>> {
-  // Every save asks several times. The kernel answers from memory, faster than the thread pool can be reached.
+  // Read synchronously: every file save calls this several times, and the kernel answers from memory, faster than a
+  // round trip to the thread pool.
   const mounts = parseMounts(await Promise.try(() => readFileSync('/proc/self/mountinfo', 'utf8')).catch(() => ''))
   if (mounts.size > 0) noteMounts(mounts)
   return mounts
@@ -26,8 +27,8 @@ export function parseMounts(mountinfo: string): Map<string, string> {
 }
 
 /**
- * Changes when the machine restarts or the file system on a device is mounted again: Linux makes its directory in sysfs with each
- * mount, under a new inode number. Undefined unless it is ext4, XFS or F2FS.
+ * An ID that changes when the machine restarts or the device is mounted again. It uses the inode number of the file
+ * system's directory in sysfs, which Linux recreates on each mount. Undefined except for ext4, XFS and F2FS.
  */
 export async function mountInstanceOf(device: number): Promise<string | undefined> {
   const [major, minor] = [(device >>> 8) & 0xfff, (device & 0xff) | ((device >>> 12) & 0xfff00)]

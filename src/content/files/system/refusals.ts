@@ -1,4 +1,4 @@
-// Modes and times are set where the file system allows it. A refusal must not cost the file its content.
+// Modes and times are set only where the file system allows it. A refusal must not fail the write of the file.
 import { codeOf } from '../../../base/errors.ts'
 
 const refusals = new Set(['EPERM', 'EACCES', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EINVAL', 'EOVERFLOW', 'ERANGE'])

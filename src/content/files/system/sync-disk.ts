@@ -1,24 +1,30 @@
-// Making all of a file system durable, on Linux. Node.js has no call for that, so `sync` is asked, by a shell that stays while there is
-// much to do: each process that this one starts has all its memory marked to be copied, and every page then faults once more.
+// Syncs a whole file system, on Linux. Node.js has no `syncfs`, so a long-lived shell runs the `sync` program. Spawning
+// it directly would be costly: each fork marks all memory of this process copy-on-write, and every page then faults
+// again.
 
 import { spawn } from 'node:child_process'
 import { systemClock } from '../../../base/clock.ts'
-import { times } from '../../../core/times.ts'
+import { fileIoTimes } from '../limits.ts'
 import { fileSystemAt } from './mounts.ts'
 
-/** For each line with a path, a letter that says whether it went well. It ends with its input, and so with this process. */
+/**
+ * Reads one path per line, and prints `y` or `n` for success or failure. It exits when its input closes, and so with
+ * this process.
+ */
 const script = 'while IFS= read -r path; do if sync -f -- "$path"; then printf y; else printf n; fi; done'
 
-/** By the number of a disk: a slow one holds up no other. */
+/** One shell per device number, so that a slow disk does not block the others. */
 const shells = new Map<number, Shell>()
 
-/** True if all that was written to the file system of a folder is on the disk; false where that cannot be done so. The path is absolute. */
+/**
+ * Syncs the file system that contains a directory, given by its absolute path. False if that fails or is unsupported.
+ */
 export async function syncDisk(folder: string, disk: number): Promise<boolean> {
   if (folder.includes('\n') || !(await fileSystemAt(folder)).bulkSync) return false
   try {
     if (!shells.get(disk)?.isOpen) shells.set(disk, new Shell())
   } catch {
-    // No more processes, or open files.
+    // The limit on processes or open files has been reached.
     return false
   }
   return await shells.get(disk)!.sync(folder)
@@ -35,7 +41,7 @@ class Shell {
     this.#child.on('error', end).unref()
     this.#child.stdin.on('error', end)
     this.#child.stdout.on('error', end).on('close', end)
-    this.#child.stdout.setEncoding('utf8').on('data', (letters: string) => this.#heard(letters))
+    this.#child.stdout.setEncoding('utf8').on('data', (letters: string) => this.#onOutput(letters))
   }
 
   sync(folder: string): Promise<boolean> {
@@ -45,11 +51,11 @@ class Shell {
     return new Promise((resolve) => this.#waiting.push(resolve))
   }
 
-  #heard(letters: string): void {
+  #onOutput(letters: string): void {
     for (const letter of letters) this.#waiting.shift()?.(letter === 'y')
     if (this.#waiting.length > 0) return
     process.unref(this.#child.stdout)
-    this.#cancelEnd = systemClock.timer(times.fileThreadMs, () => this.#end())
+    this.#cancelEnd = systemClock.timer(fileIoTimes.fileThreadMs, () => this.#end())
   }
 
   #end(): void {

@@ -1,4 +1,4 @@
-// Making many files durable at once: to sync each by itself takes longer than all else that is done with small ones.
+// Makes many files durable at once. Syncing small files one by one would take longer than all other work on them.
 
 import { dirname, resolve } from 'node:path'
 import { codeOf } from '../../../base/errors.ts'
@@ -6,22 +6,24 @@ import { platform } from '../../../base/platform.ts'
 import { limits } from '../../../core/limits.ts'
 import { Lanes } from '../lanes.ts'
 import { closeFile, describe, openToRead, openToSync, syncFile } from './disk.ts'
+import { syncWithOneFlush } from './many-files.ts'
 import { syncDisk } from './sync-disk.ts'
 
 interface Written {
-  /** Where the file lies. */
+  /** The file's current path, which may be temporary. */
   at: string
-  /** What people know it by, for errors. */
+  /** The path that the user knows, for error messages. */
   path: string
 }
 
-/** For fewer it is not worth it to sync a whole file system, which other programs write to as well. */
+/** The fewest files that justify syncing a whole file system, which also flushes other programs' writes. */
 const togetherLeast = 64
 
-/** Resolves when the bytes of all these files are on the disk; one that is gone needs nothing. Throws what the disk throws. */
+/** Resolves when the bytes of all these files are durable. Missing files are skipped; other disk errors are thrown. */
 export async function syncTogether(files: readonly Written[]): Promise<void> {
+  if (platform.syncFlushesDrive && files.length > 1 && (await syncWithOneFlush(files))) return
   if (files.length >= togetherLeast) {
-    // A folder may have other disks mounted inside.
+    // The files may be on several file systems, since disks can be mounted inside a directory tree.
     const folders = [...new Set(files.map(({ at }) => dirname(at)))].map((folder) => resolve(folder))
     const found = await Promise.all(folders.map(describe))
     const disks = new Map(folders.map((folder, at) => [found[at]?.dev, folder]))
@@ -38,7 +40,7 @@ export async function syncTogether(files: readonly Written[]): Promise<void> {
 }
 
 async function syncOne({ at, path }: Written): Promise<void> {
-  // A file that nobody may write to can be synced all the same, but not on Windows.
+  // Read access is enough to sync a file, except on Windows.
   const descriptor = await (platform.syncNeedsWriteAccess ? openToSync(at, path) : openToRead(at))
   await syncFile(descriptor, path).finally(() => closeFile(descriptor, path))
 }

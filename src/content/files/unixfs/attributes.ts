@@ -1,13 +1,13 @@
-// Permissions and times as UnixFS 1.5 keeps them: two more fields at the end of a node's data, which other programs pass over. They
-// are written only for who asks, since they give the same content another CID. Pure.
+// Encodes modes and modification times as in UnixFS 1.5: two optional fields at the end of a node's data, which
+// programs that do not know them skip. They are written only on request, since they change the CID. Pure.
 // Format: https://specs.ipfs.tech/unixfs/
 import { fields, varintField } from '../../../base/protobuf.ts'
 import type { Attributes } from '../system/disk.ts'
 
 export interface KeptAttributes {
-  /** Permission bits, with those for special cases. */
+  /** Permission bits, including setuid, setgid and sticky. */
   mode?: number | undefined
-  /** Since 1970, and before it below zero. */
+  /** Nanoseconds since 1970; negative for earlier times. */
   mtimeNs?: bigint | undefined
 }
 
@@ -33,8 +33,8 @@ export function attributeBytes({ mode, mtimeNs }: KeptAttributes): Uint8Array {
 }
 
 /**
- * What a node's data says, as a disk takes it; nothing where it says nothing, or what makes no sense. Whoever made the node may be a
- * stranger: bits that would have a program run as its owner are left out.
+ * Decodes the attributes in a node's data; empty if they are absent or malformed. The node is untrusted, so the setuid,
+ * setgid and sticky bits are dropped.
  */
 export function attributesIn(data: Uint8Array): Attributes {
   const found: Attributes = {}

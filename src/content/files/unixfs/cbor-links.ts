@@ -14,7 +14,7 @@ const smallest = [24, 2 ** 8, 2 ** 16, 2 ** 32]
 
 /** The links in order, or undefined if the block needs the full decoder. */
 export function scanCborLinks(bytes: Uint8Array, skipRaw: boolean): CID[] | undefined {
-  const scanner = new Scanner(bytes, skipRaw)
+  const scanner = new CborLinkScanner(bytes, skipRaw)
   try {
     return scanner.item(0) && scanner.at === bytes.length ? scanner.links : undefined
   } catch {
@@ -24,7 +24,7 @@ export function scanCborLinks(bytes: Uint8Array, skipRaw: boolean): CID[] | unde
 }
 
 /** Methods return false or -1 for input that they do not accept. */
-class Scanner {
+class CborLinkScanner {
   readonly links: CID[] = []
   at = 0
   readonly #bytes: Uint8Array

@@ -6,8 +6,8 @@ import { directoryBlocks } from './directory.ts'
 import { type Part, unixfsOf } from './unixfs.ts'
 
 /**
- * The root after the changes. The directory must have been built with the same profile. Undefined if it is no directory, or is
- * sharded and may now fit into one block. Throws what reading and writing throw.
+ * Returns the root after the changes. The directory must have been built with the same profile. Undefined if `root` is
+ * not a directory, or is sharded and may now fit into one block. Throws what the reader and the writer throw.
  */
 export async function changeDirectoryLinks(
   deps: ChangeHamtDeps,
@@ -21,7 +21,7 @@ export async function changeDirectoryLinks(
   return await putDirectory(deps, links)
 }
 
-/** Writes a directory with these entries, which have distinct names. */
+/** Writes a directory with these entries, whose names must be distinct. `more` is its encoded mode and time. */
 export async function putDirectory(
   { profile, writer }: Omit<ChangeHamtDeps, 'reader'>,
   links: PackedLink[],

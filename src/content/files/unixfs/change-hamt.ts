@@ -1,5 +1,5 @@
-// Changing some entries of a directory that is split into a HAMT. It comes to the same blocks as building all of it anew, but reads
-// and writes only those on the way to the names that change: one change among 100,000 names costs two or three blocks.
+// Changes some entries of a HAMT directory. The result has the same blocks as a full rebuild, but only the blocks on
+// the paths to the changed names are read and written: one change among 100,000 names costs two or three blocks.
 import type { CID } from 'multiformats/cid'
 import type { BlockReader, BlockWriter } from '../../../core/ports.ts'
 import { type Link, type PackedLink, packed, unpacked } from './dag-pb.ts'
@@ -13,7 +13,7 @@ export interface ChangeHamtDeps {
   writer: Pick<BlockWriter, 'put'>
 }
 
-/** What shall be at some names; undefined: nothing. */
+/** The new link for each changed name; undefined removes the entry. */
 export type EntryChanges = ReadonlyMap<string, PackedLink | undefined>
 
 interface Change {
@@ -23,19 +23,19 @@ interface Change {
 }
 
 interface Changing extends ChangeHamtDeps {
-  /** By how much the directory has grown, measured as the profile does for its threshold. */
+  /** By how much the directory has grown, by the measure that decides whether it is sharded (`Profile.shardBy`). */
   grownBytes: number
 }
 
-/** What is left at a slot. */
-type Left = { entry: Hashed } | { part: Part } | undefined
+/** The content of a slot after the changes: one entry, a deeper level, or nothing. */
+type SlotContent = { entry: Hashed } | { part: Part } | undefined
 
-/** The same for every fan-out that a profile can have. */
+/** The hexadecimal digits in a slot's name, which are equally many for every fan-out that a profile can have. */
 const digits = slotDigits(8)
 
 /**
- * The root after the changes. Undefined for a directory that is no such HAMT, or may be too small for one by now: that has to be built
- * anew. Throws what reading and writing throw.
+ * The root after the changes. Undefined if the directory is not a HAMT of this profile, or may now be too small for
+ * one; the caller must then rebuild it. Throws what reading and writing throw.
  */
 export async function changeHamt(
   deps: ChangeHamtDeps,
@@ -47,7 +47,7 @@ export async function changeHamt(
   const all = Array.from(changes, ([name, now]) => ({ hash: hashOf(deps.profile, name), name, now }))
   const changing = { ...deps, grownBytes: 0 }
   const after = await changeLevel(changing, links, all, 0)
-  // It was above the threshold before, so only a directory that has shrunk has to be measured.
+  // The directory was large enough for a HAMT before, so it has to be measured only if it may have shrunk.
   return changing.grownBytes >= 0 || (await isLarge(deps, after)) ? await putLevel(deps, after) : undefined
 }
 
@@ -82,13 +82,18 @@ async function changeLevel(deps: Changing, links: Link[], changes: Change[], dep
     .map(([, link]) => link)
 }
 
-async function changeSlot(deps: Changing, link: Link | undefined, changes: Change[], depth: number): Promise<Left> {
+async function changeSlot(
+  deps: Changing,
+  link: Link | undefined,
+  changes: Change[],
+  depth: number,
+): Promise<SlotContent> {
   const below = link && isLevel(link) ? await linksOf(deps, link.cid) : undefined
   if (below) {
     const after = await changeLevel(deps, below, changes, depth)
     const [only, second] = after
     if (!only) return undefined
-    // One entry alone has no level of its own.
+    // A level with a single entry collapses into its parent's slot.
     return second || isLevel(only) ? { part: await putLevel(deps, after) } : { entry: entryOf(deps.profile, only) }
   }
   const entries = new Map<string, Hashed>()
@@ -109,12 +114,14 @@ async function changeSlot(deps: Changing, link: Link | undefined, changes: Chang
   return { part: next.value }
 }
 
-/** The change in size when one link replaces another. Only the sign of a sum matters, and it may err towards shrinking. */
+/**
+ * A lower bound on the change in size when one link replaces another. An underestimate only causes a call to `isLarge`.
+ */
 function growth({ shardBy }: Profile, before: PackedLink | undefined, now: PackedLink | undefined): number {
   const bytesOf = (link: PackedLink | undefined) => (link ? Buffer.byteLength(link.name) + link.cid.length : 0)
   const grown = bytesOf(now) - bytesOf(before)
   if (shardBy === 'links-bytes' || !before) return grown
-  // A block also contains the encoded lengths and sizes.
+  // The size of a block also includes varints. If one may get shorter, treat the directory as shrunk.
   const mayShrink = !now || grown < 0 || varintBytes(now.tsize) < varintBytes(before.tsize)
   return mayShrink ? Number.NEGATIVE_INFINITY : grown
 }

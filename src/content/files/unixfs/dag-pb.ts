@@ -1,5 +1,5 @@
-// The bytes of dag-pb nodes. Encoding is @ipld/dag-pb's. Decoding is our own, as strict as theirs, because their text
-// decoder drops a byte order mark at the start of a name, and a file must come back under the name that it had.
+// Encodes and decodes dag-pb nodes. Encoding uses @ipld/dag-pb. Decoding is implemented here, just as strictly, because
+// that library drops a byte order mark at the start of a name, which would rename the file.
 // Format: https://ipld.io/specs/codecs/dag-pb/spec/
 
 import { encode } from '@ipld/dag-pb'
@@ -11,14 +11,14 @@ import { isUsualRawCid } from './raw-cid.ts'
 export interface Link {
   name: string
   cid: CID
-  /** Bytes of the DAG below, as the node's author says; nothing may rely on it. */
+  /** The declared size of the linked DAG. It is unverified, so nothing may rely on it. */
   tsize: number
 }
 
-/** A link in a tenth of the memory that a CID object takes: folders have as many as they like. */
+/** A link in a tenth of the memory of a CID object, since a directory can have any number of entries. */
 export interface PackedLink {
   name: string
-  /** The CID's bytes, one a character. */
+  /** The CID's bytes as a Latin-1 string. */
   cid: string
   tsize: number
 }
@@ -42,8 +42,8 @@ export function encodePb(data: Uint8Array, links: Link[]): Uint8Array {
 }
 
 /**
- * `begins`: links with other names are left out, after a look at their form. Making all of them is most of what it takes to find one.
- * Throws a plain Error with the reason: the caller knows which block it was.
+ * Decodes a node. Links whose names do not start with `begins` are checked for structure but omitted, because
+ * constructing all links would dominate a lookup. Throws a plain Error, to which the caller adds the block's CID.
  */
 export function decodePb(bytes: Uint8Array, begins = ''): PbNode {
   const cursor = new Cursor(bytes)
@@ -97,7 +97,7 @@ const hashTag = 0x0a
 const nameTag = 0x12
 const tsizeTag = 0x18
 
-/** Notes first where its parts are: most links of a large folder are passed over, and nothing is made for those. */
+/** Parses a link into offsets only, so that nothing is allocated for the many links that a caller skips. */
 function linkAt(cursor: Cursor, end: number, onLink: OnLink): void {
   let cidEnd = 0
   let nameEnd = 0
@@ -122,7 +122,7 @@ function linkAt(cursor: Cursor, end: number, onLink: OnLink): void {
   onLink(cidAt, cidEnd, nameAt, nameEnd, tsize ?? 0)
 }
 
-/** One for a whole block: folders have thousands of links. */
+/** A read position in a block. One cursor serves the whole block, since a directory can have thousands of links. */
 class Cursor {
   readonly #bytes: Buffer
   at = 0
@@ -135,7 +135,7 @@ class Cursor {
     return this.#bytes.length
   }
 
-  /** Up to 64 bits; past 2^53 it is not exact, which only a false `tsize` can be. */
+  /** Reads up to 64 bits. Values above 2^53 are rounded, but only a bogus `tsize` can be that large. */
   varint(): number {
     let value = 0
     for (let shift = 0, factor = 1; shift < 64; shift += 7, factor *= 128) {
@@ -147,14 +147,14 @@ class Cursor {
     throw new Error('it has a number that is too large')
   }
 
-  /** Where the field ends that begins here with its length. */
+  /** Reads a field's length prefix, and returns the offset at which the field ends. */
   end(most = this.#bytes.byteLength): number {
     const length = this.varint()
     if (this.at + length > most) throw new Error('it ends inside a field')
     return this.at + length
   }
 
-  /** Whether what lies there begins with these bytes. */
+  /** Whether the range begins with these bytes. */
   has(bytes: Buffer, from: number, to: number): boolean {
     if (to - from < bytes.byteLength) return false
     for (let at = 0; at < bytes.byteLength; at++) if (this.#bytes[from + at] !== bytes[at]) return false

@@ -7,7 +7,7 @@ import { shardBlocks } from './hamt.ts'
 import type { Profile } from './profiles.ts'
 import { directoryBlock, type Part, partOf } from './unixfs.ts'
 
-/** The blocks, each after those below it; returns the root. Names are different from each other, in any order. */
+/** Yields the blocks, children first, and returns the root. The entries must have distinct names, in any order. */
 export function* directoryBlocks(profile: Profile, entries: PackedLink[], more?: Uint8Array): Generator<Block, Part> {
   const namesAndCids = entries.reduce((sum, { name, cid }) => sum + Buffer.byteLength(name) + cid.length, 0)
   // A block has all the names and CIDs in it, so past the threshold there is no need to build it.

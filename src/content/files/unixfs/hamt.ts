@@ -1,5 +1,6 @@
-// The HAMT that a large directory is split into: each level takes the next bits of the name's murmur3 hash as the slot, a
-// slot holds one entry or another level, and links are named by their slot in hexadecimal, before the entry's name.
+// Builds the hash array mapped trie (HAMT) into which a large directory is split. At each level, the next bits of a
+// name's murmur3 hash select a slot, which holds one entry or another level. A link's name is the slot number in
+// hexadecimal, followed by the entry's name if it links to an entry.
 // All pure. Format: https://specs.ipfs.tech/unixfs/#dag-pb-hamtdirectory
 import { murmur364 } from '@multiformats/murmur3'
 import type { Block } from '../../../core/block.ts'
@@ -11,12 +12,12 @@ import { type Part, partOf, shardBlock } from './unixfs.ts'
 const hashBits = 64
 
 export interface Hashed {
-  /** The name's slot at each level, one a character. */
+  /** The name's slot at each level, one character per level. */
   hash: string
   entry: PackedLink
 }
 
-/** The blocks of a directory as a HAMT, each after those below it; returns the root. */
+/** Yields the blocks of a directory as a HAMT, children first, and returns the root. */
 export function* shardBlocks(profile: Profile, entries: PackedLink[], more?: Uint8Array): Generator<Block, Part> {
   const hashed = entries.map((entry) => ({ hash: hashOf(profile, entry.name), entry }))
   return yield* levelBlocks(profile, hashed, 0, more)
@@ -32,7 +33,7 @@ export function hashOf({ shardBits }: Profile, name: string): string {
   return String.fromCharCode(...slots)
 }
 
-/** The blocks of one level and those below it; entries are those whose hashes lead there, in any order. */
+/** Yields the blocks of a subtree at `depth`, children first. `entries` are all entries below it, in any order. */
 export function* levelBlocks(
   profile: Profile,
   entries: Hashed[],
@@ -47,7 +48,7 @@ export function* levelBlocks(
   )
 }
 
-// Sorted by hash, the entries of each slot are neighbours, at every level.
+// `entries` must be sorted by hash, so that those of each slot are adjacent at every level.
 function* level(profile: Profile, entries: Hashed[], depth: number, more?: Uint8Array): Generator<Block, Part> {
   const links: Link[] = []
   if (depth === levelsMax(profile.shardBits))
@@ -85,7 +86,9 @@ export function levelBlock(profile: Profile, links: Link[], more?: Uint8Array): 
   return shardBlock(profile, field.subarray(firstUsed), links, more)
 }
 
-/** The slot with which the name of a link begins, in a level that we write. */
+/**
+ * Parses the slot number at the start of a link's name. Only for the fan-outs of our profiles, which use two digits.
+ */
 export function slotIn(name: string): number {
   return Number.parseInt(name.slice(0, slotDigits(8)), 16)
 }
@@ -104,12 +107,12 @@ export function slotAt(hash: Uint8Array, depth: number, slotBits: number): strin
   return slotName(slot, slotBits)
 }
 
-/** Digits that name a slot. */
+/** The number of hexadecimal digits in a slot's name. */
 export function slotDigits(slotBits: number): number {
   return Math.ceil(slotBits / 4)
 }
 
-/** Levels that a hash is good for. */
+/** The number of levels for which a hash has enough bits. */
 export function levelsMax(slotBits: number): number {
   return Math.floor(hashBits / slotBits)
 }

@@ -1,6 +1,6 @@
-// The balanced layout of a file: leaves in order become a tree whose inner nodes are full from the left. Pure and
-// incremental: parts go in one by one, inner nodes come out when nothing can be added to them any more, so that a file
-// of any size is laid out with one unfinished node per level in memory.
+// Builds the balanced tree of a file from its leaves, filling inner nodes from the left. Leaves are added one by one,
+// and inner nodes are returned as they are completed, so a file of any size needs only one unfinished node per level in
+// memory. It does no I/O.
 import type { Block } from '../../../core/block.ts'
 import type { Profile } from './profiles.ts'
 import { fileBlock, type Part, partOf } from './unixfs.ts'
@@ -21,7 +21,10 @@ export class FileLayout {
     return done
   }
 
-  /** Ends the file, which has at least one leaf: the root, and the inner nodes still missing. */
+  /**
+   * Returns the root and the remaining inner nodes. At least one leaf must have been added. `more` is the encoded mode
+   * and time for the root, and is ignored if the root is a leaf.
+   */
   finish(more?: Uint8Array): { root: Part; done: Block[] } {
     const done: Block[] = []
     for (let level = 0; ; level++) {

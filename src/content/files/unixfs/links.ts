@@ -1,5 +1,5 @@
-// The links of a block, in order. This is what garbage collection, fetching and replication follow, so it is strict: a
-// block that cannot be read as its codec says has no known links, and that is an error, not an empty list.
+// Extracts the links of a block, in order. Garbage collection, fetching and replication follow them, so a block that
+// cannot be decoded is an error and never an empty list.
 
 import { decode as decodeJson, encode as encodeJson } from '@ipld/dag-json'
 import { CID } from 'multiformats/cid'
@@ -13,7 +13,7 @@ import { decodePbLinks } from './dag-pb.ts'
 /** `skipRaw` leaves out links to raw blocks, which is much faster than filtering the result. Throws CODEC_UNSUPPORTED or DAG_INVALID. */
 export function linksOf(block: Block, { skipRaw = false }: { skipRaw?: boolean | undefined } = {}): CID[] {
   const links = decodeLinks(block, skipRaw)
-  // The decoders skip only the usual kind of raw CID.
+  // Filter again, because the decoders skip only raw CIDs with a SHA-256 hash.
   return skipRaw ? links.filter(({ code }) => code !== codecs.raw) : links
 }
 
@@ -37,26 +37,27 @@ function decodeLinks(block: Block, skipRaw: boolean): CID[] {
   }
 }
 
-/** What a block of dag-cbor or dag-json says; undefined for all others. Throws DAG_INVALID. */
+/** The decoded value of a dag-cbor or dag-json block; undefined for other codecs. Throws DAG_INVALID. */
 export function dataIn(block: Block): unknown {
   if (block.cid.code === codecs.dagCbor) return decodedAs(block, decodeCbor)
   return block.cid.code === codecs.dagJson ? decodedAs(block, decodeJson) : undefined
 }
 
-/** The same as plain JSON, in which links and bytes are marked as dag-json does. Throws DAG_INVALID. */
+/** The block's value as JSON text, with links and bytes in dag-json notation. Throws DAG_INVALID. */
 export function jsonTextOf(block: Block): string {
   const value = dataIn(block)
   return decodedAs(block, () => {
     const text = Buffer.from(encodeJson(value)).toString()
-    // With thousands of levels a small block would have hundreds of megabytes of spaces.
+    // Do not indent deep nesting: with thousands of levels, a small block would get hundreds of megabytes of spaces.
     return levelsIn(text) > 32 ? text : JSON.stringify(JSON.parse(text), null, 2)
   })
 }
 
-/** How deep some JSON is nested, or more if its strings have brackets. */
+/** The nesting depth of a JSON text. */
 function levelsIn(json: string): number {
   let [level, deepest] = [0, 0]
-  for (const [bracket] of json.matchAll(/[[{\]}]/g)) {
+  const withoutStrings = json.replace(/\\./g, '').replace(/"[^"]*"/g, '')
+  for (const [bracket] of withoutStrings.matchAll(/[[{\]}]/g)) {
     level += bracket === '[' || bracket === '{' ? 1 : -1
     deepest = Math.max(deepest, level)
   }
@@ -74,7 +75,7 @@ export function decodedAs<T>(block: Block, decode: (bytes: Uint8Array) => T): T 
   }
 }
 
-// A stack of values still to visit, not recursion: the nesting is the sender's choice.
+// Uses an explicit stack instead of recursion, because untrusted data can be nested to any depth.
 function cidsIn(root: unknown): CID[] {
   const found: CID[] = []
   const waiting = [root]

@@ -1,12 +1,13 @@
-// A profile says how files become DAGs: chunk size, fan-out, CID version, and when a directory is split. Two peers that
-// add the same files with the same profile get the same CIDs. Both are those of IPIP-499, and Kubo's.
+// A profile defines how files become DAGs: chunk size, fan-out, CID version, and when a directory is sharded. Peers
+// that add the same files with the same profile get the same CIDs. The two profiles here come from IPIP-499 and match
+// Kubo's.
 import { FilesError } from '../errors.ts'
 
 export interface Profile {
   name: string
-  /** CIDs of nodes; raw leaves always have CIDv1. */
+  /** The CID version of nodes; raw leaves always have CIDv1. */
   cidVersion: 0 | 1
-  /** Leaves are the bytes of the file and nothing else. References need this. */
+  /** Leaves contain only the file's bytes. This is required for referencing a user's file instead of copying it. */
   rawLeaves: boolean
   chunkBytes: number
   /** Links of a file's inner node, at most. */

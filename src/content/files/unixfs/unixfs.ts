@@ -1,6 +1,6 @@
-// UnixFS nodes: what a block says about the file, directory or link that it is. Reading believes nothing: sizes are only
-// claims until the blocks below have been seen. Writing sets neither mode nor time unless it is given
-// their bytes (`more`), so that CIDs equal Kubo's.
+// Encodes and decodes the UnixFS nodes of files, directories and symbolic links. Decoded sizes are untrusted until the
+// child blocks have been read. Encoding sets neither mode nor time unless their encoded bytes are passed as `more`, so
+// that CIDs equal Kubo's.
 // Format: https://specs.ipfs.tech/unixfs/
 import { UnixFS } from 'ipfs-unixfs'
 import { CID } from 'multiformats/cid'
@@ -25,7 +25,7 @@ export interface Part {
 }
 
 export type UnixfsNode =
-  /** Content is `data`, then the links' in order, of the sizes that `linkSizes` claims. */
+  /** The content is `data`, followed by the content of each link. `linkSizes` has their declared sizes. */
   | { type: 'file'; sizeBytes: number; data: Uint8Array; links: Link[]; linkSizes: number[] }
   | { type: 'directory'; links: Link[] }
   /** One level of a directory split into a HAMT; names begin with their slot. */
@@ -38,7 +38,10 @@ const nothing = new Uint8Array(0)
 /** Field 1, `Type`, with the value `File`. */
 const fileType = Uint8Array.of(0x08, 2)
 
-/** `begins`: of a folder only links with such names, which takes much less time. Throws DAG_INVALID. */
+/**
+ * Decodes a block. With `begins`, a directory has only the links with that name prefix, which is much faster. Throws
+ * DAG_INVALID.
+ */
 export function unixfsOf(block: Block, begins?: string): UnixfsNode {
   if (block.cid.code === codecs.raw)
     return { type: 'file', sizeBytes: block.bytes.byteLength, data: block.bytes, links: [], linkSizes: [] }
@@ -61,7 +64,7 @@ export function unixfsOf(block: Block, begins?: string): UnixfsNode {
   }
 }
 
-/** Permissions and times that a node says it had on the disk of whoever added it. */
+/** The mode and modification time that were stored in a node when it was added. */
 export function attributesOf(block: Block): Attributes {
   const data = block.cid.code === codecs.dagPb ? decodedAs(block, decodePb).data : undefined
   return data ? attributesIn(data) : {}
@@ -75,7 +78,10 @@ function unmarshal(data: Uint8Array): UnixFS | undefined {
   }
 }
 
-/** Earlier releases wrote five junk bytes as the size of a file of 2 to 4 GiB. The sizes of its links follow them intact. */
+/**
+ * Decodes a file node whose size field is corrupt, by skipping that field; undefined for any other node. Older versions
+ * of potluck wrote five junk bytes as the size of a file of 2 to 4 GiB. The sizes of its links are intact.
+ */
 function withoutDamagedSize(data: Uint8Array, links: number): UnixFS | undefined {
   if (data[0] !== fileType[0] || data[1] !== fileType[1] || data[2] !== 0x18 || data[8] !== 0x20) return undefined
   const unixfs = unmarshal(Buffer.concat([fileType, data.subarray(8)]))
@@ -153,7 +159,7 @@ export function hashedBlock(codec: number, hashCode: number, bytes: Uint8Array, 
   return Block.known(CID.createV1(codec, createDigest(hashCode, digest)), bytes, memory)
 }
 
-/** The part whose root is this block, with these parts below it, which may claim any size. */
+/** The `Part` for a block with these children. `tsize` is capped, because children may declare any size. */
 export function partOf(block: Block, sizeBytes: number, below: { tsize: number }[] = []): Part {
   const tsize = below.reduce((sum, part) => sum + part.tsize, block.bytes.byteLength)
   return { cid: block.cid, tsize: Math.min(tsize, Number.MAX_SAFE_INTEGER), sizeBytes }

@@ -1,5 +1,5 @@
-// Records with links: a value as one block of DAG-CBOR, and as DAG-JSON for commands and HTTP.
-// Decoded values share no memory with the store.
+// Converts the structured values of `potluck dag` to and from DAG-CBOR blocks, in which they are stored, and DAG-JSON,
+// which commands and HTTP use. Decoded values share no memory with the store.
 
 import * as dagCbor from '@ipld/dag-cbor'
 import * as dagJson from '@ipld/dag-json'
@@ -21,7 +21,10 @@ export function blockOfValue(value: unknown): Block {
   return Block.of(codecs.dagCbor, bytes)
 }
 
-/** The encoder would change these silently: it drops private fields and getters, and stores any typed array as bytes. */
+/**
+ * Rejects values that the encoder would change silently: it drops private fields and getters, and stores any typed
+ * array as bytes.
+ */
 function requirePlain(value: unknown): void {
   if (typeof value === 'string' && !value.isWellFormed()) throw new Error('it has text that is not valid Unicode')
   if (typeof value !== 'object' || value === null) return
@@ -58,7 +61,7 @@ export function valueOfJson(bytes: Uint8Array): unknown {
   const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf-16le' : 'utf-8'
   return orInvalid('this is not DAG-JSON', () => {
     const text = new TextDecoder(encoding, { fatal: true }).decode(bytes).trim()
-    // Its messages name the line and the column.
+    // Parse as plain JSON first, because its error messages give the line and the column.
     JSON.parse(text)
     return dagJson.parse(text)
   })

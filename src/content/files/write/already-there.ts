@@ -1,7 +1,6 @@
-// What is at a path before something is written there: the same already, or something that must never be replaced. It is found out
-// without fetching what can be compared by its hash, so that a download that was interrupted costs only what is missing.
+// Checks an existing path before it is written: whether it has the right content already, and whether it may be
+// replaced. Raw leaves are compared by hash without being fetched, so a resumed download fetches only what is missing.
 
-import type { Stats } from 'node:fs'
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -11,10 +10,11 @@ import { limits } from '../../../core/limits.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import { diskError, FilesError } from '../errors.ts'
 import { leavesOf } from '../read/read.ts'
+import type { Stats } from '../system/disk.ts'
 import { closeFile, describe, makeLink, openToRead, readAt, readLink, remove } from '../system/disk.ts'
 import { temporaryPath, writeWhole } from './temporary.ts'
 
-/** True if what is at a path, of which the system says `stats`, is a file with this content. */
+/** True if the path, whose `lstat` result is `stats`, is a file with this content. */
 export async function hasContent(
   reader: BlockReader,
   { cid, path, sizeBytes }: { cid: CID; path: string; sizeBytes: number },
@@ -47,8 +47,8 @@ export async function requireOverwritable(path: string, stats: Stats, { overwrit
     )
 }
 
-// A device, a pipe or a socket is no content that another could replace: programs of the whole machine may depend on it. Nor is
-// a link to an open file of whoever looks, such as /dev/stdout.
+// Devices, pipes and sockets are never replaced, because programs all over the machine may depend on them. The same
+// applies to symbolic links into /proc or /dev, such as /dev/stdout.
 async function requireReplaceable(path: string, stats: Stats): Promise<void> {
   const isOpenFile = stats.isSymbolicLink() && /^\/(proc|dev)\//.test(Buffer.from(await readLink(path)).toString())
   if ((stats.isFile() || stats.isSymbolicLink()) && !isOpenFile) return
@@ -58,7 +58,7 @@ async function requireReplaceable(path: string, stats: Stats): Promise<void> {
   )
 }
 
-/** False if the same symbolic link is there already. Throws DAG_INVALID, TARGET_EXISTS, SPECIAL_FILE. */
+/** Creates a symbolic link; false if an identical one exists. Throws DAG_INVALID, TARGET_EXISTS, SPECIAL_FILE. */
 export async function placeLink(path: string, target: Uint8Array, { overwrite = false }): Promise<boolean> {
   if (target.byteLength === 0 || target.includes(0))
     throw new FilesError('DAG_INVALID', `the symbolic link '${path}' has a target that no link can have`)
@@ -72,7 +72,7 @@ export async function placeLink(path: string, target: Uint8Array, { overwrite = 
   return true
 }
 
-/** True if the disk takes names for one that differ in case, or in how an accent is written. */
+/** True if the file system treats names that differ only in case or Unicode normalization as the same name. */
 export async function foldsNames(folder: string, random: Random): Promise<boolean> {
   const probe = temporaryPath(join(folder, '\u00c9'), random)
   await writeWhole({ random }, probe, [])

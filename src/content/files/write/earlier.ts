@@ -1,6 +1,6 @@
-// What earlier copies of content left in a folder and the content no longer has. Of every file that is written here it is noted how it
-// lay on the disk. So whoever wants what is gone at the source to go here too loses only what was written here and has not been touched
-// since: what people put into the folder, or have changed, renamed or got in another way, stays, and they are told of it.
+// Removes files that an earlier `get` wrote to a directory and that the content no longer has, for `get --delete`. A
+// fingerprint of every written file is recorded, and only files that still match theirs are deleted. Files that the
+// user has added, changed or renamed are kept and reported.
 import type { Abortable } from '../../../base/abort.ts'
 import type { Random } from '../../../base/random.ts'
 import { type Block, sha256Text } from '../../../core/block.ts'
@@ -8,6 +8,7 @@ import { limits } from '../../../core/limits.ts'
 import type { BlockReader, Table, TableOperation } from '../../../core/ports.ts'
 import { flat, message, row, text } from '../../../core/shapes.ts'
 import { FilesError } from '../errors.ts'
+import { fileIoLimits } from '../limits.ts'
 import { linksIn } from '../read/list.ts'
 import { describe, type Mark, markAt, readFolder, remove, removeFolder } from '../system/disk.ts'
 import { foldedName, pathIn } from './names.ts'
@@ -16,35 +17,35 @@ import { isTemporary } from './temporary.ts'
 
 export interface EarlierDeps {
   reader: BlockReader
-  /** What was written to which folders. */
+  /** For each directory, the files that were written to it. */
   table: Table
   random: Random
 }
 
 export interface EarlierOptions extends Abortable {
-  /** What was written this time. What was there already, or was changed since, is somebody else's. */
+  /** The files that this run wrote. Files that it found in place, or that have changed since, do not match. */
   placed: PlacedFiles
-  /** Remove what is gone; without it nothing is looked for. */
+  /** Remove the files that the content no longer has. If false, only the stored fingerprints are updated. */
   remove: boolean
 }
 
 export interface Cleared {
   /** Files and links that were removed. */
   removed: number
-  /** What is not part of the content and stays; some of it at most. */
+  /** Paths that are not in the content but were kept. The length of the list is limited. */
   foreign: string[]
 }
 
 const { encode, decode } = message(
   row('note of a folder', {
     path: text('path', Number.MAX_SAFE_INTEGER),
-    /** By name, how each file lay on the disk when it had been written. */
+    /** The name of each file, and its fingerprint right after it was written. */
     files: flat('list of files', { name: text('name', limits.nameUnitsMax), mark: text('mark', 64) }, 2 ** 32 - 1),
   }),
   { refuse: (what) => new FilesError('DISK_FAILED', `the note of what was written to a folder has ${what}`) },
 )
 
-/** To be called when a folder has been written whole: notes what lies in it, and removes what is gone from the content. */
+/** Call once a directory is completely written. Records its files, and removes those that the content no longer has. */
 export async function clearEarlier(
   deps: EarlierDeps,
   root: Block,
@@ -65,14 +66,17 @@ class Clearing {
   readonly #options: EarlierOptions
   #notes: TableOperation[] = []
   #folders = 0
-  #looked = 0
+  #marksRead = 0
 
   constructor(deps: EarlierDeps, options: EarlierOptions) {
     this.#deps = deps
     this.#options = options
   }
 
-  /** `directory` is undefined for a folder that the content does not have. True if nothing is left in it. */
+  /**
+   * Updates the fingerprints of a directory tree, and removes its obsolete files if that was requested. `directory` is
+   * undefined if the content no longer has this directory. Returns true if the directory itself was removed.
+   */
   async folder(path: string, directory: Block | undefined): Promise<boolean> {
     const { reader, table } = this.#deps
     const { signal } = this.#options
@@ -84,7 +88,7 @@ class Clearing {
     if (directory)
       for await (const { name, cid } of linksIn(reader, directory, { signal })) {
         here.add(foldedName(name))
-        const found = await this.#look(pathIn(path, name))
+        const found = await this.#markOf(pathIn(path, name))
         if (found?.isFolder) await this.folder(pathIn(path, name), await reader.get(cid, { signal }))
         else if (found && (before.get(name) === found.mark || this.#options.placed.has(found)))
           files.push({ name, mark: found.mark })
@@ -96,7 +100,7 @@ class Clearing {
     return isGone
   }
 
-  /** Looks at what is in a folder and not in the content, and removes what may go. Gives what stays. */
+  /** Removes, where allowed, the entries of a directory that are not in the content. Returns those that remain. */
   async #extra(
     path: string,
     { before, here }: { before: ReadonlyMap<string, string>; here: ReadonlySet<string> },
@@ -105,17 +109,18 @@ class Clearing {
     for (const { name } of (await readFolder(path)).entries) {
       if (here.has(foldedName(name)) || isTemporary(name)) continue
       const inner = pathIn(path, name)
-      const found = await this.#look(inner)
+      const found = await this.#markOf(inner)
       if (!found) continue
       const isOurs = found.isFolder ? this.#deps.table.get(keyOf(inner)) !== undefined : before.get(name) === found.mark
       if (this.#options.remove && isOurs && (await this.#remove(inner, found))) continue
-      if (this.#options.remove && !isOurs && this.foreign.length < limits.foreignFilesTold) this.foreign.push(inner)
+      if (this.#options.remove && !isOurs && this.foreign.length < fileIoLimits.foreignFilesReportedMax)
+        this.foreign.push(inner)
       left.push({ name, mark: found.mark })
     }
     return left
   }
 
-  /** False if something stays in a folder. */
+  /** Returns false for a directory that could not be emptied. */
   async #remove(path: string, { isFolder }: Mark): Promise<boolean> {
     if (isFolder) return await this.folder(path, undefined)
     await remove(path)
@@ -123,7 +128,7 @@ class Clearing {
     return true
   }
 
-  /** Writes down what is left, and forgets folders that are no more: of those that are noted, a few each time. */
+  /** Saves the pending table rows. Also checks a random sample of rows, and deletes those whose directory is gone. */
   async end(): Promise<void> {
     const { table, random } = this.#deps
     const from = Buffer.from(random.bytes(8)).toString('hex')
@@ -135,14 +140,14 @@ class Clearing {
   async #note(operation: TableOperation): Promise<void> {
     this.#folders++
     this.#notes.push(operation)
-    if (this.#notes.length < limits.folderNotesTogether) return
+    if (this.#notes.length < fileIoLimits.folderNotesTogether) return
     await this.#deps.table.write(this.#notes)
     this.#notes = []
   }
 
-  async #look(path: string): Promise<Mark | undefined> {
-    // Others want their turn too.
-    if (++this.#looked % 64 === 0) await describe(path)
+  async #markOf(path: string): Promise<Mark | undefined> {
+    // `markAt` is synchronous, so make an asynchronous call now and then to yield to the event loop.
+    if (++this.#marksRead % 64 === 0) await describe(path)
     this.#options.signal?.throwIfAborted()
     return markAt(path)
   }

@@ -1,16 +1,16 @@
-// Filling a file with content whose blocks come in any order: whichever is here first is written first.
+// Fills a file with content whose blocks arrive in any order. Each block is written as soon as it arrives.
 import type { CID } from 'multiformats/cid'
 import { Slots } from '../../../base/slots.ts'
 import { type Block, codecs } from '../../../core/block.ts'
-import { limits } from '../../../core/limits.ts'
 import type { BlockReader, Using } from '../../../core/ports.ts'
 import { FilesError } from '../errors.ts'
 import { Lanes } from '../lanes.ts'
+import { fileIoLimits } from '../limits.ts'
 import { fileOf, type Leaf, leavesOf } from '../read/read.ts'
 import type { NewFile } from './new-file.ts'
 
 export interface FillOptions extends Using {
-  /** Is told of each part of the file that has been written, with the block that it is. */
+  /** Called for each leaf once it is in the file. */
   onWritten?: (part: Leaf) => void
 }
 
@@ -36,10 +36,10 @@ export async function fillFrom(
       })
     onWritten?.(leaf)
   }
-  await using lanes = new Lanes(limits.leavesInFlightMax, options)
+  await using lanes = new Lanes(fileIoLimits.leavesInFlightMax, options)
   const { signal } = lanes
   if (root.code === codecs.dagPb) file.sizeBytes = fileOf(await reader.get(root, { signal })).sizeBytes
-  const bytesInFlight = new Slots(limits.fileBytesInFlightMax)
+  const bytesInFlight = new Slots(fileIoLimits.fileBytesInFlightMax)
   for await (const leaf of leavesOf(reader, root, { skipRaw: true, signal })) {
     const giveBack = await bytesInFlight.take(leaf.length)
     await lanes.start(() => write(leaf).finally(giveBack))

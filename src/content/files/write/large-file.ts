@@ -1,5 +1,5 @@
-// A file of many blocks, written while they come. Where its pieces are noted they are not stored as well, and a file that was begun
-// earlier is gone on with.
+// Writes a file of many blocks as they arrive, and resumes a partial file from an earlier attempt. If the locations of
+// its blocks are recorded (written-pieces.ts), the blocks are not also kept in the store.
 import type { CID } from 'multiformats/cid'
 import { codeOf } from '../../../base/errors.ts'
 import type { Random } from '../../../base/random.ts'
@@ -17,7 +17,7 @@ export interface LargeFile {
   earlier: HalfWritten | undefined
 }
 
-/** Throws what `fillFrom` and `fillWhole` throw; what has come stays beside the path, where it is good for anything. */
+/** Throws what `fillFrom` and `fillWhole` throw. After a failure, the temporary file is kept if it can be resumed. */
 export async function writeLarge(
   { reader, random, pieces: noted }: { reader: BlockReader; random: Random; pieces: WrittenPieces | undefined },
   { cid: root, sizeBytes, path, earlier }: LargeFile,

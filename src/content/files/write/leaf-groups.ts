@@ -1,8 +1,10 @@
-// Files of one raw block, asked for in groups while the folders are gone through. One by one each would wait for a round trip, and
-// cost more in promises than in bytes. Groups are as large as their links say.
+// Fetches files of one raw block in batches while the directories are traversed. A batch is called a group here, and is
+// unrelated to the groups of replication. Fetched individually, each file would wait for a round trip, and the overhead
+// would exceed the work on its data. A group's size is the sum of the sizes that the directory links declare.
 //
-// Some files come last, through the store: those that nobody has now, which would hold up all others; those that are larger than their
-// links say, which would fill the memory; and those with the bytes of another, which would be fetched again and again.
+// Three kinds of files are postponed to the end and fetched through the store: files that no peer has now, which would
+// delay the others; files larger than their links declare, which could exhaust memory; and duplicates of other files,
+// which would be fetched repeatedly.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -10,6 +12,7 @@ import { Block, codecs } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockReader, LinksOf } from '../../../core/ports.ts'
 import { Lanes } from '../lanes.ts'
+import { fileIoLimits } from '../limits.ts'
 import { Seen } from '../read/dag.ts'
 import type { Link } from '../unixfs/dag-pb.ts'
 import { linksOf } from '../unixfs/links.ts'
@@ -18,9 +21,9 @@ import { unixfsOf } from '../unixfs/unixfs.ts'
 export interface LeafFile {
   cid: CID
   path: string
-  /** As its link says. */
+  /** The size that its link declares. */
   sizeBytes: number
-  /** Nothing was at its path a moment ago. */
+  /** True if its path did not exist when the directory was listed. */
   fresh: boolean
 }
 
@@ -28,17 +31,19 @@ export interface LeafGroupsDeps {
   reader: BlockReader
   /** Whether the blocks go into the store as well. */
   isKept: boolean
-  /** Asked of those that are not fresh: true if it need not be fetched. */
+  /** Called for files that are not `fresh`. Returns true if the file need not be fetched. */
   isThere(file: LeafFile): Promise<boolean>
   write(file: LeafFile, block: Block): Promise<void>
 }
 
-/** True for an entry of a folder that comes in a group. */
+/** True if a directory entry is fetched as part of a group. */
 export function isGrouped({ cid, tsize }: Link): boolean {
   return cid.code === codecs.raw && tsize > 0 && tsize <= limits.blockBytesMax
 }
 
-/** The links of a block without those to pieces of large files and to files that come in groups: these are written as they come. */
+/**
+ * A block's links, except for the raw leaves of large files and for grouped files, which are written as they arrive.
+ */
 export const linksBesidesPieces: LinksOf = (block) => {
   const node = block.cid.code === codecs.dagPb ? unixfsOf(block) : undefined
   if (node?.type !== 'file' && node?.type !== 'directory' && node?.type !== 'shard') return linksOf(block)
@@ -50,7 +55,7 @@ export class LeafGroups implements AsyncDisposable {
   readonly #deps: LeafGroupsDeps
   readonly #lanes: Lanes
   readonly #seen = new Seen()
-  readonly #last: LeafFile[] = []
+  readonly #postponed: LeafFile[] = []
   readonly #over = new AbortController()
   #bringing: Promise<unknown> = Promise.resolve()
   #files: LeafFile[] = []
@@ -58,31 +63,31 @@ export class LeafGroups implements AsyncDisposable {
 
   constructor(deps: LeafGroupsDeps, options: Abortable) {
     this.#deps = deps
-    this.#lanes = new Lanes(limits.leafGroupsInFlight, options)
+    this.#lanes = new Lanes(fileIoLimits.leafGroupsInFlight, options)
   }
 
-  /** True when the group is full, and is to be sent. */
+  /** Adds a file to the current group. Returns true if the group is full, and the caller should call `send`. */
   add(file: LeafFile): boolean {
     this.#files.push(file)
     this.#bytes += file.sizeBytes
-    return this.#files.length >= limits.leafGroupFiles || this.#bytes >= limits.leafGroupBytes
+    return this.#files.length >= fileIoLimits.leafGroupFiles || this.#bytes >= fileIoLimits.leafGroupBytes
   }
 
-  /** Asks for those that were added, when there is room. Throws what went wrong with earlier ones. */
+  /** Requests the current group once a lane is free. Throws if an earlier group has failed. */
   async send(): Promise<void> {
     const files = this.#files
     this.#files = []
     this.#bytes = 0
-    if (files.length > 0) await this.#lanes.start(async () => await this.#bring(await this.#missing(files)))
+    if (files.length > 0) await this.#lanes.start(async () => await this.#fetchAndWrite(await this.#missing(files)))
   }
 
-  /** Resolves when all that were sent have been written. Throws for one that cannot be had, after all others. */
+  /** Resolves when all requested files are written. An unavailable file throws only after the others are done. */
   async end(): Promise<void> {
     const { reader, write } = this.#deps
     const { signal } = this.#lanes
     await this.#lanes.idle()
     let failure: unknown
-    for (const file of this.#last) {
+    for (const file of this.#postponed) {
       const block = await reader.get(file.cid, { signal }).catch((error: unknown) => {
         signal.throwIfAborted()
         failure ??= error
@@ -107,29 +112,29 @@ export class LeafGroups implements AsyncDisposable {
     return missing
   }
 
-  async #bring(files: LeafFile[]): Promise<void> {
+  async #fetchAndWrite(files: LeafFile[]): Promise<void> {
     const { reader, isKept, write } = this.#deps
     const { signal } = this.#lanes
-    const mayWait = this.#last.length < limits.fetchFrontierMax
-    const asked = mayWait ? files.filter(({ cid }) => this.#seen.add(cid)) : files
+    const mayPostpone = this.#postponed.length < limits.fetchFrontierMax
+    const asked = mayPostpone ? files.filter(({ cid }) => this.#seen.add(cid)) : files
     const sizes = new Map(asked.map(({ cid, sizeBytes }) => [cid, sizeBytes]))
     const blocks = new Map<CID, Block>()
     const onLeaf = (cid: CID, { bytes, memory }: Block) => {
-      // The same bytes may have been asked for under another codec.
+      // Use the requested CID, because the block may have been fetched under a CID with another codec.
       if (bytes.byteLength <= sizes.get(cid)!) blocks.set(cid, Block.known(cid, bytes, memory).lasting())
     }
     try {
-      await reader.bringAll?.([...sizes.keys()], { signal, isKept, onLeaf, skipsLacking: mayWait })
+      await reader.bringAll?.([...sizes.keys()], { signal, isKept, onLeaf, skipsLacking: mayPostpone })
     } finally {
-      // What has come need not come again, whatever became of the rest.
+      // Write the blocks that arrived even if the rest failed, so that they need not be fetched again.
       for (const file of files) if (blocks.has(file.cid)) await write(file, blocks.get(file.cid)!)
     }
     const rest = files.filter(({ cid }) => !blocks.has(cid))
-    if (!mayWait) for (const file of rest) await write(file, await reader.get(file.cid, { signal }))
+    if (!mayPostpone) for (const file of rest) await write(file, await reader.get(file.cid, { signal }))
     else if (rest.length > 0) {
-      this.#last.push(...rest)
+      this.#postponed.push(...rest)
       const cids = rest.map(({ cid }) => cid)
-      // Whoever reads them hears what went wrong.
+      // Errors can be ignored here, because `end` reads these blocks and reports them.
       const bringing = reader.bringAll?.(cids, { signal: this.#over.signal }).catch(() => {})
       this.#bringing = Promise.all([this.#bringing, bringing])
     }

@@ -1,16 +1,16 @@
-// Names from a DAG are a stranger's. Before one becomes a path it must be the name of one entry in one folder, on this
-// system. Pure.
+// Validates names from a DAG, which are untrusted. Before a name becomes part of a path, it must denote exactly one
+// directory entry on this platform. Pure.
 import { sep } from 'node:path'
 import { limits } from '../../../core/limits.ts'
 import { FilesError } from '../errors.ts'
 
-/** Throws NAME_INVALID unless the name can be an entry of a folder on this platform. */
+/** Throws NAME_INVALID unless the name is valid for a directory entry on this platform. */
 export function requireEntryName(name: string, platform: NodeJS.Platform): void {
   const problem = problemOf(name) ?? (platform === 'win32' ? windowsProblemOf(name) : undefined)
   if (problem) throw new FilesError('NAME_INVALID', `the name ${shown(name)} cannot be used here: ${problem}`)
 }
 
-/** Throws NAME_INVALID unless that is so for each name of a path, and it leads nowhere else. */
+/** Throws NAME_INVALID unless every segment is a valid name, so that the path cannot leave its directory. */
 export function requirePath(path: string, platform: NodeJS.Platform): void {
   for (const name of path.split('/')) requireEntryName(name, platform)
 }
@@ -36,12 +36,12 @@ function shown(name: string): string {
   return JSON.stringify(name.length > 80 ? `${name.slice(0, 80)}…` : name)
 }
 
-/** Names with the same folded form are one file on disks that do not tell them apart (macOS, Windows). */
+/** Normalizes case and Unicode form. Names with the same result may be one file on macOS and Windows. */
 export function foldedName(name: string): string {
   return name.normalize('NFC').toLowerCase()
 }
 
-/** As `join`, for a folder and names that are in order already: it takes microseconds to find that out. */
+/** Like `join` for parts that are already normalized. It saves the microseconds that `join` spends on checking them. */
 export function pathIn(folder: string, name: string): string {
   return folder.endsWith(sep) ? folder + name : folder + sep + name
 }

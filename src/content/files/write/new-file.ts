@@ -1,5 +1,5 @@
-// A file that is being written, its parts in any order and several at a time. Where the system allows, large parts go past
-// its page cache: to fill that with what was only just received costs several times the CPU of the write itself.
+// A file whose parts are written concurrently and in any order. Large parts use direct I/O where possible, because
+// filling the page cache with received data costs several times the CPU of the write itself.
 import type { CID } from 'multiformats/cid'
 import { matches } from '../../../core/block.ts'
 import { FilesError } from '../errors.ts'
@@ -14,11 +14,11 @@ const zeros = Buffer.alloc(directBytes)
 
 export class NewFile {
   readonly #descriptor: number
-  /** Where it lies until it is whole. */
+  /** The file's path until it is complete. */
   readonly temporary: string
-  /** Where it will be, for errors. */
+  /** The final path, for error messages. */
   readonly #path: string
-  /** Something was written to it earlier. */
+  /** True if the file is resumed from an earlier attempt. */
   readonly isBegun: boolean
   /** Its final size. Where that is known, zeros are left as holes. */
   sizeBytes: number | undefined
@@ -34,13 +34,13 @@ export class NewFile {
     this.isBegun = isBegun
   }
 
-  /** True if the block is there already. */
+  /** True if an earlier attempt has written this block already, as verified by its hash. */
   async has({ cid, offset, length }: { cid: CID; offset: number; length: number }): Promise<boolean> {
     const bytes = this.isBegun ? await readAt(this.#descriptor, this.#path, offset, length) : undefined
     return bytes !== undefined && matches(cid, bytes)
   }
 
-  /** Resolves when the bytes are written, and not before they may change. `isAligned`: they begin at a page of memory. */
+  /** The caller must not change the bytes until this resolves. `isAligned` means that their buffer is page-aligned. */
   async write(offset: number, bytes: Uint8Array, { isAligned = false } = {}): Promise<void> {
     if (this.#ended) throw new FilesError('DISK_FAILED', `'${this.#path}' is no longer written`)
     const write = this.#write(offset, bytes, isAligned && offset % pageBytes === 0 && bytes.byteLength >= directBytes)
@@ -52,7 +52,7 @@ export class NewFile {
     }
   }
 
-  /** Resolves when nothing is being written any more, and nothing will be. */
+  /** Refuses further writes, and waits for those in flight. */
   end(): Promise<void> {
     this.#ended ??= this.#end()
     return this.#ended
@@ -83,7 +83,7 @@ export class NewFile {
   async #writeRun(offset: number, bytes: Uint8Array, mayBeDirect: boolean): Promise<void> {
     if (mayBeDirect) this.#direct ??= openDirect(this.temporary)
     const direct = mayBeDirect ? await this.#direct : undefined
-    // The rest of the last page goes the ordinary way, since a direct write would make the file longer.
+    // A partial last page gets a buffered write, since padding it for direct I/O would make the file too long.
     const pages = direct === undefined ? 0 : bytes.byteLength - (bytes.byteLength % pageBytes)
     if (direct !== undefined) await writeAt(direct, this.#path, offset, bytes.subarray(0, pages))
     await writeAt(this.#descriptor, this.#path, offset + pages, bytes.subarray(pages))

@@ -1,15 +1,16 @@
-// How files lay on the disk when one run had put them at their places. Whatever is done to a file changes the time that is kept here,
-// so what people have edited or replaced since is not taken for what was written.
+// Remembers the inode and change time of each file that one run has written. Any modification updates the change time,
+// so a file that the user has since edited or replaced is not mistaken for the written one.
+import type { FileId } from '../system/file-id.ts'
 
-/** What the system says of a file: its number on the disk, and when anything was done to it last. */
+/** A file's inode number and change time. */
 export interface Place {
-  ino: number
+  ino: FileId
   ctimeMs: number
 }
 
 export class PlacedFiles {
-  /** Two numbers for each, since there may be millions. */
-  readonly #changedMs = new Map<number, number>()
+  /** Only two numbers per file, since there may be millions. */
+  readonly #changedMs = new Map<FileId, number>()
 
   add({ ino, ctimeMs }: Place): void {
     this.#changedMs.set(ino, ctimeMs)

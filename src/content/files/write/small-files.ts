@@ -1,8 +1,9 @@
-// Small files, gathered in memory, then written under temporary names, made durable and brought to their places together, while the
-// next ones are gathered. To do that with each by itself takes longer than all the rest.
+// Writes small files in batches. A batch is collected in memory, written under temporary names, synced and renamed into
+// place, while the next one is collected. Doing that for each file individually would dominate the total time.
 import type { Random } from '../../../base/random.ts'
 import { limits } from '../../../core/limits.ts'
 import { Lanes } from '../lanes.ts'
+import { fileIoLimits } from '../limits.ts'
 import { remove } from '../system/disk.ts'
 import { moveAll, type SmallFile, writeAll } from '../system/many-files.ts'
 import { syncTogether } from '../system/sync-together.ts'
@@ -10,26 +11,26 @@ import type { Place } from './placed.ts'
 import { writeWhole } from './temporary.ts'
 
 export interface Gathered extends SmallFile {
-  /** Brings it from its temporary path to its own. Called where something may be in the way, or for one of a few. */
+  /** Moves the file to its final path. Used only if the batch is small, or the batched write or move has failed. */
   place: (temporary: string, path: string) => Promise<void>
-  /** Is told when it lies at its path; and how, unless `place` brought it there. */
+  /** Called once the file is at its path, with its inode and change time, or with undefined if `place` moved it. */
   onPlaced?: (place: Place | undefined) => void
 }
 
 export interface SmallFilesDeps {
   random: Random
-  /** Whatever file is at a path may be replaced. */
+  /** Whether existing files may be replaced. */
   replaces: boolean
 }
 
-/** For fewer it is not worth it to ask another thread. */
+/** The smallest batch that is worth sending to the file thread. */
 const manyFiles = 16
 
 export class SmallFiles {
   readonly #deps: SmallFilesDeps
   #waiting: Gathered[] = []
   #waitingBytes = 0
-  /** Two at most: one waits for the disk while the next is written. */
+  /** The batches in flight. Two are allowed, so that one is synced while the next is written. */
   readonly #placing = new Set<Promise<void>>()
   #failure: { error: unknown } | undefined
 
@@ -37,7 +38,7 @@ export class SmallFiles {
     this.#deps = deps
   }
 
-  /** Takes a file, which is at its path after the next `place`. Throws what that throws for files before it. */
+  /** Queues a file, which is at its path after the next `place`. Throws if an earlier batch has failed. */
   async write(file: Gathered): Promise<void> {
     while (this.#isFull && !this.#failure)
       if (this.#placing.size < 2) this.#begin()
@@ -47,7 +48,10 @@ export class SmallFiles {
     this.#waitingBytes += file.bytes.byteLength
   }
 
-  /** Resolves when all files are durable and at their places. Throws DISK_FULL, PERMISSION, TARGET_EXISTS; the others stay. */
+  /**
+   * Resolves when all files are durable and at their paths. Throws DISK_FULL, PERMISSION, TARGET_EXISTS; the files that
+   * succeeded are kept.
+   */
   async place(): Promise<void> {
     this.#begin()
     await Promise.all(this.#placing)
@@ -55,7 +59,9 @@ export class SmallFiles {
   }
 
   get #isFull(): boolean {
-    return this.#waiting.length >= limits.filesPlacedTogether || this.#waitingBytes >= limits.bytesPlacedTogether
+    return (
+      this.#waiting.length >= fileIoLimits.filesPlacedTogether || this.#waitingBytes >= fileIoLimits.bytesPlacedTogether
+    )
   }
 
   #begin(): void {
@@ -75,7 +81,7 @@ export class SmallFiles {
 }
 
 async function placeAll(deps: SmallFilesDeps, files: Gathered[]): Promise<void> {
-  // What fails there for any reason, as with too many open files, is done by itself, which says what is wrong.
+  // A file that fails in the batch, as with too many open files, is retried individually, which reports the error.
   const left = files.length < manyFiles ? files : await placeTogether(deps, files)
   const failures: unknown[] = []
   await using lanes = new Lanes(limits.filesInFlightMax, {})
@@ -92,7 +98,7 @@ async function placeAll(deps: SmallFilesDeps, files: Gathered[]): Promise<void> 
   if (failures.length > 0) throw failures[0]
 }
 
-/** Gives those that are not at their places. */
+/** Writes a batch in the file thread, and returns the files that did not reach their paths. */
 async function placeTogether(deps: SmallFilesDeps, files: Gathered[]): Promise<Gathered[]> {
   const left: Gathered[] = []
   await writeAll(deps, files, async (written) => {

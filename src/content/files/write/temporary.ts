@@ -1,11 +1,12 @@
-// Files under way. A file is written beside its target under a temporary name that says which process writes it, made
-// durable, and renamed: the target is whole or absent, whatever happens. What a killed process left is recognized by its
-// name and removed by the next one that writes to the folder.
+// Writes files atomically. A file is written beside its target under a temporary name that contains the process ID,
+// then synced and renamed, so the target is never partial. Temporary files of a killed process are recognized by their
+// names, and removed by the next process that writes to the directory.
 
 import { basename, dirname, join } from 'node:path'
 import { codeOf } from '../../../base/errors.ts'
 import type { Random } from '../../../base/random.ts'
 import { limits } from '../../../core/limits.ts'
+import { fileIoLimits } from '../limits.ts'
 import {
   type Attributes,
   closeFile,
@@ -24,18 +25,20 @@ import { NewFile } from './new-file.ts'
 export const underWay = new Set<string>()
 
 export interface WholeOptions extends Attributes {
-  /** Brings the file from its temporary path to its own; by default it replaces what is there, unless that is a folder. */
+  /** Moves the file from its temporary path to its final one. The default replaces anything but a directory. */
   place?: (temporary: string, path: string) => Promise<void>
-  /** False: `place` makes the bytes durable. */
+  /** False skips the sync, so that `place` must make the bytes durable. */
   isSynced?: boolean
-  /** A file to go on with, which was begun for the same path and the same content, and how long that is. */
+  /**
+   * A partial file to resume, which was begun for the same path and content. `sizeBytes` is the content's full size.
+   */
   begun?: { path: string; sizeBytes: number } | undefined
-  /** True for a failure after which what was written stays at the temporary path; by default none is. */
+  /** Returns true if the temporary file should be kept after this error. By default it is always removed. */
   staysAfter?: (error: unknown) => boolean
 }
 
 /**
- * Writes a file whole or not at all, its bytes one after another; replaces what is at the path, unless that is a folder
+ * Writes a file atomically from consecutive pieces. Replaces what is at the path, unless that is a directory
  * (TARGET_EXISTS). Throws DISK_FULL, PERMISSION, and what `pieces` and `place` throw.
  */
 export function writeWhole(
@@ -47,7 +50,7 @@ export function writeWhole(
   return fillWhole(deps, path, (file) => writeAll(file, pieces), options)
 }
 
-/** The same for bytes that `fill` writes in any order. */
+/** Like `writeWhole`, but `fill` writes the bytes, in any order. */
 export async function fillWhole(
   { random }: { random: Random },
   path: string,
@@ -78,7 +81,7 @@ export async function fillWhole(
   }
 }
 
-/** Opens a file that somebody has begun, under a name that says who writes it now; undefined if it cannot be gone on with. */
+/** Renames a partial file to this process's temporary name and opens it; undefined if it cannot be resumed. */
 async function takeOver(
   { path, sizeBytes }: { path: string; sizeBytes: number },
   temporary: string,
@@ -91,7 +94,7 @@ async function takeOver(
   return descriptor
 }
 
-/** Writes the pieces one after another in the file, a few at the same time: the next is verified while the disk works. */
+/** Writes consecutive pieces with a few writes in flight, so that the next piece is verified while the disk works. */
 async function writeAll(file: NewFile, pieces: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<void> {
   const writes: Promise<void>[] = []
   let offset = 0
@@ -100,14 +103,14 @@ async function writeAll(file: NewFile, pieces: AsyncIterable<Uint8Array> | Itera
     write.catch(() => {})
     writes.push(write)
     offset += bytes.byteLength
-    if (writes.length > limits.fileChunksAhead) await writes.shift()
+    if (writes.length > fileIoLimits.fileChunksAhead) await writes.shift()
   }
   await Promise.all(writes)
 }
 
 const pattern = /^\..*\.potluck-(\d+)-[0-9a-f]{16}$/s
 
-/** The name of the target, so that people know what it is, cut so that the whole is not too long for a name. */
+/** A temporary path beside the target. It contains the target's name, shortened to fit, so that users recognize it. */
 export function temporaryPath(path: string, random: Random): string {
   const suffix = `.potluck-${process.pid}-${Buffer.from(random.bytes(8)).toString('hex')}`
   let name = basename(path)
@@ -115,19 +118,20 @@ export function temporaryPath(path: string, random: Random): string {
   return pathIn(dirname(path), `.${name}${suffix}`)
 }
 
-/** True for a file that is, or was, on its way to another name. */
+/** True if the name has the form that `temporaryPath` gives. */
 export function isTemporary(path: string): boolean {
   return path.includes('.potluck-') && pattern.test(basename(path))
 }
 
 /**
- * Removes the temporary files in a folder whose writers are gone, except those that are still good for something. Gives the names of
- * what else is there.
+ * Removes the temporary files in a directory whose writers have ended, apart from the resumable ones in `except`.
+ * Returns the names of the entries that are not temporary files.
  */
 export async function removeLeftovers(folder: string, except: ReadonlySet<string> = new Set()): Promise<string[]> {
   const names: string[] = []
   const { entries } = await readFolder(folder)
-  // By their random ends: a disk may list a file under another spelling than it was made with.
+  // Compare only the random suffixes, because a file system may list a name in another spelling than it was created
+  // with.
   let active: Set<string> | undefined
   const isActive = (name: string): boolean => {
     active ??= new Set(underWay.values().map((path) => path.slice(-16)))
@@ -143,7 +147,9 @@ export async function removeLeftovers(folder: string, except: ReadonlySet<string
   return names
 }
 
-/** True if the number is that of another process that runs now. In a container ours may be that of a dead one. */
+/**
+ * True if another running process has this ID. In a container, a dead writer may have had the same ID as this process.
+ */
 function isOtherProcess(id: number): boolean {
   if (id === process.pid) return false
   try {

@@ -1,7 +1,7 @@
-// Writing content to the disk, from a DAG that nobody vouches for. Nothing is ever written outside the target: names are
-// checked, folders are entered only if they are folders and not links, links are made last and never followed, and a
-// file takes its place by a rename, which replaces a link and not what it points to. A link may point anywhere: it is
-// data, and writes nothing. Doing it again continues: what is there with the right content is left alone.
+// Writes the content of an untrusted DAG to the disk. Nothing is ever written outside the target: names are validated,
+// only real directories are entered, symbolic links are created last and never followed, and files are renamed into
+// place, which replaces a link instead of its target. A link may therefore safely point anywhere. Running it again
+// resumes the work, because files with the right content are left alone.
 
 import { dirname, join, resolve, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
@@ -16,6 +16,7 @@ import type { BlockReader } from '../../../core/ports.ts'
 import type { Reporting } from '../../../core/progress.ts'
 import { FilesError } from '../errors.ts'
 import { Lanes } from '../lanes.ts'
+import { fileIoLimits } from '../limits.ts'
 import { linksIn } from '../read/list.ts'
 import { fileOf, type Leaf } from '../read/read.ts'
 import {
@@ -37,43 +38,45 @@ import { foldedName, pathIn, requireEntryName } from './names.ts'
 import type { PlacedFiles, Place as PlaceOnDisk } from './placed.ts'
 import { SmallFiles } from './small-files.ts'
 import { removeLeftovers, type WholeOptions } from './temporary.ts'
-import { type HalfWritten, halfKey, type WholeFiles, type WrittenPieces } from './written-pieces.ts'
+import { type HalfWritten, partialFileKey, type WholeFiles, type WrittenPieces } from './written-pieces.ts'
 
 export interface WriteOptions extends Abortable, Reporting {
-  /** Replace files and links that are there with other content. Folders are never replaced, and extra files stay. */
+  /** Replace existing files and links that have other content. Directories are never replaced, and extra files stay. */
   overwrite?: boolean
-  /** Give files and folders the permissions that they had where they were added, if those were kept. */
+  /** Restore the permissions of files and directories, if they were recorded. */
   preserveMode?: boolean | undefined
-  /** The same for the times when they changed last. */
+  /** Restore their modification times, if they were recorded. */
   preserveMtime?: boolean | undefined
-  /** Where those are kept, if not in the blocks; by the names that lead from the target. */
+  /** Looks up attributes that are stored outside the blocks, by the path segments below the target. */
   attributesAt?: ((names: readonly string[]) => Promise<Attributes>) | undefined
-  /** Is told of each file and link that was not there before. */
+  /** Collects every file and link that this run writes. */
   placed?: PlacedFiles
 }
 
 export interface Written {
   /** Absolute path of the target. */
   path: string
-  /** Bytes of content, what was there already included. */
+  /** Bytes of content, including files that were already there. */
   sizeBytes: number
   /** Files and symbolic links. */
   files: number
-  /** Those of them that were there already. */
+  /** How many of `files` were already there. */
   kept: number
 }
 
 interface WriteDeps {
   reader: BlockReader
   random: Random
-  /** Where pieces of files are noted. With it they are not stored as well, and what is interrupted is gone on with. */
+  /**
+   * Records where blocks are in the written files. If given, blocks bypass the store and partial files can be resumed.
+   */
   pieces?: WrittenPieces | undefined
 }
 
 /**
- * Writes a file, a folder or a symbolic link so that it is at `targetPath`; folders above it are made. Throws
- * TARGET_EXISTS, NAME_INVALID, PERMISSION, DISK_FULL, NOT_FILE, DAG_INVALID, and what the reader throws. What was written
- * before that stays, and is kept when it is done again.
+ * Writes a file, directory or symbolic link to `targetPath`, creating its parent directories. Throws TARGET_EXISTS,
+ * NAME_INVALID, PERMISSION, DISK_FULL, NOT_FILE, DAG_INVALID, and what the reader throws. Files written before an error
+ * stay, and a retry keeps them.
  */
 export async function writeTo(deps: WriteDeps, cid: CID, targetPath: string, options: WriteOptions): Promise<Written> {
   const small = new SmallFiles({ ...deps, replaces: options.overwrite ?? false })
@@ -94,9 +97,9 @@ interface Entry {
   path: string
 }
 
-/** Where something is written. */
+/** What is known about a path that is about to be written. */
 interface Place {
-  /** Nothing was there when this run began with the folder. */
+  /** True if the path did not exist when this run listed its directory. */
   fresh: boolean
 }
 
@@ -111,15 +114,15 @@ class Writing implements AsyncDisposable {
   #begun: ReadonlyMap<string, HalfWritten>
   readonly #lanes: Lanes
   readonly #options: WriteOptions
-  readonly #bytesInFlight = new Slots(limits.fileBytesInFlightMax)
+  readonly #bytesInFlight = new Slots(fileIoLimits.fileBytesInFlightMax)
   readonly #folders: Entry[] = []
   readonly #symlinks: { path: string; target: Uint8Array }[] = []
   #totalBytes: number | undefined
-  /** Of folders: what is written into one changes its time. */
+  /** Attributes of directories. They are set last, because writing into a directory changes its time. */
   readonly #late: { path: string; attributes: Attributes }[] = []
-  /** Files that take the place of others; undefined where they need not wait, or no longer. */
+  /** Files postponed because they replace existing ones; undefined when such files are written at once. */
   #replacing: Entry[] | undefined
-  /** The same for large files of which nobody had a piece: they hold up no others. */
+  /** Large files postponed because no peer had one of their blocks; undefined when such files are not postponed. */
   #lacking: Entry[] | undefined
   /** Entries whose names are too long for this disk. They fail the run only after all else is written. */
   #tooLong: { first: string; count: number } | undefined
@@ -144,7 +147,7 @@ class Writing implements AsyncDisposable {
     this.#whole = whole
     this.#lacking = pieces && []
     this.#replacing = pieces && options.overwrite ? [] : undefined
-    const isThere = (file: LeafFile) => this.#keeps(file)
+    const isThere = (file: LeafFile) => this.#skipsFetch(file)
     const write = (file: LeafFile, block: Block) => this.#file(block, file.path, file)
     this.#groups = new LeafGroups({ reader, isKept: !pieces, isThere, write }, lanes)
   }
@@ -159,9 +162,9 @@ class Writing implements AsyncDisposable {
     if (node.type === 'node')
       throw new FilesError('NOT_FILE', `${root.cid} is neither a file nor a folder; export it as a CAR instead`)
     if (node.type === 'directory' || node.type === 'shard') {
-      // The target itself may be a link to a folder: the user named it, the DAG did not.
+      // The target itself may be a symbolic link to a directory, because the user chose it and not the DAG.
       const fresh = await makeFolders(path)
-      // What the links say may be wrong, and is good enough to tell how long it takes.
+      // The sizes in links are unverified, but good enough for reporting progress.
       this.#totalBytes = node.links.reduce((sum, { tsize }) => sum + tsize, 0)
       await this.#fill(root, path, { fresh })
     } else {
@@ -172,11 +175,11 @@ class Writing implements AsyncDisposable {
     }
     await this.#fillFolders()
     await this.#groups.end()
-    await this.#waitForLacking()
+    await this.#writeLacking()
     await this.#replace()
     await this.#small.place()
     for (const { path, target } of this.#symlinks) await this.#symlink(path, target)
-    // Those above come first, and one that nobody may enter would hide what is in it.
+    // Children before parents, because a parent's mode may deny access to its contents.
     for (const { path, attributes } of this.#late.reverse()) await setAttributes(path, attributes)
     if (this.#tooLong) {
       const { first, count } = this.#tooLong
@@ -197,21 +200,24 @@ class Writing implements AsyncDisposable {
         await this.#fill(await this.#reader.get(folder.cid, { signal: this.#lanes.signal }), folder.path, { fresh })
       } else {
         await this.#groups.send()
-        // Files under way may still turn out to be folders.
+        // Entries still in flight may turn out to be directories.
         await this.#lanes.idle()
         if (this.#folders.length === 0) return
       }
     }
   }
 
-  async #waitForLacking(): Promise<void> {
+  async #writeLacking(): Promise<void> {
     const files = this.#lacking ?? []
     this.#lacking = undefined
     if (files.length > 0) this.#begun = this.#pieces!.halfWritten()
     await this.#writeAll(files)
   }
 
-  /** Last, and from the store: a file that is replaced may be the only place of bytes that another one needs, as when photos get new numbers. */
+  /**
+   * Replaces existing files last, after copying their new content into the store. A replaced file may be the only
+   * source of bytes that another file needs, as when photos are renumbered.
+   */
   async #replace(): Promise<void> {
     const { signal } = this.#lanes
     const files = this.#replacing ?? []
@@ -228,7 +234,10 @@ class Writing implements AsyncDisposable {
     await this.#lanes.idle()
   }
 
-  /** Makes a folder inside the target; true if it is new. Every folder above it has been through this. */
+  /**
+   * Creates a directory inside the target, or checks that a real one is there; true if it is new. Its parents have
+   * passed the same check.
+   */
   async #enter(path: string): Promise<boolean> {
     if (await makeFolder(path)) return true
     const stats = await describe(path)
@@ -269,7 +278,7 @@ class Writing implements AsyncDisposable {
         this.#tooLong.count++
         continue
       }
-      // Two entries of one name, or of names that this disk does not tell apart: one would be lost.
+      // Reject duplicate names, and names that this file system treats as equal, because one entry would be lost.
       if (names.has(name))
         throw new FilesError('DAG_INVALID', `folder ${directory.cid} has two entries ${JSON.stringify(name)}`)
       const alike = foldedName(name)
@@ -299,8 +308,11 @@ class Writing implements AsyncDisposable {
         this.#folders.push({ cid: block.cid, path })
         return
       case 'symlink':
-        if (this.#symlinks.length >= limits.exportSymlinksMax)
-          throw new FilesError('DAG_TOO_LARGE', `the DAG has more than ${limits.exportSymlinksMax} symbolic links`)
+        if (this.#symlinks.length >= fileIoLimits.exportSymlinksMax)
+          throw new FilesError(
+            'DAG_TOO_LARGE',
+            `the DAG has more than ${fileIoLimits.exportSymlinksMax} symbolic links`,
+          )
         this.#symlinks.push({ path, target: node.target })
         return
       case 'node':
@@ -311,14 +323,14 @@ class Writing implements AsyncDisposable {
   async #file(root: Block, path: string, place: Place): Promise<void> {
     const { sizeBytes, links, data } = fileOf(root)
     const attributes = await this.#attributesOf(root, path)
-    // A file of one block is in memory already; a larger one is read ahead by so many blocks.
+    // A single-block file is in memory already. A larger one needs a share of the memory budget for its read-ahead.
     const giveBack = links.length > 0 ? await this.#bytesInFlight.take(sizeBytes) : undefined
     try {
       const put = { place: (temporary: string) => this.#place(temporary, path, { cid: root.cid, sizeBytes }) }
       if (!place.fresh && (await this.#isThere(root.cid, path, sizeBytes))) {
         await setAttributes(path, attributes)
         this.#kept++
-        this.#done(sizeBytes, path)
+        this.#reportProgress(sizeBytes, path)
       } else if (!place.fresh && this.#replacing && (await describe(path))) {
         this.#replacing.push({ cid: root.cid, path })
         return
@@ -328,7 +340,7 @@ class Writing implements AsyncDisposable {
           this.#whole?.add({ cid: root.cid, path, sizeBytes })
         }
         await this.#small.write({ path, bytes: data, ...attributes, ...put, onPlaced })
-        this.#done(sizeBytes, path)
+        this.#reportProgress(sizeBytes, path)
       } else if (!(await this.#fillFile({ cid: root.cid, sizeBytes, path }, { ...attributes, ...put }))) return
       this.#files++
     } finally {
@@ -336,19 +348,19 @@ class Writing implements AsyncDisposable {
     }
   }
 
-  /** False if it is left for later. */
+  /** Returns false if the file was postponed because no peer has one of its blocks. */
   async #fillFile(file: Entry & { sizeBytes: number }, options: WholeOptions): Promise<boolean> {
     const { cid, path } = file
     const lacking = path === this.#target ? undefined : this.#lacking
     let writtenBytes = 0
     const onWritten = ({ length }: Leaf) => {
       writtenBytes += length
-      this.#done(length, path)
+      this.#reportProgress(length, path)
     }
     const deps = { reader: this.#reader, random: this.#random, pieces: this.#pieces }
     const filling = { signal: this.#lanes.signal, skipsLacking: lacking !== undefined, onWritten }
     try {
-      await writeLarge(deps, { ...file, earlier: this.#begun.get(halfKey(cid, path)) }, options, filling)
+      await writeLarge(deps, { ...file, earlier: this.#begun.get(partialFileKey(cid, path)) }, options, filling)
       return true
     } catch (error) {
       if (!lacking || lacking.length >= limits.fetchFrontierMax || codeOf(error) !== 'NO_PROVIDERS') throw error
@@ -358,7 +370,9 @@ class Writing implements AsyncDisposable {
     }
   }
 
-  /** What somebody has put there while the file came is as safe as what was there before. */
+  /**
+   * Moves a file into place. A file created at the path during the download is protected like one that existed before.
+   */
   async #place(temporary: string, path: string, file: { cid: CID; sizeBytes: number }): Promise<void> {
     if (this.#options.overwrite) await rename(temporary, path)
     else
@@ -381,8 +395,8 @@ class Writing implements AsyncDisposable {
     return false
   }
 
-  /** True for one that need not be fetched now. */
-  async #keeps(file: LeafFile): Promise<boolean> {
+  /** True if the file need not be fetched now, because it is already there or its replacement is postponed. */
+  async #skipsFetch(file: LeafFile): Promise<boolean> {
     const stats = await describe(file.path)
     if (!(await hasContent(this.#reader, file, stats, this.#lanes))) {
       if (stats) this.#replacing?.push(file)
@@ -392,7 +406,7 @@ class Writing implements AsyncDisposable {
     if (!this.#pieces?.isRecorded(file)) this.#whole?.add(file)
     this.#kept++
     this.#files++
-    this.#done(file.sizeBytes, file.path)
+    this.#reportProgress(file.sizeBytes, file.path)
     return true
   }
 
@@ -403,7 +417,7 @@ class Writing implements AsyncDisposable {
     this.#files++
   }
 
-  #done(sizeBytes: number, path: string): void {
+  #reportProgress(sizeBytes: number, path: string): void {
     this.#sizeBytes += sizeBytes
     this.#options.onProgress?.({
       phase: 'writing',

@@ -1,6 +1,6 @@
-// Bookkeeping for the files that `get` writes. Their data bypasses the store, or fetched content would take its size twice; its
-// locations are recorded as references, so that this peer can read and serve it. Files that are only partly written have a row in a
-// table, so that an interrupted `get` can resume.
+// Bookkeeping for the files that `get` writes. Their blocks, called pieces here, bypass the store, so that fetched
+// content is not on the disk twice. The location of each piece is recorded as a reference, so that this peer can still
+// read and serve it. Each partial file has a table row, called a note, so that an interrupted `get` can resume.
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type { Clock } from '../../../base/clock.ts'
@@ -8,24 +8,24 @@ import { readVarint } from '../../../base/frames.ts'
 import type { Random } from '../../../base/random.ts'
 import { type StepResult, type Worker, whileActive } from '../../../base/worker.ts'
 import { codecs } from '../../../core/block.ts'
-import { limits } from '../../../core/limits.ts'
 import type { ReferencedFile, References, Table } from '../../../core/ports.ts'
 import { cid, count, message, row, text } from '../../../core/shapes.ts'
 import { times } from '../../../core/times.ts'
 import { FilesError } from '../errors.ts'
+import { fileIoLimits, fileIoTimes } from '../limits.ts'
 import { describe, remove } from '../system/disk.ts'
 import { isTemporary, underWay } from './temporary.ts'
 
 const { encode, decode } = message(
   row('note of a file', {
-    /** Where it lies. */
+    /** The file's current, temporary path. */
     path: text('path', Number.MAX_SAFE_INTEGER),
-    /** Where it will lie when it is whole. */
+    /** Its path once it is complete. */
     target: text('path', Number.MAX_SAFE_INTEGER),
     root: cid('CID of a file'),
     /** Not used any more. */
     pieces: count('number of pieces'),
-    /** Wall time. */
+    /** The wall time of the last write. */
     wroteMs: count('time'),
   }),
   { refuse: (what) => new FilesError('DISK_FAILED', `the note of where pieces of files lie has ${what}`) },
@@ -42,8 +42,8 @@ export interface HalfWritten {
 }
 
 /**
- * Keys: `file/ID` for a file that is partly written. Earlier releases also kept those of complete files, and `piece/MULTIHASH` with
- * a file ID, an offset, a length and a suffix to the file's path.
+ * The key ranges of the table. `file/ID` is the note of a partial file. Older versions also kept notes of complete
+ * files, and a row `piece/MULTIHASH` for each piece, with a file ID, an offset, a length and a path suffix.
  */
 const [files, afterFiles] = ['file/', 'file0']
 const [pieces, afterPieces] = ['piece/', 'piece0']
@@ -71,7 +71,7 @@ export class WrittenPieces implements Worker {
   async migrate(): Promise<void> {
     const { table, references } = this.#deps
     for (;;) {
-      const rows = [...table.range({ from: pieces, to: afterPieces, limit: limits.folderNotesTogether })]
+      const rows = [...table.range({ from: pieces, to: afterPieces, limit: fileIoLimits.folderNotesTogether })]
       if (rows.length === 0) break
       await references.add(rows.flatMap(([key, value]) => legacyPiece(table, key, value) ?? []))
       await table.write(rows.map(([key]) => ({ delete: key })))
@@ -80,21 +80,21 @@ export class WrittenPieces implements Worker {
     if (complete.length > 0) await table.write(complete.map(({ key }) => ({ delete: key })))
   }
 
-  /** Files that were begun and that nobody writes now, by `halfKey` of what they are for. */
+  /** The partial files that are not being written now, keyed by `partialFileKey`. */
   halfWritten(): Map<string, HalfWritten> {
     const found = new Map<string, HalfWritten>()
     for (const { key, ...note } of this.#notes())
       if (!isWhole(note) && !underWay.has(note.path))
-        found.set(halfKey(note.root, note.target), { fileId: key.slice(files.length), path: note.path })
+        found.set(partialFileKey(note.root, note.target), { fileId: key.slice(files.length), path: note.path })
     return found
   }
 
-  /** A file that is being written at a temporary path, perhaps one that was begun earlier. */
+  /** Starts recording a file that is written at a temporary path. `earlier` is the partial file that it resumes. */
   begin(file: Names, earlier?: HalfWritten): PiecesOfFile {
     return new PiecesOfFile(this.#deps, file, earlier)
   }
 
-  /** Files of one piece that are written below a folder. */
+  /** Returns a recorder for the single-block files that are written below a directory. */
   below(path: string): WholeFiles {
     return new WholeFiles(path, this.#deps.references)
   }
@@ -111,14 +111,14 @@ export class WrittenPieces implements Worker {
     const { table, references, clock } = this.#deps
     for (const { key, ...note } of this.#notes()) {
       if (isWhole(note) || underWay.has(note.path)) continue
-      const isLeft = clock.nowMs() - note.wroteMs > times.trashMs
-      if (isLeft && isTemporary(note.path)) await remove(note.path).catch(() => {})
-      if (!isLeft && !(await isMissing(note))) continue
+      const isAbandoned = clock.nowMs() - note.wroteMs > times.trashMs
+      if (isAbandoned && isTemporary(note.path)) await remove(note.path).catch(() => {})
+      if (!isAbandoned && !(await isMissing(note))) continue
       await references.forget([note.path])
       await table.write([{ delete: key }])
     }
     await references.tidy({ signal })
-    return whileActive(times.piecesTidyMs)
+    return whileActive(fileIoTimes.piecesTidyMs)
   }
 
   #notes(): (Note & { key: string })[] {
@@ -127,7 +127,7 @@ export class WrittenPieces implements Worker {
   }
 }
 
-/** The pieces of one file, recorded while it is written: a crash loses those of the last second. */
+/** Records the pieces of one file while it is written. A crash loses only the locations of the last second. */
 export class PiecesOfFile {
   readonly #deps: WrittenPiecesDeps
   readonly #key: string
@@ -145,27 +145,28 @@ export class PiecesOfFile {
     this.#areAny = earlier !== undefined
     this.#notedMs = deps.clock.monotonicMs()
     if (!earlier) return
-    // It has another name by now. A crash within the first second would lose all that had come before.
+    // The resumed file has been renamed. Record that now, or a crash in the first second would lose all earlier
+    // progress.
     this.#note()
     this.#then(() => deps.references.move(earlier.path, file.path))
   }
 
-  /** True if something of the file has come, now or earlier. */
+  /** True if any block has been written, in this attempt or an earlier one. */
   get areAny(): boolean {
     return this.#areAny
   }
 
   wrote({ cid, offset, length }: Piece): void {
-    // Other blocks contain more than the file's bytes.
+    // Only raw blocks are exact byte ranges of the file.
     if (cid.code === codecs.raw) this.#waiting.push({ cid, offset, length })
     this.#areAny = true
     const nowMs = this.#deps.clock.monotonicMs()
-    if (nowMs - this.#notedMs < times.piecesNotedMs) return
+    if (nowMs - this.#notedMs < fileIoTimes.piecesNotedMs) return
     this.#notedMs = nowMs
     this.#note()
   }
 
-  /** The file is complete and has its final name. */
+  /** Call once the file is complete and renamed. Records its pieces under the final path, and deletes its note. */
   async placed(): Promise<void> {
     const { table, references } = this.#deps
     const { path, target } = this.#file
@@ -180,7 +181,7 @@ export class PiecesOfFile {
     await this.#noting
   }
 
-  /** The file stays incomplete. Resolves when its pieces have been recorded, as far as that is possible. */
+  /** Call if the file stays incomplete. Records the pieces written so far, ignoring errors. */
   async end(): Promise<void> {
     if (this.#areAny) this.#note()
     await this.#noting
@@ -196,7 +197,7 @@ export class PiecesOfFile {
     )
   }
 
-  // A failure only means that the pieces have to be fetched again.
+  // Queues a write after the earlier ones. Errors are ignored, since they only cause pieces to be fetched again.
   #then(work: () => Promise<unknown>): void {
     this.#noting = this.#noting.then(work).catch(() => {})
   }
@@ -214,12 +215,12 @@ export class WholeFiles implements AsyncDisposable {
     this.#references = references
   }
 
-  /** It lies at its path now. */
+  /** Records a file that has reached its final path. */
   add({ cid, path, sizeBytes }: { cid: CID; path: string; sizeBytes: number }): void {
-    // Other blocks have more in them than the file, and a root is in the store.
+    // Only a raw block equals the file's bytes. The root of the whole download is in the store anyway.
     if (cid.code !== codecs.raw || path === this.#folder) return
     this.#waiting.push({ path, blocks: [{ cid, offset: 0, length: sizeBytes }] })
-    if (this.#waiting.length >= limits.folderNotesTogether) this.#note()
+    if (this.#waiting.length >= fileIoLimits.folderNotesTogether) this.#note()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -237,7 +238,7 @@ export class WholeFiles implements AsyncDisposable {
   }
 }
 
-/** Undefined for a row whose file had been forgotten. */
+/** Converts a `piece/` row of an older version to a reference; undefined if its file has no note. */
 function legacyPiece(table: Table, key: string, value: Uint8Array): ReferencedFile | undefined {
   const note = table.get(files + Buffer.from(value.subarray(0, idCharacters)).toString('latin1'))
   if (!note) return undefined
@@ -252,7 +253,7 @@ async function isMissing({ path }: Note): Promise<boolean> {
   return (await describe(path).catch(() => 'there')) === undefined
 }
 
-/** What a half-written file is for. */
-export function halfKey(root: CID, target: string): string {
+/** Identifies a partial file by its content and its target path. */
+export function partialFileKey(root: CID, target: string): string {
   return `${root} ${target}`
 }

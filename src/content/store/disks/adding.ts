@@ -1,5 +1,6 @@
-// Adds a disk, or finds a known one at another path. The marker is written first and the registry second, so a crash leaves at most a
-// marked directory that is not used, and adding it again completes the work.
+// Adds a disk, or finds a known one at another path. The marker file on the disk is written first and the home's
+// registry of disks second, so a crash leaves at most a marked directory that is not used, and adding it again
+// completes the work.
 import { sep } from 'node:path'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Random } from '../../../base/random.ts'
@@ -7,7 +8,7 @@ import { shellWord } from '../../../base/shell-word.ts'
 import { spareOf } from '../disk-space.ts'
 import { StoreError } from '../errors.ts'
 import { diskTags, homeTag } from '../file-ids.ts'
-import type { Disk } from './disk.ts'
+import type { StoreDisk } from './disk.ts'
 import type { Disks } from './disks.ts'
 import type { DiskHost, DiskPlace, DiskRecord, Marker, Registry } from './host.ts'
 import { markerName } from './system-host.ts'
@@ -26,7 +27,7 @@ export async function addDisk(
   deps: AddingDeps,
   given: string,
   sizeBytes: number | undefined,
-): Promise<{ disk: Disk; arrival: Arrival }> {
+): Promise<{ disk: StoreDisk; arrival: Arrival }> {
   const { disks, host, random } = deps
   const path = await host.realPath(given).catch(cannotUse(given))
   if (path === undefined) throw refused(`${given} is not a directory; mount the disk, or create the directory first`)
@@ -81,7 +82,7 @@ async function prepare(deps: AddingDeps, path: string): Promise<{ place: DiskPla
   const tag = known?.place.tag ?? diskTags.find((each) => !disks.byTag(each))
   if (tag === undefined) throw refused(`a home can have at most ${diskTags.length} disks`)
   const place = { id: marker?.disk ?? known?.place.id ?? newId(random), tag, path }
-  // A disk with blocks is worth having although it can only be read.
+  // Accept a read-only disk that already has a marker, because its blocks can still be read.
   await host.mark(place, { disk: place.id, store: disks.registry.store, home: host.home }).catch((error: unknown) => {
     if (!marker) cannotUse(path)(error)
   })
@@ -98,7 +99,7 @@ async function requireOwn({ disks, host }: AddingDeps, path: string, marker: Mar
   )
 }
 
-function requireApart({ disks, host }: AddingDeps, path: string, self: Disk | undefined): void {
+function requireApart({ disks, host }: AddingDeps, path: string, self: StoreDisk | undefined): void {
   if (isInside(path, host.home))
     throw refused(`${path} is inside the home; 'potluck disk add ${shellWord(host.home)}' adds the home itself`)
   for (const { place } of disks.all().filter((disk) => disk !== self && disk !== disks.home)) {

@@ -1,5 +1,6 @@
-// Adds and removes the disks of an open store. A removal is noted in the registry, moves the blocks in batches and drops the disk only
-// when the catalog lists nothing on it. It can so be stopped anywhere, and a running peer continues it.
+// Adds and removes the disks of an open store. A removal is recorded in the registry, moves the blocks in batches, and
+// drops the disk only when the catalog lists nothing on it. It can therefore be interrupted at any point, and a running
+// peer resumes it.
 import { type Abortable, abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
@@ -17,7 +18,7 @@ import { inBatches, type MoveDeps, move } from '../rewrite.ts'
 import { tidyClones } from '../tidy-clones.ts'
 import { adoptOrphans } from '../verify.ts'
 import { type Arrival, addDisk, refused, withOffers } from './adding.ts'
-import type { Disk } from './disk.ts'
+import type { StoreDisk } from './disk.ts'
 import { type Disks, stateWords } from './disks.ts'
 import type { DiskHost, Registry } from './host.ts'
 import { totalOf } from './shares.ts'
@@ -28,7 +29,7 @@ export interface ChangesDeps extends MoveDeps {
   clock: Clock
   random: Random
   log: Log
-  /** Runs work while no collection does. */
+  /** Runs work exclusively, so that it never overlaps with garbage collection. */
   alone<T>(work: () => Promise<T>): Promise<T>
   /** Aborts when the store closes. */
   signal: AbortSignal
@@ -37,14 +38,14 @@ export interface ChangesDeps extends MoveDeps {
 export interface Removed {
   path: string
   movedBytes: number
-  /** Of blocks that this machine no longer has. */
+  /** The size of the blocks that could not be moved, and that this machine no longer has. */
   lostBytes: number
 }
 
 export class DiskChanges {
   readonly #deps: ChangesDeps
   #turn: Promise<unknown> = Promise.resolve()
-  #removal: { disk: Disk; done: Promise<Removed>; listeners: Set<Reporting> } | undefined
+  #removal: { disk: StoreDisk; done: Promise<Removed>; listeners: Set<Reporting> } | undefined
 
   constructor(deps: ChangesDeps) {
     this.#deps = deps
@@ -57,17 +58,20 @@ export class DiskChanges {
     return { path: disk.place.path, arrival }
   }
 
-  /** Lists the blocks that only files on the disks still have, and deletes the files of blocks that were rebuilt elsewhere. */
-  async adoptFiles(only?: Disk): Promise<void> {
+  /**
+   * Adds blocks found in unlisted files to the catalog, and deletes the files of blocks that were rebuilt elsewhere.
+   */
+  async adoptFiles(only?: StoreDisk): Promise<void> {
     const { catalog, files, disks, alone, signal } = this.#deps
     const before = catalog.counts.blocks
     await alone(() => adoptOrphans({ catalog, files }, { signal }, files.list(only)))
-    if (catalog.counts.blocks > before) disks.outages.tell({ isBack: true })
+    if (catalog.counts.blocks > before) disks.outages.emit({ isBack: true })
   }
 
   /**
-   * `lost` gives up the blocks of a disk that cannot be read; those of one that can are moved all the same. The signal ends only
-   * the waiting. Throws DISK_REFUSED, DISK_UNKNOWN, STORE_FULL.
+   * Moves a disk's blocks away and removes it. `lost` permits abandoning the blocks of an unreadable disk; a readable
+   * disk is emptied regardless. The signal ends only the wait, not the removal. Throws DISK_REFUSED, DISK_UNKNOWN,
+   * STORE_FULL.
    */
   async remove(path: string, options: Abortable & Reporting & { lost?: boolean | undefined } = {}): Promise<Removed> {
     const starting = this.#inTurn(async () => {
@@ -98,7 +102,7 @@ export class DiskChanges {
     })
   }
 
-  /** The signal must have aborted. */
+  /** Waits for running changes to stop. The signal in the dependencies must have aborted first. */
   async ended(): Promise<void> {
     await this.#turn
     await this.#removal?.done.catch(() => {})
@@ -113,10 +117,10 @@ export class DiskChanges {
     return done
   }
 
-  async #find(given: string): Promise<Disk> {
+  async #find(given: string): Promise<StoreDisk> {
     const { disks, host } = this.#deps
     await disks.check()
-    const at = (path: string | undefined): Disk | undefined => disks.all().find(({ place }) => place.path === path)
+    const at = (path: string | undefined): StoreDisk | undefined => disks.all().find(({ place }) => place.path === path)
     const disk = at(given) ?? at(await host.realPath(given).catch(() => undefined))
     if (!disk) throw new StoreError('DISK_UNKNOWN', `${given} is not a disk of this home; 'potluck disk ls' lists them`)
     if (disk === disks.home && disks.all().length === 1 && !disks.areUsed)
@@ -124,12 +128,12 @@ export class DiskChanges {
     return disk
   }
 
-  /** The home keeps its blocks if it is the only place left. */
-  #isStaying(disk: Disk): boolean {
+  /** True if the disk keeps its blocks despite its removal: it is the home, and no other disk is left. */
+  #isStaying(disk: StoreDisk): boolean {
     return this.#deps.disks.assigned(disk.place.tag).includes(disk)
   }
 
-  #requireRoom(disk: Disk): void {
+  #requireRoom(disk: StoreDisk): void {
     const { disks } = this.#deps
     const spareBytes = spareOf(totalOf(disks.shares(disks.writable(disk.place.tag))))
     const needBytes = disks.usedBytes(disk)
@@ -140,14 +144,14 @@ export class DiskChanges {
     )
   }
 
-  #without({ place: { tag } }: Disk, registry: Registry): Registry {
+  #without({ place: { tag } }: StoreDisk, registry: Registry): Registry {
     const removing = registry.removing === tag ? undefined : registry.removing
     const disks = registry.disks.filter((record) => record.tag !== tag)
     return withOffers(this.#deps.disks, { ...registry, disks, removing })
   }
 
-  /** Nothing on the disk is changed, so it can be added again with its blocks. */
-  async #giveUp(disk: Disk, { lost }: { lost?: boolean | undefined }): Promise<Removed> {
+  /** Removes an unreadable disk and records its blocks as lost. Its files stay, so it can be added again with them. */
+  async #giveUp(disk: StoreDisk, { lost }: { lost?: boolean | undefined }): Promise<Removed> {
     const { catalog, disks } = this.#deps
     const { path } = disk.place
     const lostBytes = disks.usedBytes(disk)
@@ -157,7 +161,7 @@ export class DiskChanges {
       )
     for await (const some of this.#blocksOn(disk))
       await catalog.change(() => {
-        // It may come back meanwhile, and a block may have been rebuilt.
+        // Skip readable blocks: the disk may have come back meanwhile, or a block may have been rebuilt.
         for (const { key } of some) if (!catalog.has(key)) catalog.lose(key)
       })
     if (disks.usedBytes(disk) > 0) throw refused(`${path} has come back; run this again to move its blocks`)
@@ -165,7 +169,7 @@ export class DiskChanges {
     return { path, movedBytes: 0, lostBytes }
   }
 
-  #start(disk: Disk): { done: Promise<Removed>; listeners: Set<Reporting> } {
+  #start(disk: StoreDisk): { done: Promise<Removed>; listeners: Set<Reporting> } {
     const { disks, log, signal } = this.#deps
     const listeners = new Set<Reporting>()
     const { path, tag } = disk.place
@@ -184,7 +188,7 @@ export class DiskChanges {
     return this.#removal
   }
 
-  async #empty(disk: Disk, listeners: ReadonlySet<Reporting>): Promise<Removed> {
+  async #empty(disk: StoreDisk, listeners: ReadonlySet<Reporting>): Promise<Removed> {
     const { catalog, disks, files, clock, alone, signal } = this.#deps
     const removed = { path: disk.place.path, movedBytes: 0, lostBytes: 0 }
     // A file that the catalog does not list may be the only copy.
@@ -205,18 +209,18 @@ export class DiskChanges {
           const [done, total] = [removed.movedBytes, removed.movedBytes + disks.usedBytes(disk)]
           for (const { onProgress } of listeners) onProgress?.({ phase: 'copying', done, total, unit: 'bytes' })
         }
-      // For writers that chose the disk before.
+      // Wait for writers that chose this disk before the removal began.
       if (disks.usedBytes(disk) + disk.pendingBytes > 0) await sleep(clock, storeTimes.diskWritersMs, signal)
     }
     if (disk === disks.home) await alone(() => tidyClones(this.#deps, { signal }))
-    // The marker must not be erased under a call that adds the disk again.
+    // Serialized with `add`, so that the marker is not erased while the disk is being added again.
     await this.#inTurn(() => this.#drop(disk, removed))
     return removed
   }
 
-  async #drop(disk: Disk, { lostBytes }: Removed): Promise<void> {
+  async #drop(disk: StoreDisk, { lostBytes }: Removed): Promise<void> {
     const { disks, host, log, alone } = this.#deps
-    // No collection may adopt a file of the disk between the last look and its end.
+    // No collection may adopt a file on the disk between the final check and its removal from the registry.
     await alone(() =>
       disks.change((registry) => {
         this.#requireRemoving(disk)
@@ -225,12 +229,12 @@ export class DiskChanges {
         return this.#without(disk, registry)
       }),
     )
-    // What could not be read stays for whoever wants to rescue it.
+    // If some blocks were unreadable, leave the files so that the user can try to rescue them.
     if (disk === disks.home || lostBytes > 0) return
     await host.erase(disk.place).catch((error) => log.warn(`files remain in ${disk.place.path}: ${sentenceOf(error)}`))
   }
 
-  #requireRemoving({ place, isReadable, state }: Disk): void {
+  #requireRemoving({ place, isReadable, state }: StoreDisk): void {
     const { disks, signal } = this.#deps
     signal.throwIfAborted()
     if (disks.registry.removing !== place.tag) throw refused(`${place.path} was added again, which ends its removal`)
@@ -238,7 +242,7 @@ export class DiskChanges {
   }
 
   /** The blocks on a disk in batches. */
-  async *#blocksOn({ place: { tag } }: Disk): AsyncGenerator<Listed[]> {
+  async *#blocksOn({ place: { tag } }: StoreDisk): AsyncGenerator<Listed[]> {
     const { catalog, signal } = this.#deps
     let found: Listed[] = []
     for (let after: Uint8Array | undefined; catalog.bytesOn(tag) > 0; await catalog.pause()) {

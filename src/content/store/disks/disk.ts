@@ -1,14 +1,14 @@
-// One place for block files, and whether it works. A check reads the marker and the free space, which the system has cached, so it
-// wakes no sleeping disk. It writes only after an error, and when the disk appears.
+// One disk for block files, and its health. A check reads the disk's marker file and free space, which the system has
+// cached, so it wakes no sleeping disk. A test write is made only after an error, or while the disk is not `ok`.
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import type { BlockFiles } from '../block-files.ts'
 import { homeTag } from '../file-ids.ts'
 import { storeLimits, storeTimes } from '../limits.ts'
+import { HangDetector } from './hang-detector.ts'
 import type { DiskHost, DiskPlace, Volume } from './host.ts'
-import { Silence } from './hang-detector.ts'
 
-/** The blocks of a `readonly` disk still count. Those of a `missing` or `failed` one do not. */
+/** The blocks of a `readonly` disk still count as stored. Those of a `missing` or `failed` disk do not. */
 export type DiskState = 'ok' | 'readonly' | 'missing' | 'failed'
 
 interface Health {
@@ -23,28 +23,28 @@ export interface DiskDeps {
   clock: Clock
   /** The ID of this home in markers. */
   store: () => string
-  onState: (disk: Disk, before: DiskState | undefined) => void
+  onState: (disk: StoreDisk, before: DiskState | undefined) => void
 }
 
-export class Disk {
+export class StoreDisk {
   readonly #deps: DiskDeps
   place: DiskPlace
   files: BlockFiles
   /** Undefined until the first check. */
   #health: Health | undefined
-  /** The last reading, less what was written since. */
+  /** The last measurement of the disk's space, less the bytes written since. */
   volume: Volume = { freeBytes: 0, totalBytes: 0, device: '' }
-  /** Of files that are being written or wait for their commit. */
+  /** The size of the files that are being written or await their commit. */
   pendingBytes = 0
-  /** What it is behind its share of the writes (shares.ts). */
+  /** How many bytes this disk is behind its share of the writes (shares.ts). */
   owedBytes = 0
-  readonly #silence: Silence
+  readonly #silence: HangDetector
   #checking: Promise<void> | undefined
-  /** Resolves with the check, or when that is late. */
+  /** Resolves when the running check ends, or after `storeTimes.diskBriefMs`. */
   #checkingBriefly: Promise<void> | undefined
   #isCheckLate = false
   #needsProbe = true
-  /** A disk that has failed by errors is left alone until then. */
+  /** After the disk has failed with errors, it is not probed again before this time. */
   #retryAtMs: number | undefined
   #readErrors = 0
 
@@ -52,15 +52,15 @@ export class Disk {
     this.#deps = deps
     this.place = place
     this.files = files
-    this.#silence = new Silence(deps.clock, () => this.#set(silent))
+    this.#silence = new HangDetector(deps.clock, () => this.#set(silent))
   }
 
-  /** It keeps calls waiting, and should get no more if another disk can take them. */
+  /** True if the disk answers slowly, so that new writes should go to another disk if possible. */
   get isSlow(): boolean {
     return this.#isCheckLate || this.#silence.isSlow
   }
 
-  /** The result of a call to its files. See `Silence.wait`. */
+  /** Awaits a call to this disk's files, and rejects if an added disk hangs (see `HangDetector`). */
   wait<T>(call: Promise<T>, mayLeave?: () => boolean): Promise<T> {
     return this.place.tag === homeTag ? call : this.#silence.wait(call, mayLeave)
   }
@@ -77,7 +77,7 @@ export class Disk {
     return this.state === 'ok' || this.state === 'readonly'
   }
 
-  /** Looks for it at this path from now on, and forgets its errors. */
+  /** Changes the disk's path, and checks it again at once regardless of earlier errors. */
   async moveTo(path: string): Promise<void> {
     await this.#checking
     if (path !== this.place.path) {
@@ -88,7 +88,7 @@ export class Disk {
     await this.checkAfterError()
   }
 
-  /** Never rejects. A disk that hangs has one request outstanding, and fails after a while. */
+  /** Updates the state, and never rejects. Calls share one check, and a disk that hangs fails after a timeout. */
   check(): Promise<void> {
     this.#checking ??= new Promise((resolve) => {
       const end = (health: Health): void => {
@@ -129,13 +129,13 @@ export class Disk {
     await this.check()
   }
 
-  /** A few errors are bad sectors, which cost only their blocks. */
+  /** Fails the disk after repeated read errors. Isolated errors are bad sectors, which lose only their own blocks. */
   noteRead(error?: unknown): void {
     this.#readErrors = error === undefined ? 0 : this.#readErrors + 1
     if (this.#readErrors >= storeLimits.readErrorsMax) this.#set(this.#giveUp(error))
   }
 
-  /** The home does not go missing: home-watch.ts ends the peer then. */
+  /** The home always counts as working. If it disappears, home-watch.ts stops the peer. */
   async #readHome(): Promise<Health> {
     this.volume = await this.#deps.host.volume(this.place.path).catch(() => this.volume)
     return { state: 'ok' }
@@ -144,7 +144,7 @@ export class Disk {
   async #examine(): Promise<Health> {
     const { host, clock, store } = this.#deps
     const { place } = this
-    // Its marker may still be in the system's cache.
+    // Reading the marker would not reveal a hang, because the system may serve it from its cache.
     if (this.#silence.hangs) return silent
     const marker = await host.marker(place.path)
     if (marker?.disk !== place.id) {
@@ -176,7 +176,7 @@ export class Disk {
     } catch (error) {
       const code = codeOf(error) ?? ''
       const isDenied = ['EROFS', 'EACCES', 'EPERM'].includes(code)
-      // A file system that has met errors turns read-only, which is no recovery.
+      // A file system turns read-only after errors, so a failed disk that is now read-only has not recovered.
       if (isDenied && this.#retryAtMs === undefined) return { state: 'readonly', why: sentenceOf(error) }
       if (!['ENOSPC', 'EDQUOT'].includes(code)) return this.#giveUp(error)
     }

@@ -1,5 +1,5 @@
-// The disks of a store: which there are, their states and their room. The catalog keeps the entries of a disk that is missing or has
-// failed, and hides them. Its copies so stop counting at once, whatever their number, and count again when it returns.
+// The disks of a store, with their states and free space. The catalog keeps the entries of a missing or failed disk but
+// hides them. Its copies therefore stop counting at once, however many there are, and count again when it returns.
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { Listeners } from '../../../base/listeners.ts'
@@ -11,7 +11,7 @@ import type { Catalog } from '../catalog.ts'
 import type { DiskSpace } from '../disk-space.ts'
 import { StoreError } from '../errors.ts'
 import { homeTag } from '../file-ids.ts'
-import { Disk, type DiskDeps, type DiskState } from './disk.ts'
+import { type DiskDeps, type DiskState, StoreDisk } from './disk.ts'
 import type { DiskHost, DiskPlace, DiskRecord, Registry } from './host.ts'
 import { chooseDisk, sharesOf, totalOf } from './shares.ts'
 import { blocksDirectory } from './system-host.ts'
@@ -27,7 +27,7 @@ export interface DiskStatus {
   /** The limit that the user has set. */
   sizeBytes?: number | undefined
   usedBytes: number
-  /** Within that limit. Both are 0 for a disk that cannot be read. */
+  /** Free and total space within `sizeBytes`. Both are 0 for a disk that cannot be read. */
   freeBytes: number
   totalBytes: number
   /** Other added paths on its file system. */
@@ -42,14 +42,14 @@ export interface DisksDeps {
 }
 
 export class Disks {
-  readonly home: Disk
+  readonly home: StoreDisk
   /** Called when blocks stop counting, and when they count again. */
   readonly outages: Listeners<{ isBack: boolean }>
   /** Called when the registry or the state of a disk has changed. */
   readonly changes: Listeners<void>
   readonly #deps: DisksDeps
   readonly #diskDeps: DiskDeps
-  readonly #byTag = new Map<string, Disk>()
+  readonly #byTag = new Map<string, StoreDisk>()
   #registry: Registry = { store: '', disks: [] }
   #checkedAtMs = Number.NEGATIVE_INFINITY
   readonly #changing = new Turns()
@@ -61,11 +61,11 @@ export class Disks {
     this.changes = new Listeners(log, 'the list of disks')
     const onState: DiskDeps['onState'] = (disk, before) => this.#onState(disk, before)
     this.#diskDeps = { host, clock, store: () => this.#registry.store, onState }
-    this.home = new Disk(this.#diskDeps, { id: '', tag: homeTag, path: host.home }, homeFiles)
+    this.home = new StoreDisk(this.#diskDeps, { id: '', tag: homeTag, path: host.home }, homeFiles)
     this.#byTag.set(homeTag, this.home)
   }
 
-  /** Finds the disks. Nothing else may use the store before. */
+  /** Loads the registry and checks the disks. It must finish before anything else uses the store. */
   async open(): Promise<void> {
     const { catalog, host } = this.#deps
     const stored = catalog.diskRegistry
@@ -74,7 +74,7 @@ export class Disks {
       if (copy) await this.change(() => copy)
     } else {
       await this.#adopt(JSON.parse(stored) as Registry)
-      // A crash may have come between the two.
+      // A crash between writing the registry and its copy may have left the copy outdated.
       if (
         JSON.stringify((await host.loadCopy().catch(() => undefined))?.disks) !== JSON.stringify(this.#registry.disks)
       )
@@ -87,7 +87,7 @@ export class Disks {
     return this.#registry
   }
 
-  /** False for a home that keeps all blocks itself, as one does that never added a disk. */
+  /** False if no disk is added, so that the home directory holds all blocks. */
   get areUsed(): boolean {
     return this.#registry.disks.length > 0
   }
@@ -97,8 +97,8 @@ export class Disks {
     return this.areUsed ? this.#registry.disks.reduce((sum, disk) => sum + disk.offeredBytes, 0) : undefined
   }
 
-  /** The home first. */
-  all(): Disk[] {
+  /** All disks, beginning with the home. */
+  all(): StoreDisk[] {
     return [...this.#byTag.values()]
   }
 
@@ -108,29 +108,31 @@ export class Disks {
     return added.map(({ place }) => ({ path: place.path, directory: blocksDirectory(place) }))
   }
 
-  byTag(tag: string): Disk | undefined {
+  byTag(tag: string): StoreDisk | undefined {
     return this.#byTag.get(tag)
   }
 
-  recordOf({ place }: Disk): DiskRecord | undefined {
+  recordOf({ place }: StoreDisk): DiskRecord | undefined {
     return this.#registry.disks.find(({ tag }) => tag === place.tag)
   }
 
-  usedBytes({ place }: Disk): number {
+  usedBytes({ place }: StoreDisk): number {
     return this.#deps.catalog.bytesOn(place.tag)
   }
 
-  /** Where new blocks belong, whatever the states. The home takes them again when the last disk is being removed. */
-  assigned(removing: string | undefined = this.#registry.removing): Disk[] {
+  /**
+   * The disks meant for new blocks, whether or not they work. The home takes over when the last one is being removed.
+   */
+  assigned(removing: string | undefined = this.#registry.removing): StoreDisk[] {
     const staying = this.all().filter((disk) => this.recordOf(disk) && disk.place.tag !== removing)
     return staying.length > 0 ? staying : [this.home]
   }
 
-  writable(removing?: string): Disk[] {
+  writable(removing?: string): StoreDisk[] {
     return this.assigned(removing).filter(({ state }) => state === 'ok')
   }
 
-  shares(disks: readonly Disk[], records: readonly DiskRecord[] = this.#registry.disks): Required<DiskSpace>[] {
+  shares(disks: readonly StoreDisk[], records: readonly DiskRecord[] = this.#registry.disks): Required<DiskSpace>[] {
     return sharesOf(
       disks.map((disk) => ({
         volume: disk.volume,
@@ -152,13 +154,13 @@ export class Disks {
     return this.lastStatuses()
   }
 
-  /** As of the last check, which a running peer with disks makes every few seconds. */
+  /** The statuses as of the last check, which a running peer with disks makes every few seconds. */
   lastStatuses(): DiskStatus[] {
     const assigned = this.assigned()
     return this.all().map((disk) => {
       const { state, why, place, volume, isReadable } = disk
       const { freeBytes = 0, totalBytes = 0 } = isReadable ? this.shares([disk])[0]! : {}
-      const isBeside = (other: Disk): boolean =>
+      const isOnSameVolume = (other: StoreDisk): boolean =>
         other !== disk && isReadable && other.isReadable && other.volume.device === volume.device
       const isHome = disk === this.home
       return {
@@ -167,18 +169,18 @@ export class Disks {
         sizeBytes: this.recordOf(disk)?.sizeBytes,
         usedBytes: this.usedBytes(disk) + (isHome ? this.#deps.catalog.counts.inlineBytes : 0),
         ...{ freeBytes, totalBytes },
-        sharesWith: assigned.filter(isBeside).map((other) => other.place.path),
+        sharesWith: assigned.filter(isOnSameVolume).map((other) => other.place.path),
       }
     })
   }
 
-  /** It does not wait long for a disk that may hang. */
+  /** Checks all disks, but waits only briefly for each, since one may hang. */
   async check(): Promise<void> {
     this.#checkedAtMs = this.#deps.clock.monotonicMs()
     await Promise.all(this.all().map((disk) => disk.checkBriefly()))
   }
 
-  /** Mount points can change places between boots. */
+  /** Updates the paths of missing disks that have swapped mount points, which can happen between boots. */
   async followSwaps(): Promise<void> {
     const missing = this.all().filter((disk) => disk !== this.home && disk.state === 'missing')
     if (missing.length < 2) return
@@ -189,8 +191,8 @@ export class Disks {
     }
   }
 
-  /** A disk that was expected at the path gets the former path of this one. */
-  move(disk: Disk, path: string): Promise<void> {
+  /** Records a disk's new path. If another disk was registered at that path, the two swap paths. */
+  move(disk: StoreDisk, path: string): Promise<void> {
     const from = disk.place.path
     const moved = (record: DiskRecord): DiskRecord =>
       record.tag === disk.place.tag ? { ...record, path } : record.path === path ? { ...record, path: from } : record
@@ -198,7 +200,7 @@ export class Disks {
   }
 
   /** The disk for a file of this size, which counts against its room until it is settled. Throws STORE_FULL. */
-  async claim(sizeBytes: number, except: ReadonlySet<Disk>): Promise<Disk> {
+  async claim(sizeBytes: number, except: ReadonlySet<StoreDisk>): Promise<StoreDisk> {
     if (this.#deps.clock.monotonicMs() - this.#checkedAtMs > times.spaceKnownMs) await this.check()
     const disk = this.#choose(sizeBytes, except) ?? (await this.check().then(() => this.#choose(sizeBytes, except)))
     if (disk) return disk
@@ -209,14 +211,14 @@ export class Disks {
     })
   }
 
-  #choose(sizeBytes: number, except: ReadonlySet<Disk>): Disk | undefined {
+  #choose(sizeBytes: number, except: ReadonlySet<StoreDisk>): StoreDisk | undefined {
     const able = this.writable().filter((disk) => !except.has(disk))
     const prompt = able.filter(({ isSlow }) => !isSlow)
     return this.#chooseAmong(prompt, sizeBytes) ?? this.#chooseAmong(able, sizeBytes)
   }
 
-  /** True if a disk that answers has room for a file of this size. */
-  hasPromptRoom(sizeBytes: number, except: ReadonlySet<Disk>): boolean {
+  /** True if a disk that is not slow has room for a file of this size. */
+  hasPromptRoom(sizeBytes: number, except: ReadonlySet<StoreDisk>): boolean {
     const disks = this.writable().filter((disk) => !disk.isSlow && !except.has(disk))
     return (
       chooseDisk(
@@ -227,7 +229,7 @@ export class Disks {
     )
   }
 
-  #chooseAmong(disks: readonly Disk[], sizeBytes: number): Disk | undefined {
+  #chooseAmong(disks: readonly StoreDisk[], sizeBytes: number): StoreDisk | undefined {
     const owed = disks.map(({ owedBytes }) => owedBytes)
     const choice = chooseDisk(this.shares(disks), owed, sizeBytes)
     if (!choice) return undefined
@@ -245,7 +247,7 @@ export class Disks {
       await this.#deps.catalog.putDiskRegistry(JSON.stringify(registry), { hasDisks: registry.disks.length > 0 })
       await this.#adopt(registry)
       await this.#saveCopy()
-      this.changes.tell()
+      this.changes.emit()
     })
   }
 
@@ -256,7 +258,7 @@ export class Disks {
 
   async #adopt(registry: Registry): Promise<void> {
     const records = registry.disks.filter(({ tag }) => tag !== homeTag)
-    const create = ({ id, tag, path }: DiskPlace): Disk => new Disk(this.#diskDeps, { id, tag, path })
+    const create = ({ id, tag, path }: DiskPlace): StoreDisk => new StoreDisk(this.#diskDeps, { id, tag, path })
     for (const record of records) if (!this.#byTag.has(record.tag)) this.#byTag.set(record.tag, create(record))
     // Before the registry applies, so that no write finds a disk whose state is unknown.
     await Promise.all([
@@ -273,17 +275,17 @@ export class Disks {
     }
   }
 
-  #onState(disk: Disk, before: DiskState | undefined): void {
+  #onState(disk: StoreDisk, before: DiskState | undefined): void {
     const { catalog, log } = this.#deps
     const { place, state, why, isReadable } = disk
     if (this.#byTag.get(place.tag) !== disk) return
     if (state !== 'ok') log.warn(`the disk ${place.path} is ${stateWords[state]}: ${why}`)
     else if (before) log.info(`the disk ${place.path} works again`)
-    if (before) this.changes.tell()
+    if (before) this.changes.emit()
     if (isReadable !== catalog.absentDisks.has(place.tag)) return
     if (isReadable) catalog.absentDisks.delete(place.tag)
     else catalog.absentDisks.add(place.tag)
-    if (isReadable || this.usedBytes(disk) > 0) this.outages.tell({ isBack: isReadable })
+    if (isReadable || this.usedBytes(disk) > 0) this.outages.emit({ isBack: isReadable })
   }
 }
 

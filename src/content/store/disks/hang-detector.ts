@@ -1,4 +1,5 @@
-// Notices that the calls to a disk get no answer, and frees those who wait for them. The calls themselves cannot be cancelled.
+// Detects that a disk has stopped answering, and rejects the promises of the waiting callers. The system calls
+// themselves cannot be cancelled.
 import type { Clock } from '../../../base/clock.ts'
 import { diskGone } from '../errors.ts'
 import { storeTimes } from '../limits.ts'
@@ -8,12 +9,12 @@ interface Waiter {
   reject: (error: Error) => void
 }
 
-export class Silence {
+export class HangDetector {
   readonly #clock: Clock
   readonly #onHang: () => void
-  /** One for each call that is in flight, also if it has been freed. */
+  /** One entry for each call in flight, even if its caller has already been rejected. */
   readonly #waiters = new Set<Waiter>()
-  /** Counted in ticks, so that a machine that has slept does not blame its disk. */
+  /** Time without an answer. It is counted in timer ticks, so that a system suspend does not look like a hung disk. */
   #quietMs = 0
   #cancelTick: (() => void) | undefined
 
@@ -30,7 +31,7 @@ export class Silence {
     return this.#quietMs >= storeTimes.diskAnswerMs
   }
 
-  /** Rejects with `diskGone` once the disk has failed, and already while it is slow if `mayLeave` says so. */
+  /** Awaits `call`. Rejects with `diskGone` if the disk hangs, or as soon as it is slow if `mayLeave` returns true. */
   wait<T>(call: Promise<T>, mayLeave?: () => boolean): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     const waiter = { mayLeave, reject }

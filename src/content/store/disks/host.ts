@@ -1,5 +1,5 @@
-// What a store needs from the machine in order to use several disks. The real one is in system-host.ts, the simulated one in
-// memory-host.ts. docs/internals/formats.md describes the stored forms.
+// What a store needs from the machine in order to use several disks. The real implementation is in system-host.ts, the
+// simulated one in memory-host.ts. docs/internals/formats.md describes the stored forms.
 import type { BlockFiles } from '../block-files.ts'
 import type { DiskSpace } from '../disk-space.ts'
 
@@ -8,14 +8,17 @@ export interface DiskPlace {
   id: string
   /** The first character of the IDs of its files; empty for the home. */
   tag: string
-  /** A real path. */
+  /** The path with symbolic links resolved. */
   path: string
 }
 
 export interface DiskRecord extends DiskPlace {
   /** The limit that the user has set. */
   sizeBytes?: number | undefined
-  /** What it could hold when the disks were last changed. It does not follow the free space, since the ring depends on it. */
+  /**
+   * The disk's capacity when the disks were last changed. It does not follow the free space, since the ring depends on
+   * it.
+   */
   offeredBytes: number
 }
 
@@ -40,19 +43,21 @@ export interface Volume extends DiskSpace {
 }
 
 export interface DiskHost {
-  /** A real path. */
+  /** The home directory, with symbolic links resolved. */
   readonly home: string
   /** Undefined if there is no directory at the path. */
   realPath(path: string): Promise<string | undefined>
   volume(path: string): Promise<Volume>
-  /** Undefined if there is none. Throws if it cannot be read. */
+  /**
+   * Reads the marker file that identifies the disk at a path. Undefined if there is none; throws if it is unreadable.
+   */
   marker(path: string): Promise<Marker | undefined>
   hasDirectory(place: DiskPlace): Promise<boolean>
   /** Writes and syncs a small file in the directory for blocks. Throws what the disk throws. */
   probe(place: DiskPlace): Promise<void>
   /** Writes the marker, and creates the directory for blocks. */
   mark(place: DiskPlace, marker: Marker): Promise<void>
-  /** Deletes both. */
+  /** Deletes the marker and the directory for blocks. */
   erase(place: DiskPlace): Promise<void>
   files(place: DiskPlace): BlockFiles
   /** True if there is another home at the path that uses this disk. */

@@ -7,7 +7,7 @@ import type { DiskHost, DiskPlace, Marker, Registry, Volume } from './host.ts'
 export interface MemoryVolume {
   totalBytes: number
   fault?: 'unmounted' | 'dead' | 'readonly' | undefined
-  /** These are set when it is added. */
+  /** `marker` and `tag` are set when the volume is added as a disk. */
   marker?: Marker | undefined
   tag?: string | undefined
 }
@@ -56,7 +56,7 @@ export class MemoryDiskHost implements DiskHost {
     this.#at(path, { writes: true })
   }
 
-  /** A volume that is added again under another tag has lost its files. */
+  /** Marks a volume as a disk. If it had another tag before, its files are deleted. */
   async mark({ path, tag }: DiskPlace, marker: Marker): Promise<void> {
     const volume = this.#at(path, { writes: true })
     for (const other of this.#disk.volumes.values())

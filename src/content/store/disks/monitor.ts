@@ -11,7 +11,9 @@ export class DiskMonitor implements Worker, Disposable {
   readonly #stops: (() => void)[] = []
   #isBack = false
 
-  /** `onBack` has the store collected, which deals with the files of a disk that has returned. */
+  /**
+   * `onBack` is called when a disk returns. It should request a collection, which handles the disk's unlisted files.
+   */
   constructor(store: Pick<Store, 'disks' | 'diskChanges'>, onBack: () => void) {
     this.#store = store
     this.#onBack = onBack

@@ -26,7 +26,9 @@ export function staysInCatalog({ cid: { code }, bytes }: Block): boolean {
   return code !== codecs.dagPb || bytes[0] === linksField
 }
 
-/** The same for a block that was read by its multihash, since the catalog does not record codecs. */
+/**
+ * Like `staysInCatalog`, for a block read by its multihash. The codec is guessed, since the catalog does not record it.
+ */
 export function looksLikeNode({ cid, bytes }: Block, linksOf: LinksOf): boolean {
   const block = Block.known(CID.createV1(bytes[0] === linksField ? codecs.dagPb : codecs.dagCbor, cid.multihash), bytes)
   try {

@@ -9,7 +9,7 @@ export interface Usage {
   sizeBytes: number | undefined
 }
 
-/** Paths on one file system divide its space, so the shares can be added up. */
+/** The space of each disk. Disks on the same file system divide its space, so the results can be added up. */
 export function sharesOf(disks: readonly Usage[]): Required<DiskSpace>[] {
   const unusedOf = ({ sizeBytes = Number.POSITIVE_INFINITY, usedBytes }: Usage): number =>
     Math.max(0, sizeBytes - usedBytes)
@@ -39,8 +39,9 @@ export function totalOf(shares: readonly Required<DiskSpace>[]): Required<DiskSp
 }
 
 /**
- * Weighted round-robin: each disk gets bytes in proportion to its spare space. Reserves are used only when no disk has other room.
- * Gives the index of the disk, and what each disk is owed afterwards; undefined if the file fits nowhere.
+ * Weighted round-robin: each disk gets bytes in proportion to its spare space. Reserves are used only when no disk has
+ * other room. Gives the index of the disk, and how many bytes each disk is behind its share afterwards (`owed`);
+ * undefined if the file fits nowhere.
  */
 export function chooseDisk(
   shares: readonly DiskSpace[],

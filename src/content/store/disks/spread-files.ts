@@ -1,12 +1,13 @@
-// The block files of all disks as one set. A new file goes to a disk with room, and everything else follows the tag in the file's ID.
-// A disk that cannot be read has no files, and nothing on it is changed. A file is reported as gone only while its disk is there.
+// Presents the block files of all disks as one set. A new file goes to a disk with free space, and other calls are
+// routed by the tag in the file's ID. An unreadable disk appears to have no files and is never changed. A file counts
+// as lost only while its disk is present.
 import { codeOf } from '../../../base/errors.ts'
 import type { Clone } from '../../../core/ports.ts'
 import { type BlockFiles, cloneName, type FileName, type Place } from '../block-files.ts'
 import type { BlockMemory } from '../block-memory.ts'
 import { diskGone } from '../errors.ts'
 import { tagOf } from '../file-ids.ts'
-import type { Disk } from './disk.ts'
+import type { StoreDisk } from './disk.ts'
 import type { Disks } from './disks.ts'
 import { decodePack, encodePack, inPacks, type Packable } from './packs.ts'
 
@@ -15,8 +16,8 @@ export type Packed = Place & { fileId: string }
 export class SpreadFiles implements BlockFiles {
   readonly memory: BlockMemory
   readonly #disks: Disks
-  /** By file ID, what is written and not settled. */
-  readonly #pending = new Map<string, { disk: Disk; sizeBytes: number }>()
+  /** The files that have been written but not yet settled, by file ID. */
+  readonly #pending = new Map<string, { disk: StoreDisk; sizeBytes: number }>()
 
   constructor(disks: Disks) {
     this.#disks = disks
@@ -33,8 +34,8 @@ export class SpreadFiles implements BlockFiles {
   }
 
   /**
-   * Writes small blocks as packs, and enters each block in `places`, so that the caller knows the files even after a failure. The
-   * home's share gets no place: it belongs in the catalog.
+   * Writes small blocks as packs, and enters each block in `places`, so that the caller knows the files even after a
+   * failure. Blocks assigned to the home are left out, because the caller stores them in the catalog.
    */
   async pack<T extends Packable>(blocks: readonly T[], places: Map<T, Packed>): Promise<void> {
     if (!this.isSpread) return
@@ -51,7 +52,7 @@ export class SpreadFiles implements BlockFiles {
 
   async #write(key: Uint8Array, bytes: Uint8Array): Promise<string | undefined> {
     const sizeBytes = bytes.byteLength
-    const tried = new Set<Disk>()
+    const tried = new Set<StoreDisk>()
     for (let unexplained: unknown; ; ) {
       const disk = await this.#disks.claim(sizeBytes, tried).catch((error: unknown) => {
         throw unexplained ?? error
@@ -74,16 +75,16 @@ export class SpreadFiles implements BlockFiles {
   }
 
   async #writeTo(
-    disk: Disk,
+    disk: StoreDisk,
     { key, bytes }: { key: Uint8Array; bytes: Uint8Array },
-    tried: ReadonlySet<Disk>,
+    tried: ReadonlySet<StoreDisk>,
   ): Promise<string> {
     const { files } = disk
     const writing = files.write(key, bytes)
     try {
       return await disk.wait(writing, () => this.#disks.hasPromptRoom(bytes.byteLength, tried))
     } catch (error) {
-      // It may still be written, from memory that holds another block by then.
+      // The abandoned write may still finish, from a buffer that holds another block by then, so delete its file.
       const discard = (fileId: string): Promise<void> =>
         files.remove([{ key, fileId }]).finally(() => files.settle([{ key, fileId }]))
       writing.then(discard).catch(() => {})
@@ -91,7 +92,7 @@ export class SpreadFiles implements BlockFiles {
     }
   }
 
-  /** Only the disk that has the file can clone it. The others refuse once, and remember that. */
+  /** Tries each disk in turn. Only one on the same file system as the file can clone it; others cache their refusal. */
   async clone(path: string): Promise<Clone | undefined> {
     if (!this.isSpread) return await this.#disks.home.files.clone(path)
     for (const disk of this.#disks.writable().filter(({ isSlow }) => !isSlow)) {
@@ -142,7 +143,7 @@ export class SpreadFiles implements BlockFiles {
 
   async readInto(bytes: Uint8Array, name: FileName, offset: number): Promise<number | undefined> {
     const disk = this.#diskOf(name)
-    // Nobody can be freed from this call, since it would fill the memory later.
+    // Skip a slow disk. This read cannot be abandoned, because it would overwrite the buffer later.
     return disk?.isSlow ? undefined : await disk?.files.readInto(bytes, name, offset)
   }
 
@@ -154,7 +155,7 @@ export class SpreadFiles implements BlockFiles {
     return this.#changing(this.#diskOf(name), (files) => files.quarantine(name))
   }
 
-  async *list(only?: Disk): AsyncGenerator<FileName[]> {
+  async *list(only?: StoreDisk): AsyncGenerator<FileName[]> {
     for (const disk of only ? [only] : this.#disks.all())
       try {
         if (disk === this.#disks.home || disk.isReadable) yield* disk.files.list()
@@ -168,11 +169,11 @@ export class SpreadFiles implements BlockFiles {
     return this.#pending.has(name.fileId) || this.#diskOf(name)?.files.isUnderway(name) === true
   }
 
-  #diskOf({ fileId }: FileName): Disk | undefined {
+  #diskOf({ fileId }: FileName): StoreDisk | undefined {
     return this.#disks.byTag(tagOf(fileId))
   }
 
-  #byDisk(names: FileName[]): [Disk | undefined, FileName[]][] {
+  #byDisk(names: FileName[]): [StoreDisk | undefined, FileName[]][] {
     return [...Map.groupBy(names, (name) => this.#diskOf(name))]
   }
 
@@ -181,8 +182,10 @@ export class SpreadFiles implements BlockFiles {
     return disk === this.#disks.home ? read(disk.files) : readFrom(disk, read)
   }
 
-  /** What cannot be deleted now is an orphan, which a later collection finds. */
-  async #changing(disk: Disk | undefined, change: (files: BlockFiles) => Promise<void>): Promise<void> {
+  /**
+   * Tolerates errors on added disks: a file that cannot be deleted now is an orphan, which a later collection finds.
+   */
+  async #changing(disk: StoreDisk | undefined, change: (files: BlockFiles) => Promise<void>): Promise<void> {
     if (disk === this.#disks.home) return await change(disk.files)
     if (disk?.state !== 'ok') return
     await disk.wait(change(disk.files)).catch(async (error: unknown) => {
@@ -194,7 +197,7 @@ export class SpreadFiles implements BlockFiles {
 
 /** Tries twice, since the disk may have been away between a read and the check that follows it. */
 async function readFrom<T>(
-  disk: Disk | undefined,
+  disk: StoreDisk | undefined,
   read: (files: BlockFiles) => Promise<T | undefined>,
 ): Promise<T | undefined> {
   for (let isLast = false; disk?.isReadable; isLast = true)

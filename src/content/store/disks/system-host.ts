@@ -1,5 +1,6 @@
-// Added disks on this machine's file systems. A disk's blocks are in a directory that is named after its ID, and only `mark` creates
-// that. So no write, listing or deletion can reach an empty mount point or another disk at the same path, whenever it is unmounted.
+// Implements `DiskHost` on this machine's file systems. A disk's blocks are in a directory that is named after the disk's
+// ID, and that only `mark` creates. The directory disappears when the disk is unmounted, so no write, listing or deletion
+// can reach the empty mount point, or another disk at the same path.
 import { mkdir, readFile, realpath, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { codeOf } from '../../../base/errors.ts'

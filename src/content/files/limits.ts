@@ -1,0 +1,48 @@
+// The limits and durations for adding, reading and writing files. Those shared with other components are in src/core.
+
+const MiB = 1024 ** 2
+
+export const fileIoLimits = {
+  /** The largest accepted CAR header, which is enough for thousands of roots. */
+  carHeaderBytesMax: 1 * MiB,
+  /** Leaves of one file that are requested or written concurrently: enough to keep a fetch busy with 256 KiB blocks. */
+  leavesInFlightMax: 32,
+  /** Single-block files that are requested together as one group (write/leaf-groups.ts). */
+  leafGroupFiles: 128,
+  /** A group of single-block files is also full at this many bytes. */
+  leafGroupBytes: 1 * MiB,
+  /** Groups of single-block files that are requested concurrently: enough to keep a fetch busy. */
+  leafGroupsInFlight: 8,
+  /** Small files that the file thread reads in one batch, which is at most 2 MiB. */
+  filesReadTogether: 64,
+  /** Small files that are written and synced in one batch: about a second of work. */
+  filesPlacedTogether: 1_000,
+  /** A batch of small files, which waits in memory to be written, is also full at this many bytes. */
+  bytesPlacedTogether: 4 * MiB,
+  /** Bytes of files in memory while they are added or written: eight of the largest blocks. */
+  fileBytesInFlightMax: 16 * MiB,
+  /** Chunks of one file read ahead of the one being hashed: reading from a cached disk is faster than hashing. */
+  fileChunksAhead: 4,
+  /** Leaves that a DAG walk remembers in order to skip duplicates. Further leaves may be yielded more than once. */
+  walkLeavesMax: 1_000_000,
+  /** Symbolic links that one `get` can write. They wait in memory, because they are created last. */
+  exportSymlinksMax: 1_000_000,
+  /** How many files `get --delete` names when it reports those that it left alone. */
+  foreignFilesReportedMax: 100,
+  /** Records of written directories or files that `get` saves in one commit, since each commit costs a sync. */
+  folderNotesTogether: 1_000,
+  /** Memory for the central directories of all ZIP archives being streamed: enough for about two million files. */
+  zipListsBytes: 256 * MiB,
+} as const
+
+export const fileIoTimes = {
+  /**
+   * The worker thread (system/file-thread.ts) and the shell (system/sync-disk.ts) exit after being idle for this long.
+   * The thread takes a few megabytes.
+   */
+  fileThreadMs: 60_000,
+  /** How often `get` records the locations of the blocks that it has written to an unfinished file. */
+  piecesNotedMs: 1_000,
+  /** How often abandoned partial downloads and outdated block locations are cleaned up. */
+  piecesTidyMs: 3_600_000,
+} as const

@@ -1,0 +1,40 @@
+// Lets a process exit while lmdb's writer thread waits for a transaction's JavaScript callback. After `process.exit()`
+// or an uncaught exception the callback never runs, and Node.js would wait for the thread forever. The wait cannot be
+// cancelled, so the process replaces itself with a shell that exits with the same code. For the catalog that is a
+// crash, which loses nothing that was acknowledged.
+import { existsSync } from 'node:fs'
+import type { Transactions } from './commit-queue.ts'
+
+const shell = '/bin/sh'
+let waiting = 0
+let fatal: unknown[] = []
+
+function onUncaught(error: unknown): void {
+  if (process.listenerCount('uncaughtException') === 0) fatal = [error]
+}
+
+function onExit(code: number): void {
+  if (!process.execve || !process.getBuiltinModule('node:worker_threads').isMainThread || !existsSync(shell)) return
+  const listeners = process.listeners('exit')
+  try {
+    for (const later of listeners.slice(listeners.indexOf(onExit) + 1)) later.call(process, code)
+  } catch (error) {
+    fatal.push(error)
+  }
+  // Node.js would print an uncaught error only after the exit listeners, and `execve` does not return.
+  for (const error of fatal) process.stderr.write(`${process.getBuiltinModule('node:util').inspect(error)}\n`)
+  process.execve(shell, [shell, '-c', `exit ${Number(process.exitCode ?? code) & 255}`], {})
+}
+
+/** Wraps `database.transaction`, so that the exit listeners are installed only while a transaction is pending. */
+export function guardExit(database: Transactions): void {
+  const transaction = database.transaction.bind(database)
+  database.transaction = async (work) => {
+    if (waiting++ === 0) process.on('exit', onExit).on('uncaughtExceptionMonitor', onUncaught)
+    try {
+      return await transaction(work)
+    } finally {
+      if (--waiting === 0) process.off('exit', onExit).off('uncaughtExceptionMonitor', onUncaught)
+    }
+  }
+}
