@@ -1,5 +1,5 @@
-// Pinning: adds a wish to a pin's record, and keeps the content here until the wish ends or the copy is given up.
-// Content that is larger than a group is divided into groups first.
+// Pinning: adds a pin request to a pin's record, and keeps the content locally until the request ends or the local copy
+// is released. Content that is larger than a group is divided into groups first.
 
 import type { CID } from 'multiformats/cid'
 import { toString as bytesToString } from 'uint8arrays/to-string'
@@ -14,16 +14,16 @@ import {
   encodePin,
   hasRequest,
   type Pin,
+  type PinRequest,
   pinKey,
   pinOf,
-  type Wish,
   withLabel,
-  withoutWishes,
-  withWish,
+  withoutRequests,
+  withRequest,
 } from './pin.ts'
 import type { PinOptions } from './types.ts'
 
-const wishIdBytes = 12
+const requestIdBytes = 12
 
 /** See `Pins.pin`. Returns the record that was written. */
 export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promise<Pin> {
@@ -32,50 +32,51 @@ export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promi
   if (!Number.isInteger(copies) || copies < 1 || copies > limits.copiesMax)
     throw new PinsError('COPIES_INVALID', `a pin may have 1 to ${limits.copiesMax} copies, not ${copies}`)
   const key = pinKey(cid)
-  const unique = bytesToString(random.bytes(wishIdBytes), 'base64url')
+  const unique = bytesToString(random.bytes(requestIdBytes), 'base64url')
   const id = options.tag === undefined ? unique : `${options.tag}~${unique.slice(0, 8)}`
   const endsMs = expiresMs === undefined ? undefined : Math.max(0, Math.round(time.atMs(expiresMs)))
   const by = membership.self
-  const wish = { id, by, copies, expiresMs: endsMs, offload }
+  const pinRequest = { id, by, copies, expiresMs: endsMs, offload }
   const label = { name: options.label && cutLabel(options.label), by, atMs: Math.max(0, Math.round(time.nowMs())) }
-  const wished = (pin: Pin | undefined) => withLabel(withWish(pin, cid, sizeBytes, wish, series), label)
+  const requested = (pin: Pin | undefined) => withLabel(withRequest(pin, cid, sizeBytes, pinRequest, series), label)
   const pending = streamed ? undefined : { key, id, before: holdings.ownPin(key), hadRoot: holdings.hasRoot(key, cid) }
-  // First here: should the process end before it is known that the record was written, that is found out later.
-  if (pending) await holdings.addOwn(cid, wished(pending.before), pending, options.writer)
+  // Store the request locally first, so that after a crash the next process can check whether the record was written.
+  if (pending) await holdings.addOwn(cid, requested(pending.before), pending, options.writer)
   let built: SetBuilder | undefined
   try {
     let record = await parts.groups.read(key, { signal })
     built = await groupsFor(parts, cid, pinOf(record), { ...options, copies, offload })
-    // Building them may have taken minutes.
+    // Read the record again, because building the groups may have taken minutes.
     if (built) record = await parts.groups.read(key, { signal })
     const known = pinOf(record)
-    // Somebody has unpinned it meanwhile, this wish included, and let go of the copy here.
-    if (known?.ended.some((wish) => wish.id === id)) {
+    // A concurrent unpin has ended this request and released the local copy. Start over with a new request.
+    if (known?.ended.some((pinRequest) => pinRequest.id === id)) {
       await built?.abandon()
       return await addPin(parts, cid, options)
     }
     const set = built ? { ...built.set, stamp: (known?.set?.stamp ?? -1) + 1 } : known?.set
-    // Only new pins, so that no copy moves; and only if every member would place them alike.
+    // Balanced placement (see `walkOfPin`) applies only to new pins, so that no copy moves, and only if every member's
+    // software version supports it.
     const mayBalance = !known && !series && parts.upgrades.pending().length === 0
-    const next = wished(known)
-    // Groups merge the wishes of their pin, so they would keep a replaced one unless it is on record as ended.
-    const isReplaced = ({ id }: Wish): boolean => !next.wishes.some((kept) => kept.id === id)
-    const { ended } = known?.set ? withoutWishes(known, isReplaced, time.nowMs()) : next
+    const next = requested(known)
+    // The pin's requests are merged into its groups' records, where a replaced request stays unless it is marked ended.
+    const isReplaced = ({ id }: PinRequest): boolean => !next.pinRequests.some((kept) => kept.id === id)
+    const { ended } = known?.set ? withoutRequests(known, isReplaced, time.nowMs()) : next
     const pin = { ...next, ended, set, ...(mayBalance && isUneven(membership.view()) && { isBalanced: true }) }
     built?.requireUnexpired()
     await records.put(key, encodePin(pin), { context: record.context, signal })
     const noted = (error: unknown) => log.debug(sentenceOf(error))
-    // If the record is on this disk, the next start finds the request there.
+    // If this machine stores the record, the local write can be deferred: after a crash, the record has the request.
     const isDeferred = hasRequest(parts.coordinator.get(key)?.pin, id)
     if (pending) await holdings.requestWritten(pending, { isDeferred }).catch(noted)
-    // If this fails, the pin's driver does it.
+    // Copy the pin's requests to its groups. If this fails, the pin's coordinator does it later.
     if (pin.set) await parts.pinSets.align(pin, pin.set, { signal }).catch(noted)
     await holdings.notePlacement(key, pin).catch(noted)
     if (built === streamed) streamed?.requireUnexpired()
     return pin
   } catch (error) {
     if (built !== streamed) await built?.abandon()
-    // Who is told that it failed does not expect it to come true later, after somebody has unpinned the same.
+    // A request that was reported as failed must not take effect later, perhaps after the content has been unpinned.
     if (pending)
       await holdings.withdraw(pending).catch((failure: unknown) => {
         log.warn(`that ${cid} is not pinned could not be noted: ${sentenceOf(failure)}`)
@@ -84,7 +85,7 @@ export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promi
   }
 }
 
-/** New groups for a pin; undefined if it is held whole, or the groups that it has will do. */
+/** Builds new groups for a pin. Undefined if the pin is held whole, or its existing groups are usable. */
 async function groupsFor(
   { pinSets }: Parts,
   cid: CID,

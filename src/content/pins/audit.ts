@@ -1,14 +1,15 @@
-// Audits: whoever drives a pin has everybody that it counts as a holder, itself included, prove again and again that it still
-// is one. It takes a block at or below the root by chance, which nobody can know before, and asks for the hash of a new nonce
-// with it. Of what it does not hold it gets the block from whoever gives it, and keeps nothing: a block proves itself by its
-// CID. Who cannot prove it does not count as a holder until it does, and after some times another is named instead. The same
-// goes for one that is here and time and again does not answer.
+// Audits: a pin's coordinator regularly challenges every holder, itself included, to prove its copy. It picks a random
+// block of the DAG and asks for the hash of a fresh nonce and that block. If the coordinator lacks the block, it
+// fetches it from any member (the CID verifies it) without storing it. A holder that fails does not count until it
+// passes again, and is replaced after several failures. An online holder that repeatedly does not answer fails too.
+//
+// There are two schedules. A *round*, about every `auditEveryMs`, audits the pins that have waited longest, and pauses
+// while the cluster is idle. A *batch*, every `batchEveryMs`, audits all pins.
 
 import { CID } from 'multiformats/cid'
 import { chunksOf } from '../../base/parallel.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { batchAt } from '../../core/activities.ts'
-import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { BlockReader } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
@@ -16,29 +17,30 @@ import type { Context } from './context.ts'
 import type { Coordinator } from './coordinator/coordinator.ts'
 import { noteAuditBegun, noteAuditFailed, noteAuditPassed, type TrackedPin } from './coordinator/tracked-pin.ts'
 import { groupTimes } from './groups/limits.ts'
-import { anySample, askForProof, type ProofDeps, pickOf, proofOf, type Verdict } from './proof.ts'
+import { pinLimits, pinTimes } from './limits.ts'
+import { askForProof, type ProofDeps, pickOf, proofOf, randomSample, type Verdict } from './proof.ts'
 
 export type AuditDeps = Omit<ProofDeps, 'store'> & Pick<Context, 'holdings' | 'presence'> & { coordinator: Coordinator }
 
 interface Audited {
-  driven: TrackedPin
+  tracked: TrackedPin
   peer: PeerId
   verdict: Verdict
   block: CID
-  /** Of the pin when the block was chosen. */
+  /** The pin's root when the block was chosen. */
   root: string
 }
 
 export class AuditWorker implements Worker {
   readonly name = 'auditing holders'
   readonly #deps: AuditDeps
-  /** Rounds in a row in which a member that is here has not answered. */
+  /** For each online member, the number of consecutive calls of `#auditAll` in which it has answered no audit. */
   readonly #unanswered = new Map<PeerId, number>()
-  /** Monotonic time of the next round over all pins. */
+  /** Monotonic time of the next round. */
   #nextRoundMs = Number.NEGATIVE_INFINITY
-  /** Monotonic time of the next look at all pins. */
-  #nextLookMs = Number.NEGATIVE_INFINITY
-  /** The last batch of checks, and the keys that it has not reached yet. */
+  /** Monotonic time of the next scan for pins that need an audit. */
+  #nextScanMs = Number.NEGATIVE_INFINITY
+  /** The number of the current batch, and the keys that it has yet to audit. */
   #batch: { number: number; keys: string[] }
   #isUnfinished = false
   #passed = 0
@@ -64,40 +66,42 @@ export class AuditWorker implements Worker {
     await this.#auditAll(unproven, { isFirst: true, signal })
     const batched = this.#nextOfBatch()
     const unanswered = await this.#auditAll(batched, { isFirst: false, signal })
-    // Otherwise one lost answer would leave a copy unproven until it no longer counts.
-    this.#batch.keys.unshift(...new Set(unanswered.map(({ driven }) => driven.key)))
+    // Retry unanswered audits, or one lost answer would leave a copy unproven until it no longer counts.
+    this.#batch.keys.unshift(...new Set(unanswered.map(({ tracked }) => tracked.key)))
     const done = [...unproven, ...batched]
-    if (done.length > 0 && nowMs < this.#nextLookMs && !done.some(isInDoubt))
-      return this.#later(this.#nextLookMs - nowMs)
-    const driven = [...this.#deps.coordinator.coordinated()]
-    const inDoubt = driven.filter(isInDoubt)
+    if (done.length > 0 && nowMs < this.#nextScanMs && !done.some(isInDoubt))
+      return this.#later(this.#nextScanMs - nowMs)
+    const coordinated = [...this.#deps.coordinator.coordinated()]
+    const inDoubt = coordinated.filter(isInDoubt)
     const claimed = inDoubt.filter((one) => this.#claimants(one).length > 0)
-    const chosen = new Set(oldest(claimed, limits.pinsAudited / 2))
+    const chosen = new Set(oldest(claimed, pinLimits.audited / 2))
     if (nowMs >= this.#nextRoundMs) {
-      this.#nextRoundMs = nowMs + times.auditEveryMs * (0.75 + 0.5 * random.unit())
-      for (const one of this.#round(driven)) chosen.add(one)
+      this.#nextRoundMs = nowMs + pinTimes.auditEveryMs * (0.75 + 0.5 * random.unit())
+      for (const one of this.#round(coordinated)) chosen.add(one)
     }
     await this.#auditAll([...chosen], { isFirst: false, signal })
     const untilRoundMs = Math.max(0, this.#nextRoundMs - clock.monotonicMs())
-    const delayMs = inDoubt.length > 0 ? Math.min(times.auditRetryMs, untilRoundMs) : untilRoundMs
-    this.#nextLookMs = clock.monotonicMs() + delayMs
-    // A machine that is never on at the time of a batch must get through its pins too.
+    const delayMs = inDoubt.length > 0 ? Math.min(pinTimes.auditRetryMs, untilRoundMs) : untilRoundMs
+    this.#nextScanMs = clock.monotonicMs() + delayMs
+    // Keep auditing while idle until every pin has had an audit: this machine may never be on when a batch is due.
     const isUnaudited = (one: TrackedPin): boolean =>
       !Number.isFinite(one.auditedAtMs) && this.#claimants(one).length > 0
-    this.#isUnfinished = driven.some((one) => (isInDoubt(one) && this.#claimants(one).length > 0) || isUnaudited(one))
+    this.#isUnfinished = coordinated.some(
+      (one) => (isInDoubt(one) && this.#claimants(one).length > 0) || isUnaudited(one),
+    )
     return this.#later(delayMs)
   }
 
   #later(delayMs: number): StepResult {
-    const isAwaited = this.#unanswered.keys().some((peer) => !this.#isMute(peer))
+    const isAwaited = this.#unanswered.keys().some((peer) => !this.#isUnresponsive(peer))
     if (this.#batch.keys.length > 0)
-      return { next: 'later', delayMs: isAwaited ? times.auditRetryMs : times.auditBatchPauseMs }
+      return { next: 'later', delayMs: isAwaited ? pinTimes.auditRetryMs : pinTimes.auditBatchPauseMs }
     const untilBatchMs = (this.#batch.number + 1) * times.batchEveryMs - this.#deps.clock.nowMs()
     if (untilBatchMs <= delayMs) return { next: 'later', delayMs: Math.max(1, untilBatchMs) }
     return whileActive(delayMs, { unless: this.#isUnfinished })
   }
 
-  /** Rounds pause while the cluster is idle, so each batch audits everything. */
+  /** The next pins of the current batch. Rounds pause while the cluster is idle, so each batch audits every pin. */
   #nextOfBatch(): TrackedPin[] {
     const { clock, coordinator } = this.#deps
     const number = batchAt(clock.nowMs())
@@ -105,72 +109,82 @@ export class AuditWorker implements Worker {
       const latestFirst = [...coordinator.coordinated()].sort((a, b) => b.auditedAtMs - a.auditedAtMs)
       this.#batch = { number, keys: latestFirst.map(({ key }) => key) }
     }
-    return this.#batch.keys.splice(-limits.pinsAudited).flatMap((key) => coordinator.get(key) ?? [])
+    return this.#batch.keys.splice(-pinLimits.audited).flatMap((key) => coordinator.get(key) ?? [])
   }
 
-  /** Returns the audits that have decided nothing. */
+  /** Audits these pins and records the results. Returns the unanswered audits that do not count as failed yet. */
   async #auditAll(open: readonly TrackedPin[], how: { isFirst: boolean; signal: AbortSignal }): Promise<Audited[]> {
     if (open.length === 0) return []
     const audited: Audited[] = []
-    for (const some of chunksOf(open, limits.pinsAudited))
+    for (const some of chunksOf(open, pinLimits.audited))
       audited.push(...(await Promise.all(some.map((one) => this.#audit(one, how)))).flat())
     this.#countSilence(audited)
     for (const one of audited) this.#judge(one)
-    return audited.filter(({ peer, verdict }) => verdict === 'silent' && !this.#isMute(peer))
+    return audited.filter(({ peer, verdict }) => verdict === 'silent' && !this.#isUnresponsive(peer))
   }
 
-  #isMute(peer: PeerId): boolean {
-    return (this.#unanswered.get(peer) ?? 0) >= limits.auditsFailedMax
+  #isUnresponsive(peer: PeerId): boolean {
+    return (this.#unanswered.get(peer) ?? 0) >= pinLimits.auditsFailedMax
   }
 
-  /** Those whose turn it is. What is not here must be fetched to ask for it, and so comes no more often than it has to. */
-  #round(driven: readonly TrackedPin[]): TrackedPin[] {
+  /**
+   * The pins to audit in this round. Auditing content that is not stored locally needs a download, so those pins are
+   * audited only as often as `proofEveryMs` requires.
+   */
+  #round(coordinated: readonly TrackedPin[]): TrackedPin[] {
     const { holdings, clock } = this.#deps
-    const isRested = ({ pin, auditedAtMs }: TrackedPin) =>
+    const isDue = ({ pin, auditedAtMs }: TrackedPin) =>
       !pin.group || clock.monotonicMs() - auditedAtMs >= groupTimes.auditMs
-    const held = driven.filter((one) => isRested(one) && this.#claimants(one).length > 0)
+    const held = coordinated.filter((one) => isDue(one) && this.#claimants(one).length > 0)
     const isHere = ({ key }: TrackedPin) => holdings.get(key)?.isHeld || holdings.ownPin(key) !== undefined
     const [here, elsewhere] = [held.filter(isHere), held.filter((one) => !isHere(one))]
-    const share = ({ length }: readonly TrackedPin[]) => Math.ceil((length * times.auditEveryMs) / times.proofEveryMs)
+    const share = ({ length }: readonly TrackedPin[]) =>
+      Math.ceil((length * pinTimes.auditEveryMs) / pinTimes.proofEveryMs)
     return [
-      ...oldest(here, Math.max(share(here), limits.pinsAudited)),
+      ...oldest(here, Math.max(share(here), pinLimits.audited)),
       ...oldest(elsewhere, Math.max(share(elsewhere), 1)),
     ]
   }
 
-  /** Members that are here and say that they hold it. */
+  /** The online members that claim a complete copy. */
   #claimants({ answers }: TrackedPin): PeerId[] {
     const { presence } = this.#deps
     return [...answers].flatMap(([peer, { state }]) => (state === 'held' && presence.seesPeer(peer) ? [peer] : []))
   }
 
-  /** `isFirst`: only those that have not proven this revision of a group yet. After an append they prove its newest block. */
-  async #audit(driven: TrackedPin, { isFirst, signal }: { isFirst: boolean; signal: AbortSignal }): Promise<Audited[]> {
-    const { pin, answers } = driven
-    const asked = this.#claimants(driven).filter((peer) => !isFirst || answers.get(peer)?.awaitsProof)
+  /**
+   * Audits the holders of one pin. With `isFirst`, only holders that have not proven this revision of a group are
+   * asked; after an append they must prove its newest block.
+   */
+  async #audit(
+    tracked: TrackedPin,
+    { isFirst, signal }: { isFirst: boolean; signal: AbortSignal },
+  ): Promise<Audited[]> {
+    const { pin, answers } = tracked
+    const asked = this.#claimants(tracked).filter((peer) => !isFirst || answers.get(peer)?.awaitsProof)
     if (asked.length === 0) return []
     const isAppend = isFirst && asked.every((peer) => answers.get(peer)?.hadEarlier)
-    if (!isAppend) noteAuditBegun(driven, this.#deps.clock.monotonicMs())
+    if (!isAppend) noteAuditBegun(tracked, this.#deps.clock.monotonicMs())
     const pick = pickOf(pin, isAppend ? undefined : this.#deps.random)
-    const sample = await anySample(this.#deps, CID.parse(pin.cid), this.#sources(pin), signal, pick)
+    const sample = await randomSample(this.#deps, CID.parse(pin.cid), this.#sources(pin), signal, pick)
     const ask = async (peer: PeerId) => ({
-      driven,
+      tracked,
       peer,
       root: pin.cid,
       block: sample.cid,
       verdict: await askForProof(this.#deps, peer, [sample], signal),
     })
-    return await Promise.all((pin.group ? asked : this.#claimants(driven)).map(ask))
+    return await Promise.all((pin.group ? asked : this.#claimants(tracked)).map(ask))
   }
 
-  /** Others that may have it, and are here. */
-  #sources({ holders, wishes }: TrackedPin['pin']): PeerId[] {
+  /** The other online members that may have the content. */
+  #sources({ holders, pinRequests }: TrackedPin['pin']): PeerId[] {
     const { membership, presence } = this.#deps
-    const peers = new Set([...holders, ...wishes.map(({ by }) => by)])
+    const peers = new Set([...holders, ...pinRequests.map(({ by }) => by)])
     return [...peers].filter((peer) => peer !== membership.self && presence.seesPeer(peer))
   }
 
-  // One answer may get lost; and who does not answer since it is away is another matter.
+  // Updates `#unanswered`. One missing answer is no failure, since it can be lost. Offline members are not counted.
   #countSilence(audited: readonly Audited[]): void {
     const { presence } = this.#deps
     const answered = new Set(audited.flatMap(({ peer, verdict }) => (verdict === 'silent' ? [] : [peer])))
@@ -180,43 +194,46 @@ export class AuditWorker implements Worker {
     for (const peer of this.#unanswered.keys()) if (!presence.seesPeer(peer)) this.#unanswered.delete(peer)
   }
 
-  #judge({ driven, peer, verdict, block, root }: Audited): void {
+  #judge({ tracked, peer, verdict, block, root }: Audited): void {
     const { coordinator, clock, log } = this.#deps
-    const answer = driven.answers.get(peer)
-    const isMute = verdict === 'silent' && this.#isMute(peer)
-    // It may have said meanwhile that it does not hold it any more.
-    if (answer?.state !== 'held' || (driven.pin.group && driven.pin.cid !== root)) return
+    const answer = tracked.answers.get(peer)
+    const isUnresponsive = verdict === 'silent' && this.#isUnresponsive(peer)
+    // The holder may have withdrawn its claim during the audit, or the group may have a new manifest.
+    if (answer?.state !== 'held' || (tracked.pin.group && tracked.pin.cid !== root)) return
     if (verdict === 'proven') {
       this.#passed++
-      const didCount = coordinator.confirms(driven, peer)
+      const didCount = coordinator.confirms(tracked, peer)
       noteAuditPassed(answer, clock.monotonicMs())
-      if (!didCount) coordinator.recheck(driven.key)
-    } else if (verdict === 'failed' || isMute) {
+      if (!didCount) coordinator.recheck(tracked.key)
+    } else if (verdict === 'failed' || isUnresponsive) {
       this.#failed++
       noteAuditFailed(answer)
-      if (answer.failedAudits <= limits.auditsFailedMax)
+      if (answer.failedAudits <= pinLimits.auditsFailedMax)
         log.warn(
-          `${peer} ${isMute ? 'does not answer whether' : 'could not prove that'} it has block ${block} of ${driven.pin.cid}`,
+          `${peer} ${isUnresponsive ? 'does not answer whether' : 'could not prove that'} it has block ${block} of ${tracked.pin.cid}`,
         )
-      coordinator.recheck(driven.key)
+      coordinator.recheck(tracked.key)
     }
   }
 }
 
-/** True if a holder could not prove it lately. One that never can waits for its turn like everybody. */
+/**
+ * True if a holder has just failed an audit, which is then repeated soon. After `auditsFailedMax` failures, the pin
+ * returns to the regular schedule.
+ */
 function isInDoubt({ answers }: TrackedPin): boolean {
   for (const { failedAudits } of answers.values())
-    if (failedAudits > 0 && failedAudits < limits.auditsFailedMax) return true
+    if (failedAudits > 0 && failedAudits < pinLimits.auditsFailedMax) return true
   return false
 }
 
-/** So many of a list, those that were audited longest ago. */
+/** Up to `most` pins of the list: those that were audited longest ago. */
 function oldest(list: readonly TrackedPin[], most: number): readonly TrackedPin[] {
   if (list.length <= most) return list
   return list.toSorted((a, b) => a.auditedAtMs - b.auditedAtMs).slice(0, most)
 }
 
-/** Answers an audit, a hash for each block that can be read. What has rotted is noticed by reading it. */
+/** Answers an audit with a hash for each readable block. Reading a block also makes the store detect corruption. */
 export async function answerAudit(
   store: BlockReader,
   blocks: readonly CID[],

@@ -1,21 +1,21 @@
-// Which members shall hold a pin: pure. The ring gives all members in the order in which they come for its partition; the
-// first that can are taken, spread over zones as far as there are zones that can. Everybody who sees the same ring and the
-// same members chooses alike, so that drivers which do not see each other add alike, and remove alike.
+// Chooses the members that should hold a pin. Pure. The input is the *walk*: the eligible members in the pin's
+// placement order. The first are taken, spread over as many zones as possible. The choice is deterministic, so
+// coordinators that cannot reach each other add and remove the same holders if they see the same ring and members.
 import type { PeerId } from '../../core/peer.ts'
 
 export interface Candidate {
   peer: PeerId
   zone: string
-  /** It is on only sometimes. */
+  /** The member is online only sometimes. */
   sleeps?: true
-  /** It may stand in another house even if its zone does not say so. */
+  /** A storage machine, which may be in another house even if its zone does not say so. */
   isStorage?: true
 }
 
 /**
- * The first `copies` of the walk, each from a zone that has fewest so far among the zones that still have somebody; fewer if
- * there are fewer. The first is one that stays on, if there is any. Among equal zones, the first storage machine and the first
- * other machine come before a second of either kind. The walk holds each peer once.
+ * Picks up to `copies` members in walk order, each from the least-used zone that still has a candidate. The first pick
+ * is a member that stays on, if there is one. Among equally used zones, one storage machine and one other machine come
+ * before a second of either kind. The walk must list each peer once.
  */
 export function chooseHolders(walk: readonly Candidate[], copies: number): PeerId[] {
   const left = [...walk]
@@ -40,7 +40,7 @@ export function chooseHolders(walk: readonly Candidate[], copies: number): PeerI
   return chosen
 }
 
-/** True if the zones of the chosen are these, as evenly as can be: no longer walk would bring a better choice. */
+/** True if `chosen` is spread over `zones` as evenly as possible, so that more candidates could not improve it. */
 export function isEven(chosen: readonly string[], zones: readonly string[]): boolean {
   const taken = new Map(zones.map((zone) => [zone, 0]))
   for (const zone of chosen) taken.set(zone, (taken.get(zone) ?? 0) + 1)

@@ -1,6 +1,6 @@
-// What time it is for the cluster: the median of what its members' clocks say, heard with their answers. Pins end by wall
-// time, and one clock that is a day ahead must not end them a day early. Of two clocks that differ the earlier one counts.
-// When the own clock jumps, since it was set or since the machine slept, what was heard before says nothing any more.
+// Cluster time: the median of the members' clocks, whose readings arrive with their answers. Pins expire by wall time,
+// and one clock that is a day ahead must not expire them a day early. Of two middle values, the earlier counts. When
+// the local clock jumps, because it was set or the machine slept, all earlier readings are discarded.
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
 import { SleepWatch } from '../../base/sleep.ts'
@@ -10,7 +10,7 @@ import { times } from '../../core/times.ts'
 
 export class ClusterTime {
   readonly #clock: Clock
-  /** How far others' clocks are ahead of ours, milliseconds. */
+  /** How far each member's clock is ahead of the local one, in milliseconds. */
   #ahead = new Lru<PeerId, number>(limits.membersMax)
   readonly #sleep: SleepWatch
 
@@ -19,13 +19,13 @@ export class ClusterTime {
     this.#sleep = new SleepWatch(clock, times.sleptMs)
   }
 
-  heard(from: PeerId, nowMs: number): void {
+  noteReading(from: PeerId, nowMs: number): void {
     this.#noticeJump()
     this.#ahead.set(from, nowMs - this.#clock.nowMs())
   }
 
-  /** True when any other clock has been heard since our own one jumped. */
-  get isHeard(): boolean {
+  /** True if another member's clock has been read since the local clock last jumped. */
+  get hasReading(): boolean {
     this.#noticeJump()
     return this.#ahead.size > 0
   }
@@ -34,7 +34,7 @@ export class ClusterTime {
     return this.atMs(this.#clock.nowMs())
   }
 
-  /** What the cluster calls a moment that this peer's clock calls so. */
+  /** Converts a local wall time to cluster time. */
   atMs(wallMs: number): number {
     this.#noticeJump()
     const all = [0, ...this.#ahead.values()].sort((a, b) => a - b)

@@ -1,4 +1,5 @@
-// What the parts of replication on one peer share: the ports, and the state that parts.ts opens before all others.
+// The dependencies that all parts of replication on one peer share: the ports in `PinsDeps`, and the common state that
+// parts.ts creates first.
 
 import type { Turns } from '../../base/turns.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -9,10 +10,10 @@ import type { ClusterTime } from './cluster-time.ts'
 import type { Custody } from './custody/custody.ts'
 import type { Holdings } from './holder/holdings.ts'
 import type { Locks } from './locks/locks.ts'
-import type { Peers } from './peers.ts'
+import type { PinClient } from './peers.ts'
 import type { PinsDeps } from './ports.ts'
 import type { Presence } from './presence.ts'
-import type { Room } from './room.ts'
+import type { HolderSpace } from './room.ts'
 import type { ProvenTime } from './time/proven-time.ts'
 import type { Upgrades } from './upgrades.ts'
 
@@ -26,12 +27,12 @@ export interface Context extends PinsDeps {
   holdings: Holdings
   custody: Custody
   locks: Locks
-  room: Room
+  room: HolderSpace
   presence: Presence
-  peers: Peers
+  peers: PinClient
   upgrades: Upgrades
   time: ClusterTime
   passed: ProvenTime
-  /** Audits of every block take turns: many at once would time out on a slow disk. */
+  /** Runs audits that cover every block one at a time: many at once would time out on a slow disk. */
   fullAudits: Turns
 }

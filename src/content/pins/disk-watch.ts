@@ -1,20 +1,21 @@
-// Notices when a full disk has space again. Nothing announces that, so the free space is read every few seconds, but only while
-// some copy waits for it.
+// Notices when a full disk has space again. Nothing announces that, so the free space is read every few seconds, but
+// only while some copy waits for it.
 
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import { counted } from '../../core/units.ts'
-import type { Room } from './room.ts'
+import { pinLimits } from './limits.ts'
+import type { HolderSpace } from './room.ts'
 
 export class DiskWatch extends WakeableWorker {
   readonly name = 'waiting for disk space'
-  readonly #room: Pick<Room, 'diskFreeBytes'>
+  readonly #room: Pick<HolderSpace, 'diskFreeBytes'>
   readonly #onSpace: (keys: string[]) => Promise<void>
   /** By key: the bytes that the copy is known to need, and the least free space seen since it was refused. */
   readonly #waiting = new Map<string, { needBytes: number; leastBytes: number }>()
 
-  constructor(room: Pick<Room, 'diskFreeBytes'>, onSpace: (keys: string[]) => Promise<void>) {
+  constructor(room: Pick<HolderSpace, 'diskFreeBytes'>, onSpace: (keys: string[]) => Promise<void>) {
     super()
     this.#room = room
     this.#onSpace = onSpace
@@ -24,9 +25,9 @@ export class DiskWatch extends WakeableWorker {
     return `${counted(this.#waiting.size, 'copy waits', 'copies wait')} for space on the disk`
   }
 
-  /** The disk refused a copy. `needBytes` is 0 if a write failed and its need is not known. */
+  /** Registers a copy that did not fit on the disk. `needBytes` is 0 if a write failed and the need is unknown. */
   add(key: string, needBytes: number): void {
-    if (this.#waiting.size >= limits.holdRefusalsMax) return
+    if (this.#waiting.size >= pinLimits.holdRefusalsMax) return
     this.#waiting.set(key, { needBytes, leastBytes: Number.POSITIVE_INFINITY })
     this.wake()
   }
@@ -39,11 +40,14 @@ export class DiskWatch extends WakeableWorker {
       if (hasSpace(waiting, freeBytes) && this.#waiting.delete(key)) ready.push(key)
     }
     if (ready.length > 0) await this.#onSpace(ready)
-    return { next: 'later', delayMs: this.#waiting.size > 0 ? times.fullDiskLookMs : times.pinsConfirmedMs }
+    return { next: 'later', delayMs: this.#waiting.size > 0 ? times.fullDiskPollMs : times.pinsConfirmedMs }
   }
 }
 
-/** A quota can refuse writes while the disk reports free space, so an unknown need waits until the space has grown. Pure. */
+/**
+ * True if a copy is worth retrying. If its need is unknown, the free space must have grown, because a quota can refuse
+ * writes while the disk reports free space.
+ */
 function hasSpace({ needBytes, leastBytes }: { needBytes: number; leastBytes: number }, freeBytes: number): boolean {
   return needBytes > 0 ? freeBytes >= needBytes + limits.blockBytesMax : freeBytes - leastBytes >= limits.blockBytesMax
 }

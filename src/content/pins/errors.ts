@@ -1,5 +1,5 @@
-// What can go wrong with pins, as people hear it. A copy that is late is no error: it is a status. These are for what was
-// asked and cannot be.
+// The errors of pin operations, for requests that cannot be fulfilled. A copy that is late is not an error; it appears
+// in the pin's status.
 import { CodedError } from '../../base/errors.ts'
 
 export type PinsErrorCode =

@@ -1,8 +1,7 @@
-// Questions that only all pins of the cluster together answer: which are called like this, and what a change of members would
-// move. They are read page by page, and few of them are kept in memory.
+// Queries that must read every pin of the cluster: finding pins by label, and previewing what a membership change would
+// move. The records are read page by page, so few are in memory at a time.
 import type { PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
-import { limits } from '../../core/limits.ts'
 import type { RingMember, View } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { viewOf } from '../placement/ring.ts'
@@ -10,29 +9,31 @@ import { chooseHolders } from './choose.ts'
 import { walkOfPin } from './coordinator/situation.ts'
 import { groupPrefix, setOfKey } from './group-keys.ts'
 import { walkOfGroup } from './groups/placement.ts'
+import { pinLimits } from './limits.ts'
 import type { Parts } from './parts.ts'
 import { copiesOf, isTrash, isWanted, offloadersOf, type Pin, pinOf, pinPrefix } from './pin.ts'
 import type { Change, PinRecords, Preview } from './ports.ts'
 import { infoOf } from './status.ts'
 
-/** See `Pins.called`. What is in the trash counts only where nothing else is called like this. */
-export async function pinsCalled(deps: Parts, label: string, options: Abortable): Promise<PinInfo[]> {
+/** See `Pins.called`. Pins in the trash are returned only if no other pin has the label. */
+export async function pinsWithLabel(deps: Parts, label: string, options: Abortable): Promise<PinInfo[]> {
   let [kept, removed]: [Pin[], Pin[]] = [[], []]
   for await (const { pins } of pagesOf(deps, options)) {
-    const called = pins.map(([, pin]) => pin).filter((pin) => pin.label?.name === label)
-    kept = newest([...kept, ...called.filter(isWanted)])
-    removed = newest([...removed, ...called.filter(isTrash)])
+    const matching = pins.map(([, pin]) => pin).filter((pin) => pin.label?.name === label)
+    kept = newest([...kept, ...matching.filter(isWanted)])
+    removed = newest([...removed, ...matching.filter(isTrash)])
   }
   return (kept.length > 0 ? kept : removed).map((pin) => infoOf(deps, pin, undefined))
 }
 
 function newest(pins: Pin[]): Pin[] {
-  return pins.toSorted((a, b) => b.label!.atMs - a.label!.atMs).slice(0, limits.pinsCalledMost)
+  return pins.toSorted((a, b) => b.label!.atMs - a.label!.atMs).slice(0, pinLimits.labelMatchesMax)
 }
 
 /**
- * See `Pins.preview`. A target that is no holder yet would get a copy, or less of one: blocks that several pins share are copied once.
- * How full the members are is ignored, but nothing goes to one that gives less than a pin needs.
+ * See `Pins.preview`. Each target that is not a holder yet counts with a full copy. That is an upper bound, because
+ * blocks that several pins share are copied once. Used space is ignored, but no pin goes to a member whose capacity is
+ * smaller than the pin.
  */
 export async function previewAll(deps: Parts, change: Change, options: Abortable): Promise<Preview> {
   const view = viewOf(changedMembers(deps.membership.view().members, change))
@@ -56,7 +57,7 @@ export async function previewAll(deps: Parts, change: Change, options: Abortable
   return { pins: moved.size, ...preview, short: short.size, unreached: [...unreached] }
 }
 
-/** The members after a change. One that is not in the ring changes nothing. */
+/** The members after a change. A change to a peer that is not in the ring has no effect. */
 function changedMembers(members: readonly RingMember[], change: Change): RingMember[] {
   if (change.kind !== 'zone') return members.filter(({ peer }) => peer !== change.peer)
   return members.map((member) => (member.peer === change.peer ? { ...member, zone: change.zone } : member))

@@ -1,30 +1,43 @@
-// When a driver may end a wish whose time is over, and remove the record of an ended pin. Both wait for absent members, which
-// may have written something that has not arrived yet.
+// Decides when a coordinator may end an expired pin request, and when it may remove the record of an ended pin. Both
+// wait for absent members, which may have made writes that have not arrived yet.
 
 import { abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Member } from '../../core/member.ts'
 import { times } from '../../core/times.ts'
 import type { Context } from './context.ts'
-import { stagedWishId } from './groups/record.ts'
+import { stagedRequestId } from './groups/record.ts'
 import type { Pin } from './pin.ts'
 import { type Deadline, hasEnded } from './trash.ts'
 
 type Deps = Pick<Context, 'membership' | 'presence'>
 
-/** An add may have finished while its machine was cut off, and that machine may have deleted its own copy by then. */
-export function hasExpiredWish({ presence }: Deps, { wishes }: Pin, deadline: Deadline): boolean {
-  return wishes.some((wish) => hasEnded(wish, deadline) && (wish.id !== stagedWishId || presence.isCaughtUp(wish.by)))
+/**
+ * True if a pin request has expired. The temporary request of an unfinished add (`stagedRequestId`) expires only once
+ * its machine has had time to deliver its writes: the add may have finished while that machine was cut off, and the
+ * machine may have deleted its own copy since.
+ */
+export function hasExpiredRequest({ presence }: Deps, { pinRequests }: Pin, deadline: Deadline): boolean {
+  return pinRequests.some(
+    (pinRequest) =>
+      hasEnded(pinRequest, deadline) && (pinRequest.id !== stagedRequestId || presence.isCaughtUp(pinRequest.by)),
+  )
 }
 
-/** The list of ended wishes is all that keeps a late value from bringing the pin back. */
+/**
+ * True if an ended pin's record may be deleted: it is old, and every member has had time to deliver its writes. Until
+ * then, the record's list of ended requests keeps a late write from reviving the pin.
+ */
 export function mayBeRemoved({ membership, presence }: Deps, { ended }: Pin, nowMs: number): boolean {
   const isOld = ended.every(({ atMs }) => nowMs - atMs > times.removalsKeptMs)
   return isOld && membership.members().every(({ peer }) => presence.isCaughtUp(peer))
 }
 
-/** True if most members are seen, and another clock has been heard unless there is none. Asks up to `most` members. */
-export async function mayEndWishes(
+/**
+ * True if a majority of voters is online and another member's clock has been read (or no other member is online). Asks
+ * up to `most` members for their time if necessary.
+ */
+export async function mayEndRequests(
   deps: Deps & Pick<Context, 'peers' | 'time' | 'log'>,
   most: number,
   signal: AbortSignal,
@@ -35,6 +48,6 @@ export async function mayEndWishes(
     peers.ask(peer, { kind: 'used' }, 'noted', { signal }).catch((error: unknown) => {
       log.debug(`${peer} did not say what time it is: ${sentenceOf(error)}`)
     })
-  if (!time.isHeard) await abortable(Promise.all(others.slice(0, most).map(ask)), signal)
-  return presence.seesMost && (time.isHeard || others.length === 0)
+  if (!time.hasReading) await abortable(Promise.all(others.slice(0, most).map(ask)), signal)
+  return presence.seesMajority && (time.hasReading || others.length === 0)
 }

@@ -1,5 +1,8 @@
-// The interface between a folder and its replication. A folder calls `FolderSet`; replication reads `ReplicatedFolder` and calls
-// `FolderHooks`. Folders know nothing of groups and manifests, and replication knows nothing of files and versions.
+// The interface between a folder and its replication. A folder calls `FolderSet`; replication reads `ReplicatedFolder`
+// and calls `FolderHooks`. That keeps the formats of groups out of folders, and those of files out of replication.
+//
+// A state is *covered* once all its blocks are listed in groups. To make a commit durable before that, other machines
+// *stage* it: they temporarily hold manifests that list its new blocks.
 import type { CID } from 'multiformats/cid'
 import type { LostFiles, Replication } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -18,11 +21,16 @@ export interface StoredSet extends Disposable {
   readonly covered: CID | undefined
   /** Reads all records again, since a notification can be lost. */
   refresh(options: Abortable): Promise<void>
-  /** Asks the drivers for the copies of each group. */
+  /** Asks the coordinators for the copies of each group. */
   states(options: Abortable): Promise<GroupState[]>
-  /** True if machines that answer now have proven all copies of every group, so that other copies of its blocks may go. */
+  /**
+   * True if online machines have proven all copies of every group, so that other copies of the blocks may be deleted.
+   */
   makesRedundant(options: Abortable): Promise<boolean>
-  /** The state that a group's subject names. `earlier`: manifests that may list its blocks, besides the current ones. */
+  /**
+   * The plaintext root of the state that a group's record names as its `subject`. `earlier`: manifests that may list
+   * the state's blocks, besides the current ones.
+   */
   stateOf(subject: CID, earlier: readonly CID[], options: Abortable): Promise<CID>
 }
 
@@ -30,7 +38,7 @@ export interface StoredSet extends Disposable {
 export interface FolderSet extends StoredSet {
   /** Covers each new state with groups, and compacts them. */
   readonly worker: WakeableWorker
-  /** False while members of an earlier release could not drive or hold the first groups. */
+  /** False while the first groups cannot be created, because some member's software is too old for groups. */
   readonly isActive: boolean
   /** True if the known records of its groups announce a lock. */
   readonly hasNotices: boolean
@@ -41,49 +49,57 @@ export interface FolderSet extends StoredSet {
   /** Calls back after each change of `covered` to a new state. The returned function stops the calls. */
   onCovered(listener: () => void): () => void
 
-  /** Appends the ungrouped blocks that are here, without waiting for their author any longer. */
+  /** Appends the ungrouped local blocks to groups now, instead of waiting for their author to do it. */
   appendNow(): void
-  /** Reads the records, unless the worker has done so. */
+  /** Reads the groups' records, unless the worker has done so. */
   load(options: Abortable): Promise<void>
-  /** The copies of the current state, and the files that are lost. Needs `load`. */
+  /** The copies of the current state, and the files that are lost. Call `load` first. */
   status(options: Abortable): Promise<Replication>
-  /** True if other machines have proven enough copies of the covered state for this one to drop its own; or `needed`. */
+  /**
+   * True if other machines have proven enough copies of the covered state for this machine to drop its own. `needed`
+   * overrides how many are enough.
+   */
   isProvenElsewhere(needed?: number): Promise<boolean>
   /** Fresh reports on all groups. `isComplete`: they list every block of the state that was current at the call. */
   survey(options: Abortable): Promise<{ states: GroupState[]; isComplete: boolean }>
-  /** Reads the manifests of these groups, to give each block the lowest level of a group that lists it. */
+  /** Reads the groups' manifests, and gives each block the lowest risk level of any group that lists it. */
   levels(groups: readonly (GroupState & { level: number })[], options: Abortable): Promise<BlockLevels>
-  /** The blocks of groups that no holder has proven. Copies of them in this store are kept from now on, until holders have. */
+  /** Returns the blocks of groups that no holder has proven, and keeps them locally until they are proven. */
   keepUnproven(options: Abortable): Promise<{ cid: CID; sizeBytes: number }[]>
   /** Asks the members which of these blocks they have. */
   probe(blocks: readonly CID[], options: Abortable): Promise<Probed>
 
-  /** Every block of some files. They must be here. */
+  /** Lists every block of these files, which must be stored locally. */
   blocksOf(contents: readonly CID[], options: Abortable): Promise<CID[]>
   /**
-   * Makes manifests of local blocks, so that others can stage them. Needs a lease. Undefined if a block cannot be read. Unless the
-   * set is sealed, a block that is given whole need not be in the store yet.
+   * Builds manifests of local blocks, so that other machines can stage them. The caller must hold a lease. Undefined if
+   * a block cannot be read. In a plain folder, a block that is passed as a `Block` need not be in the store yet.
    */
   list(
     blocks: readonly (CID | Block)[],
     inlineMax: { bytes: number; blocks: number },
     options: Abortable,
   ): Promise<Listed | undefined>
-  /** The current state is about to become `next` by a commit. For each of its manifests, these machines have staged it. */
+  /** Call before a commit makes `next` the current state. `stagers`: the machines that staged each of its manifests. */
   noteStaged(next: OpaqueState, stagers: Parts): void
-  /** For stored blocks of a private folder that came as plaintext: holding their ciphertext then takes no second copy. */
+  /** Registers the encrypted CIDs of private blocks stored as plaintext, so that holding them needs no second copy. */
   recognize(blocks: readonly Block[], options: Abortable): Promise<void>
-  /** The state that ends a commit's last manifest, as `list` named it. Undefined if no member that is here has the manifest. */
+  /**
+   * The state that a commit's last manifest ends with (`Listed.last`). Undefined if no online member has the manifest.
+   */
   stateIn(manifest: CID, options: Abortable): Promise<CID | undefined>
-  /** The last states that holders have received completely. They are older than the records say if a writer went away during an append. */
+  /**
+   * The last states that holders have received completely. They are older than the records say if a writer went away
+   * during an append.
+   */
   heldStates(options: Abortable): Promise<CID[]>
   /** The key of a group that lists a block. */
   groupOf(block: CID): string | undefined
   /** The members that hold some of the folder. */
   holders(): Set<PeerId>
   /**
-   * What at least `count` machines have proven of the covered state. Undefined while the groups are changing. With `voters`,
-   * one of those must have a group before it replaces a manifest, unless it has all its copies elsewhere.
+   * Which parts of the covered state at least `count` machines have proven. Undefined while the groups are changing.
+   * With `voters`, a group replaces a staged manifest only if a voter has proven it, or it has all its wanted copies.
    */
   provenBy(count: number, covered: OpaqueState, options: ProvenOptions): Promise<Proven | undefined>
 }
@@ -91,14 +107,14 @@ export interface FolderSet extends StoredSet {
 export interface Probed {
   /** Blocks that no member which answered has. */
   absent: CID[]
-  /** False if a member that is here did not answer. */
+  /** False if an online member did not answer. */
   isComplete: boolean
-  /** Those members. */
+  /** The online members that did not answer. */
   silent: PeerId[]
 }
 
 export interface Losses {
-  /** Those of the blocks that cannot be had. */
+  /** Returns the blocks that no online member has. */
   absent(blocks: readonly CID[]): Promise<CID[]>
   /** Members that are away and may have them. */
   away: PeerId[]
@@ -116,7 +132,7 @@ export interface Listed {
   manifests: CID[]
   /** The listed blocks and those of the manifests; none if they exceed `inlineMax`. */
   blocks: Pick<Block, 'cid' | 'bytes'>[]
-  /** The name under which other machines know the last block. */
+  /** The CID under which other machines know the last block: in a private folder, that of its encrypted form. */
   last: CID
   /** The blocks of the manifests, which the caller must store. */
   nodes: Block[]
@@ -128,28 +144,31 @@ export interface ProvenOptions extends Abortable {
 }
 
 export interface Proven {
-  /** True if that includes every block with links, and so the folder's map. */
+  /** True if the proven groups include every block with links, and therefore the folder's map. */
   hasMap: boolean
   /** True if the groups make a staged manifest redundant. The covered state must include its commit. */
   replaces(manifest: CID): Promise<boolean>
 }
 
-/** `all`: every version, in its store. `files`: a lean or partial directory. `nothing`: it has no directory. */
+/**
+ * What a machine stores of a folder. `all`: every version, in its store. `files`: a lean or partial directory.
+ * `nothing`: it has no directory.
+ */
 export type Keeps = 'all' | 'files' | 'nothing'
 
-/** Opaque to replication, apart from its size and the root of its map. */
+/** A folder's state, of which replication sees only the size and the root of the map. */
 export interface OpaqueState {
   readonly top?: { readonly bytes: number; readonly names: CID } | undefined
-  /** The versions that S3 keeps, most current files among them. */
+  /** The size of the S3 object versions, which include most of the current files. */
   readonly bucket?: { readonly bytes: number }
 }
 
-/** The part of an open folder that replication uses. src/folders documents the members. */
+/** The part of an open folder that replication uses. Its properties and methods are documented in src/folders. */
 export interface ReplicatedFolder {
   readonly activity?: Activity | undefined
   readonly options: { id: string; name: string; isView?: boolean | undefined; isPaused?: boolean | undefined }
   readonly ids: readonly string[]
-  /** The holders have the latest edits by a push, so the groups wait for a checkpoint. */
+  /** True if the latest edits were sent directly to the holders, so that adding them to groups can wait. */
   readonly delaysGroups: boolean
   readonly isKnown: boolean | undefined
   readonly access: 'write' | 'read' | 'none'
@@ -182,13 +201,13 @@ export interface ReplicatedFolder {
 
 export type StateLock = Term & { sizeBytes: number }
 
-/** What needs the folder's formats or records. */
+/** Operations that the folder implements for replication, because they need its formats or records. */
 export interface FolderHooks {
   /** Where the progress of compaction is stored. */
   readonly compaction: { table: Table; key: string }
-  /** The time of a purge that the next compaction follows. Only that releases the holders' custody. */
+  /** The time of a purge that still needs a compaction. Only such a compaction releases the holders' custody. */
   readonly purge: { readonly dueMs: number | undefined; fulfil(dueMs: number): Promise<void> }
-  /** Pins of whole states, made by an earlier release. */
+  /** The ungrouped pins of whole states that an older version of potluck has made. */
   readonly legacy: {
     holders(options: Abortable): Promise<PeerId[]>
     hasPins(options: Abortable): Promise<boolean>
@@ -198,13 +217,15 @@ export interface FolderHooks {
     /** False if a state certainly has no locks. It reads nothing. */
     mayHave(state: OpaqueState): boolean
     stateAt(root: CID, options: Abortable): Promise<OpaqueState>
-    /** The locks that only `now` has, also those that have run out. It reads what differs, and fetches nothing. */
+    /**
+     * The locks in `now` that are not in `before`, expired ones included. Reads only the differences; fetches nothing.
+     */
     since(before: OpaqueState | undefined, now: OpaqueState, options: Abortable): AsyncIterable<StateLock>
   }
   copies(): number
-  /** Identifies a state in a manifest. */
+  /** Encodes the identifier of a state that manifests carry, called their basis. */
   basisOf(state: OpaqueState): Uint8Array
-  /** True if the state has seen all that the basis had. */
+  /** True if `state` includes every change of the state that `basis` identifies. */
   includes(state: OpaqueState, basis: Uint8Array): boolean
   /** True if the state lacks content that an earlier one had. */
   hasDropped(state: OpaqueState, before: CID, options: Abortable): Promise<boolean>

@@ -1,6 +1,8 @@
 // The record keys of groups: `group/SET/NAME`. A set is all the groups of one folder or one large pin.
 export const groupPrefix = 'group/'
-/** Sets of folders are named by the folder's ID, which has no dot. */
+/**
+ * The prefix of the set IDs of large pins. A folder's set uses the folder's ID, which has no dot and cannot collide.
+ */
 export const pinSetPrefix = 'pin.'
 
 export const prefixOfSet = (set: string): string => `${groupPrefix}${set}/`

@@ -1,5 +1,5 @@
-// Repairs what this machine keeps without being asked to by a driver: its own pins, locked manifests, and roots in custody. After the
-// store has lost a block, each is compared with the catalog and what is missing is fetched.
+// Repairs the copies on this machine that no coordinator manages: its own pins, locked manifests, and roots in custody.
+// After the store has lost a block, each copy is compared with the catalog and its missing blocks are fetched.
 
 import { CID } from 'multiformats/cid'
 import { backOffMs } from '../../base/backoff.ts'
@@ -10,23 +10,24 @@ import { counted } from '../../core/units.ts'
 import type { Context } from './context.ts'
 import { isGroupKey, setOfKey } from './group-keys.ts'
 import { readManifest } from './groups/manifest.ts'
+import { pinTimes } from './limits.ts'
 import { cidOfKey } from './pin.ts'
 
 interface KeptCopy {
   reason: 'pin' | 'lock' | 'custody'
-  /** Of its record. */
+  /** The key of the pin's or group's record. */
   key: string
   root: string
 }
 
-/** Present while copies are to be checked, so that a restart goes on with it. */
+/** This row exists while copies remain to be checked, so that the check resumes after a restart. */
 const doubtRow = 'own-doubted'
 const idOf = ({ reason, key, root }: KeptCopy): string => `${reason} ${key} ${root}`
 
 export class KeptCopies extends WakeableWorker {
   readonly name = 'repairing what was pinned here'
   readonly #deps: Context
-  /** `hasFailed`: a repair has been tried, and no member had the rest. */
+  /** The copies that may be incomplete. `hasFailed`: a repair was tried, and no member had the missing blocks. */
   #doubted = new Map<string, KeptCopy & { hasFailed?: true }>()
   /** Monotonic time of the next pass; undefined if none is needed. */
   #dueMs: number | undefined
@@ -77,9 +78,9 @@ export class KeptCopies extends WakeableWorker {
     if (kept.size > 0) {
       this.#doubted = kept
       this.#passes = 0
-      // Where one block went others may follow.
+      // Wait a moment, because one lost block is often followed by more.
       this.#dueMs = Math.min(this.#dueMs ?? Number.POSITIVE_INFINITY, clock.monotonicMs() + times.recheckAfterMs)
-      // A disk that takes no writes must not prevent the repair onto another.
+      // Ignore a failed write: an unwritable disk must not prevent a repair onto another disk.
       if (!table.get(doubtRow)) await table.write([{ put: doubtRow, value: Uint8Array.of(1) }]).catch(() => {})
     }
     if (this.#dueMs !== undefined && clock.monotonicMs() >= this.#dueMs) await this.#repairAll(signal)
@@ -105,19 +106,19 @@ export class KeptCopies extends WakeableWorker {
   async #repairAll(signal: AbortSignal): Promise<void> {
     const { table, clock } = this.#deps
     const kept = this.#kept()
-    // A lock's manifest may have been replaced by a larger one, or merged, and that lacks the same blocks.
+    // Match by key, not by root: a lock's manifest may have been extended or merged, and still lack the same blocks.
     const keys = new Set(this.#doubted.values().map(({ reason, key }) => `${reason} ${key}`))
     const open = kept.entries().filter(([, { reason, key }]) => keys.has(`${reason} ${key}`))
     this.#doubted = new Map(open.map(([id, copy]) => [id, this.#doubted.get(id) ?? copy]))
     for (const [id, copy] of this.#doubted)
       if (await this.#repair(copy, signal)) this.#doubted.delete(id)
       else copy.hasFailed = true
-    const waitMs = backOffMs(++this.#passes, { firstMs: times.holdPollMs, mostMs: times.pinsConfirmedMs })
+    const waitMs = backOffMs(++this.#passes, { firstMs: pinTimes.holdPollMs, mostMs: times.pinsConfirmedMs })
     this.#dueMs = this.#doubted.size > 0 ? clock.monotonicMs() + waitMs : undefined
     if (this.#doubted.size === 0 && !this.#isLossNew) await table.write([{ delete: doubtRow }])
   }
 
-  /** True if it is complete now. */
+  /** Fetches the missing blocks of a copy. Returns true if the copy is complete now. */
   async #repair(copy: KeptCopy, signal: AbortSignal): Promise<boolean> {
     const { store, fetcher, log } = this.#deps
     const root = CID.parse(copy.root)

@@ -1,5 +1,6 @@
-// Withdraws the copies that a lost block has broken. The store does not know which pins list a block, so every copy is compared
-// with the catalog; nothing is fetched and no file data is read. Until that has ended, this peer claims no copy.
+// Withdraws the copies that a lost block has broken. The store does not know which pins list a block, so every copy is
+// compared with the catalog; nothing is fetched and no file data is read. Until that has ended, this peer claims no
+// copy.
 
 import { Breaks } from '../../base/breaks.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -63,7 +64,7 @@ export class LossCheck implements AsyncDisposable {
     this.#running = undefined
   }
 
-  /** A group that is fetching a new revision relies on the blocks of its last one. */
+  /** For a group, checks the last verified revision, on which even a fetch of a newer revision relies. */
   async #isIntact({ pin, cid, isHeld, verified }: Replica, signal: AbortSignal): Promise<boolean> {
     const { store } = this.#deps
     if (!pin.group) return !isHeld || (await hasAllBlocks({ ...this.#deps, readable: store }, cid, { signal }))

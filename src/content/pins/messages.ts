@@ -1,5 +1,6 @@
-// What drivers, holders and those that ask say to each other, as DAG-CBOR lists that begin with a word. Many pins go in one
-// message. Whatever arrives is checked field by field; what does not fit throws PIN_INVALID and changes nothing.
+// The messages between coordinators, holders and other members: DAG-CBOR lists whose first item is the kind. One
+// message covers many pins. Incoming messages are validated field by field; an invalid one throws PIN_INVALID and has
+// no effect.
 
 import { CID } from 'multiformats/cid'
 import { limits } from '../../core/limits.ts'
@@ -23,13 +24,14 @@ import { snapshot } from './custody/formats.ts'
 import { custodyLimits } from './custody/limits.ts'
 import { PinsError } from './errors.ts'
 import { groupLimits } from './groups/limits.ts'
+import { pinLimits } from './limits.ts'
 import { siteCauses } from './safety/sites.ts'
 
 const why = maybe(sentence('reason', 512))
 const key = text('key', limits.recordKeyBytesMax)
-const keys = list('list of pins', key, limits.pinsPerMessage)
+const keys = list('list of pins', key, pinLimits.perMessage)
 const size = count('size')
-/** A pin as its record has it, encoded. */
+/** An encoded pin record. */
 const pin = bytes('pin', limits.recordValueBytesMax)
 
 const cidBytes = bytes('CID', limits.cidCharactersMax)
@@ -45,13 +47,13 @@ const cid: Shape<CID> = {
   },
 }
 
-/** Of what a clock or a calculation gives. */
+/** A number from a clock or a calculation, which is rounded and clamped to a non-negative integer for sending. */
 const rounded = (what: string): Shape<number> => ({
   pack: (value) => Math.min(Math.max(0, Math.round(value)), Number.MAX_SAFE_INTEGER),
   read: count(what).read,
 })
 
-/** Release 8c92cc0 refuses a nested row with more fields than it knows, even if they are null. */
+/** Omits trailing nulls, because potluck at commit 8c92cc0 refuses a nested row with more fields than it knows. */
 function trimmed<T>(shape: Shape<T>, knownLength: number): Shape<T> {
   return {
     read: shape.read,
@@ -63,27 +65,27 @@ function trimmed<T>(shape: Shape<T>, knownLength: number): Shape<T> {
   }
 }
 
-/** How far a member is with one pin, as it says itself. */
+/** A member's own report of its progress with one pin. */
 const progress = {
   state: word('state', ['held', 'fetching', 'full', 'failing']),
   doneBytes: size,
   why,
-  /** Of a group: the manifest that this is about. */
+  /** For a group: the manifest to which the progress refers. */
   root: maybe(text('CID', limits.cidCharactersMax)),
 }
 const progressOfPin = trimmed(row('progress', progress), 3)
 export type HolderProgress = TypeOf<typeof progressOfPin>
-export type Told = HolderProgress & { key: string }
+export type KeyedProgress = HolderProgress & { key: string }
 
-/** A driver asks a member to hold a pin. */
+/** A coordinator asks a member to hold a pin. */
 const holdRequest = row('pin', {
   key,
   pin,
-  /** How many other members hold it: the fewer, the more it is endangered. */
+  /** How many other members hold the pin. Pins with the fewest copies are fetched first. */
   others: count('number of holders'),
-  /** Where to get it. */
-  from: list('list of members', peerId, limits.pinSourcesMax),
-  /** Something is missing there: look through all of it. */
+  /** Members to fetch it from. */
+  from: list('list of members', peerId, pinLimits.sourcesMax),
+  /** The receiver has failed an audit, and must check its whole copy. */
   again: flag,
 })
 export type HoldRequest = TypeOf<typeof holdRequest>
@@ -94,35 +96,42 @@ const holder = row('holder', {
   doneBytes: size,
   why,
 })
-/** A member that shall hold a pin, or holds it, as the pin's driver sees it. */
+/** A current or intended holder of a pin, as the pin's coordinator sees it. */
 export type ReportedHolder = TypeOf<typeof holder>
 
-/** Why a pin has too few copies. `members`: every member that can hold it does. `away`: it waits for members that are away. */
+/**
+ * Why a pin has too few copies. `members`: every member that can hold it does. `away`: it waits for members that are
+ * away.
+ */
 const cause = word('cause', ['members', 'away', 'room', 'failing'])
 export type Cause = TypeOf<typeof cause>
 
-/** `records`: they are still being exchanged. `damage`: a member is checking its copies after a loss. `silence`: one did not answer. */
+/**
+ * Why a count of copies may be wrong. `records`: records are still being exchanged. `damage`: a member is checking its
+ * copies after a loss. `silence`: a member did not answer. `presence`: a member has not noticed yet that another is
+ * offline.
+ */
 const doubt = word('doubt', ['records', 'damage', 'silence', 'presence'])
 export type Doubt = TypeOf<typeof doubt>
 
-const driverReport = row('status', {
+const coordinatorReport = row('status', {
   pin,
-  /** As many members as shall have confirmed it, and the record names them. */
+  /** Every target has confirmed its copy and is recorded as a holder. */
   enough: flag,
   holders: list('list of holders', holder, limits.membersMax),
   bytesPerSecond: rounded('rate'),
   why,
-  // Earlier releases do not send the rest.
+  // Older versions of potluck do not send the following fields.
   cause: maybe(cause),
   /** Members that could hold it. */
   possible: maybe(count('number of members')),
   /** Proven copies, including those on members that are away and not replaced yet. */
   copiesWithAway: maybe(count('number of copies')),
-  /** The members that it counts although they are away. */
+  /** The offline members that `copiesWithAway` includes. */
   absent: maybe(list('list of members', peerId, limits.membersMax)),
 })
-/** What a driver knows of a pin. */
-export type CoordinatorReport = TypeOf<typeof driverReport>
+/** What a coordinator knows of a pin. */
+export type CoordinatorReport = TypeOf<typeof coordinatorReport>
 
 const orphan = row('orphan', {
   id: key,
@@ -138,52 +147,56 @@ export type Ruled = TypeOf<typeof ruled>
 
 const request = rows('request', 'kind', {
   /** Answered with progress. */
-  hold: { pins: list('list of pins', holdRequest, limits.pinsPerMessage) },
-  /** These are held by enough others, or ended. Answered with nothing: whoever is told makes sure and drops them. */
+  hold: { pins: list('list of pins', holdRequest, pinLimits.perMessage) },
+  /** These pins have enough other holders, or have ended. The receiver verifies that before it drops its copies. */
   release: { keys },
-  /** How far the sender is now. Answered with nothing. */
-  report: { progress: list('list of pins', trimmed(row('report', { key, ...progress }), 4), limits.pinsPerMessage) },
-  /** Answered with what the other knows of each as its driver. */
+  /** A holder sends its progress to the coordinator. The answer is only an acknowledgment. */
+  report: { progress: list('list of pins', trimmed(row('report', { key, ...progress }), 4), pinLimits.perMessage) },
+  /** Answered with the receiver's report on each of these pins that it coordinates. */
   tell: { keys, /** The sender can read the later fields of a report. */ isDetailed: flag },
   /** Answered with SHA-256 of nonce and bytes of each block. */
-  audit: { blocks: list('list of blocks', cid, limits.pinsAudited), nonce: bytes('nonce', 64) },
-  /** Answered with the bytes that the other holds and is about to hold. */
+  audit: { blocks: list('list of blocks', cid, pinLimits.audited), nonce: bytes('nonce', 64) },
+  /** Answered with the bytes that the receiver holds or has reserved. */
   used: {},
-  /** Answered with what the other drives that has too few copies and gets no more. Refused by older members. */
+  /**
+   * Answered with the receiver's coordinated pins that lack copies and cannot get more now. Older members refuse it.
+   */
   waiting: {
     /** Sets to leave out. */
     except: maybe(list('list of sets', key, limits.membersMax)),
     /** Members that the sender knows to be away. */
     away: maybe(list('list of members', peerId, limits.membersMax)),
-    /** The cluster has two sites: the sender also asks what is at one only. */
+    /** The cluster has two sites, so the sender also asks which content is at only one. */
     hasSites: maybe(flag),
   },
-  /** Answered with which of them the other can serve, without reading them. Refused by older members. */
+  /** Answered with which of the blocks the receiver has; it does not read them. Older members refuse it. */
   has: { blocks: list('list of blocks', cid, groupLimits.blocksProbed) },
-  /** Answered with the states that the other saw in a folder's groups at a time. Only admins may ask. */
+  /** Answered with the states that the receiver saw in a folder's groups at a given time. Only admins may ask. */
   snapshots: { set: text('set', groupLimits.idCharactersMax), atMs: count('time') },
-  /** Answered with whether the other has a pin, or groups of it, in custody. Only admins may ask. */
+  /** Answered with whether the receiver has a pin, or groups of it, in custody. Only admins may ask. */
   custody: { key },
-  /** Answered with the first orphans that the other has after the ruling. Only admins may ask. Refused before 0.4.0. */
+  /**
+   * The receiver applies the ruling and lists its first remaining orphans. Only admins may ask. Refused before 0.4.0.
+   */
   orphans: { ruling: maybe(ruled) },
-  /** Answered with the last revision of a group that the other has completed. Refused before 0.5.0. */
+  /** Answered with the last revision of a group that the receiver has completed. Refused before 0.5.0. */
   revision: { key },
 })
 export type Request = TypeOf<typeof request>
 
 const head = { nowMs: rounded('time'), usedBytes: size }
-const perPin = <T>(shape: Shape<T>) => list('list of answers', shape, limits.pinsPerMessage)
+const perPin = <T>(shape: Shape<T>) => list('list of answers', shape, pinLimits.perMessage)
 
 const reason = row('reason', {
   why: sentence('reason', 512),
   pins: count('number'),
-  // Earlier releases do not send the rest.
+  // Older versions of potluck do not send the following fields.
   cause: maybe(cause),
   /** The fewest copies of any of these pins, including proven ones on members that are away. */
   copies: maybe(count('number of copies')),
-  /** Sets with such groups. `pins` does not include them, since several members drive the groups of one set. */
+  /** Sets with affected groups. `pins` excludes them, since several members coordinate the groups of one set. */
   sets: maybe(keys),
-  /** Keys of some pins and groups of which no member that is here has a complete copy. */
+  /** Keys of some pins and groups of which no online member has a complete copy. */
   down: maybe(keys),
 })
 export type Reason = TypeOf<typeof reason>
@@ -193,7 +206,7 @@ const onOneSite = row('content', {
   isFolder: flag,
   count: count('number'),
   set: maybe(key),
-  /** Of a plain folder. */
+  /** The folder's name, unless it is private. */
   name: maybe(sentence('name', 256)),
 })
 /** A folder or large pin, or a number of them, without proven copies at two sites. */
@@ -204,16 +217,16 @@ export type HeldRevision = TypeOf<typeof heldRevision>
 
 const answer = rows('answer', 'kind', {
   progress: { ...head, progress: perPin(progressOfPin) },
-  /** Undefined where the other does not drive it. */
-  told: { ...head, reports: perPin(maybe(trimmed(driverReport, 5))) },
+  /** A report is undefined if the answering member does not coordinate that pin. */
+  told: { ...head, reports: perPin(maybe(trimmed(coordinatorReport, 5))) },
   /** Undefined for a block that cannot be read. */
   hashes: { ...head, hashes: perPin(maybe(bytes('hash', 32))) },
   /** Pins that have too few copies and get no more now, and how many wait for each of the commonest reasons. */
   waiting: {
     ...head,
-    reasons: list('list of reasons', reason, limits.reasonsListed),
+    reasons: list('list of reasons', reason, pinLimits.reasonsListed),
     pins: count('number of pins'),
-    // Earlier releases do not send the rest.
+    // Older versions of potluck do not send the following fields.
     isCopying: flag,
     doubt: maybe(doubt),
     onOneSite: maybe(list('list of content', onOneSite, limits.oneSiteListed)),
@@ -235,13 +248,13 @@ const answer = rows('answer', 'kind', {
   revision: { ...head, revision: maybe(heldRevision) },
   noted: {
     ...head,
-    // Only in the answer to `used`, and not from earlier releases.
+    // The member's feature level (see upgrades.ts). Only in the answer to `used`; older versions omit it.
     level: maybe(count('level')),
     /** The smaller of the unused capacity and the free disk space. */
     freeBytes: maybe(size),
-    /** It has lost a block, and does not know yet which copies that breaks. */
+    /** The member has lost a block, and does not know yet which copies are affected. */
     isDamaged: flag,
-    /** All blocks that it has, with those of its own folders. Only in the answer to `used`, from 0.4.0 on. */
+    /** The size of all the member's blocks, its own folders included. Only in the answer to `used`, from 0.4.0 on. */
     storedBytes: maybe(size),
   },
 })

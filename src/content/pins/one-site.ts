@@ -1,5 +1,5 @@
-// Which of the pins and folders that this peer drives have all their copies at one site. safety/sites.ts decides it for each, and
-// the member that asks adds up the answers (shortage.ts).
+// Which of the pins and folders that this peer coordinates have all their copies at one site. safety/sites.ts decides
+// it for each, and the member that asks adds up the answers (shortage.ts).
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
@@ -14,10 +14,10 @@ type OneSiteDeps = Pick<ReportDeps, 'coordinator' | 'presence'> & { membership: 
 
 export function onOneSiteHere(deps: OneSiteDeps): OnOneSite[] {
   const found: OnOneSite[] = []
-  for (const driven of deps.coordinator.coordinated()) {
-    const { key, pin } = driven
+  for (const tracked of deps.coordinator.coordinated()) {
+    const { key, pin } = tracked
     if (!isWanted(pin) || pin.set || pin.group?.blocks === 0) continue
-    const cause = whyOnOneSite(evidenceOf(deps, driven))
+    const cause = whyOnOneSite(evidenceOf(deps, tracked))
     const isFolder = pin.series !== undefined || (pin.group !== undefined && !isOfPin(key))
     const set = pin.group && setOfKey(key)
     if (cause) found.push({ cause, isFolder, count: 1, set, name: isFolder ? pin.label?.name : undefined })
@@ -25,7 +25,10 @@ export function onOneSiteHere(deps: OneSiteDeps): OnOneSite[] {
   return joinOnOneSite(found)
 }
 
-/** A set counts once, with its most urgent cause. Whole pins, and sets beyond what a message takes, are only counted. */
+/**
+ * Merges entries. A set appears once, with its most urgent cause. Whole pins, and sets that do not fit into a message,
+ * are counted instead of listed.
+ */
 export function joinOnOneSite(all: readonly OnOneSite[]): OnOneSite[] {
   const urgency = ({ cause }: OnOneSite): number => siteCauses.indexOf(cause)
   const sets = new Map<string, OnOneSite>()
@@ -45,17 +48,17 @@ export function joinOnOneSite(all: readonly OnOneSite[]): OnOneSite[] {
   return [...listed, ...counted]
 }
 
-function evidenceOf({ coordinator, presence, membership }: OneSiteDeps, driven: TrackedPin): SiteEvidence {
-  const { pin, answers } = driven
+function evidenceOf({ coordinator, presence, membership }: OneSiteDeps, tracked: TrackedPin): SiteEvidence {
+  const { pin, answers } = tracked
   const { members } = membership.view()
   const offloaders = offloadersOf(pin)
   const hasIt = (peer: PeerId): boolean => {
     if (!pin.holders.includes(peer)) return false
-    if (presence.seesPeer(peer)) return coordinator.confirms(driven, peer)
-    return !presence.isGone(peer) && (pin.proven?.includes(peer) === true || coordinator.confirms(driven, peer))
+    if (presence.seesPeer(peer)) return coordinator.confirms(tracked, peer)
+    return !presence.isGone(peer) && (pin.proven?.includes(peer) === true || coordinator.confirms(tracked, peer))
   }
   const obstacles: SiteEvidence['obstacles'] = () => {
-    const { target } = coordinator.plan(driven)
+    const { target } = coordinator.plan(tracked)
     return (peer) => {
       const answer = answers.get(peer)
       if (!presence.seesPeer(peer)) return 'away'

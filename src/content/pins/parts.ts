@@ -12,9 +12,9 @@ import { AuditWorker } from './audit.ts'
 import { ClusterTime } from './cluster-time.ts'
 import type { Context } from './context.ts'
 import { Coordinator } from './coordinator/coordinator.ts'
-import { tellCoordinators } from './coordinator/reports.ts'
+import { reportToCoordinators } from './coordinator/reports.ts'
 import { Custody } from './custody/custody.ts'
-import { History } from './custody/history.ts'
+import { CustodyHistory } from './custody/history.ts'
 import { CustodySweeper } from './custody/sweeper.ts'
 import { groupPrefix } from './group-keys.ts'
 import { Groups } from './groups/groups.ts'
@@ -25,15 +25,15 @@ import { Holdings } from './holder/holdings.ts'
 import { KeptCopies } from './kept-copies.ts'
 import { lockTimes } from './locks/limits.ts'
 import { Locks } from './locks/locks.ts'
-import { Peers } from './peers.ts'
+import { PinClient } from './peers.ts'
 import { hasRequest, pinPrefix } from './pin.ts'
 import { Pool } from './pool.ts'
 import type { PinsDeps, PinsSettings } from './ports.ts'
 import { Presence } from './presence.ts'
 import { protectCopies } from './protection.ts'
 import { Reconciler } from './reconcile/reconciler.ts'
-import { Room } from './room.ts'
-import { act, answerCalls, type ServeDeps } from './serve.ts'
+import { HolderSpace } from './room.ts'
+import { answerCalls, handleRequest, type ServeDeps } from './serve.ts'
 import { ProvenTime } from './time/proven-time.ts'
 import { Upgrades } from './upgrades.ts'
 
@@ -48,7 +48,7 @@ export interface Parts extends Context {
   local: LocalGroups
   pinSets: PinSets
   reconciler: Reconciler
-  history: History
+  history: CustodyHistory
   kept: KeptCopies
   pool: Pool
   workers: Worker[]
@@ -63,7 +63,7 @@ export async function openParts(
   const { membership, store, readable = store, clock, table, roots, diskFreeBytes, rights = equalRights } = deps
   const trashMs = options.trashMs ?? 0
   const [{ self }, named] = [membership, store.pins]
-  const onLetGo = (): void => deps.onLetGo()
+  const onReleased = (): void => deps.onReleased()
   const time = new ClusterTime(clock)
   const presence = new Presence(deps, options)
   const custody = await Custody.open({ rights, table, named, store, clock })
@@ -71,27 +71,31 @@ export async function openParts(
   const lockMaxMs = options.lockMaxMs ?? lockTimes.foreverMs
   const locks: Locks = await Locks.open({ table: lockTable, named, store, clock, passed: () => passed }, lockMaxMs)
   const holdings = await Holdings.open({ table, roots, named, self, custody, locks })
-  const room = new Room(
-    { store, holdings, custody, locks, diskFreeBytes, storedBytes: deps.storedBytes, onLetGo },
+  const room = new HolderSpace(
+    { store, holdings, custody, locks, diskFreeBytes, storedBytes: deps.storedBytes, onReleased },
     options,
   )
   scope.defer(store.countHeld(() => room.count()))
   let calls: Calls | undefined
-  const peers: Peers = new Peers({
+  const peers: PinClient = new PinClient({
     self,
     calls: () => calls!,
     time,
-    local: (request, from) => act(serving, request, from),
+    local: (request, from) => handleRequest(serving, request, from),
   })
   const upgrades = new Upgrades({ ...deps, presence, peers })
   const passed = new ProvenTime({ ...deps, time, presence, peers })
   // A disk that is full or failing must not keep the peer from stopping.
   scope.defer(() => passed.store().catch(() => {}))
   scope.defer(() => custody.journal.storePresence().catch(() => {}))
-  const shared = { self, readable, onLetGo, time, passed, presence, holdings, room, peers, upgrades, rights, custody }
-  const common = { ...deps, ...shared, copyLog: deps.copyLog ?? noLog, locks, named, trashMs, fullAudits: new Turns() }
+  const cluster = { self, time, passed, presence, peers, upgrades, rights }
+  const storage = { readable, onReleased, holdings, room, custody, locks, named, trashMs }
+  const common = { ...deps, ...cluster, ...storage, copyLog: deps.copyLog ?? noLog, fullAudits: new Turns() }
   const coordinator: Coordinator = new Coordinator(common, options)
-  const holder = new Holder({ ...common, tell: (told) => tellCoordinators(common, coordinator, told) }, options)
+  const holder = new Holder(
+    { ...common, sendProgress: (told) => reportToCoordinators(common, coordinator, told) },
+    options,
+  )
   const groups = new Groups({ ...common, coordinator, release: (keys) => reconciler.release(keys) }, options)
   const local = await LocalGroups.open({ ...common, groups })
   scope.defer(named.guard(protectCopies([holdings, local], custody, locks)))
@@ -99,26 +103,14 @@ export async function openParts(
   const reconciler: Reconciler = new Reconciler({ ...common, coordinator, holder, register, pinSets })
   const serving: ServeDeps = { ...common, coordinator, holder, reconciler, pinSets }
   calls = scope.use(await deps.openCalls({ protocol, answer: answerCalls(serving) }))
-  const history = new History({ ...common, groups })
+  const history = new CustodyHistory({ ...common, groups })
   const kept = new KeptCopies(common)
   const pool = new Pool({ ...common, coordinator, groups, local, holder, kept, pinSets, history })
   const audits = new AuditWorker({ ...common, coordinator })
   const sweeper = scope.use(new CustodySweeper({ ...common, groups }))
   const replicating = [coordinator, holder, holder.diskWatch, reconciler, audits]
   const workers = [...replicating, upgrades, passed, local, pinSets, kept, sweeper]
-  const parts = {
-    ...common,
-    coordinator,
-    holder,
-    kept,
-    reconciler,
-    groups,
-    local,
-    pinSets,
-    pool,
-    history,
-    workers,
-  }
+  const parts = { ...common, coordinator, holder, kept, reconciler, groups, local, pinSets, pool, history, workers }
   connect(parts, scope)
   await holdings.settleInterrupted(({ key, id }) => hasRequest(coordinator.get(key)?.pin, id))
   return parts
@@ -148,6 +140,7 @@ function connect(parts: Parts, scope: Scope): void {
   let { members } = membership.view()
   scope.defer(
     membership.onChange(() => {
+      parts.presence.noteDepartures()
       kept.retry()
       const now = membership.view().members
       if (now !== members && members.some(({ peer }) => !now.some((other) => other.peer === peer)))

@@ -1,5 +1,5 @@
-// Asking a member, this peer included, about pins. Whoever answers also says what time it has and how much it holds, which is
-// remembered here.
+// Sends requests about pins to a member, which may be this peer. Every answer carries the member's time and used space,
+// which are recorded here.
 import type { Abortable } from '../../base/abort.ts'
 import { Lru } from '../../base/lru.ts'
 import { limits } from '../../core/limits.ts'
@@ -9,21 +9,21 @@ import type { ClusterTime } from './cluster-time.ts'
 import { PinsError } from './errors.ts'
 import { type Answer, answers, type Request, requests } from './messages.ts'
 
-export interface PeersDeps {
+export interface PinClientDeps {
   self: PeerId
   calls: () => Calls
   time: ClusterTime
-  /** What this peer itself answers. */
+  /** Handles a request that this peer sends to itself. */
   local: (request: Request, from: PeerId) => Promise<Answer>
 }
 
 type Kind = Answer['kind']
 
-export class Peers {
-  readonly #deps: PeersDeps
+export class PinClient {
+  readonly #deps: PinClientDeps
   readonly #usedBytes = new Lru<PeerId, number>(limits.membersMax)
 
-  constructor(deps: PeersDeps) {
+  constructor(deps: PinClientDeps) {
     this.#deps = deps
   }
 
@@ -39,13 +39,13 @@ export class Peers {
       peer === self
         ? await local(request, self)
         : answers.decode(await calls().call(peer, requests.encode(request), options))
-    if (peer !== self) time.heard(peer, answer.nowMs)
+    if (peer !== self) time.noteReading(peer, answer.nowMs)
     this.#usedBytes.set(peer, answer.usedBytes)
     if (answer.kind !== kind) throw new PinsError('PIN_INVALID', `${peer} answered something else`)
     return answer as Answer & { kind: K }
   }
 
-  /** What a member said last; undefined if it has not been asked. */
+  /** The used space that a member last reported; undefined if it has not been asked. */
   usedBytes(peer: PeerId): number | undefined {
     return this.#usedBytes.get(peer)
   }

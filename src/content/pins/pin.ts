@@ -1,7 +1,7 @@
-// What the cluster knows of one pin: the wishes that it be kept, how large it is, and which members are named as its holders.
-// Pure, and merged without loss: drivers that do not see each other, and people who pin and unpin meanwhile, write values side
-// by side, and everybody makes the same of them. Wishes are a set from which only what was seen can be removed: a removal
-// beats whatever a driver wrote beside it, and a new wish beats an older removal.
+// The record of one pin: its pin requests, its size and its holders. Pure. Coordinators and users may write it
+// concurrently, and every member merges the siblings to the same value without losing a change. The requests form an
+// observed-remove set: a removal wins over a coordinator's concurrent write, and a new request wins over an older
+// removal.
 import { CID } from 'multiformats/cid'
 import { Lru } from '../../base/lru.ts'
 import { partitionOf } from '../../core/keyspace.ts'
@@ -11,20 +11,22 @@ import { count, flag, list, maybe, message, peerId, row, type Shape, type TypeOf
 import { PinsError } from './errors.ts'
 import { isGroupKey } from './group-keys.ts'
 import { compareRevisions, type Group, group, groupSet, laterSet, mergeGroups } from './groups/record.ts'
+import { pinLimits } from './limits.ts'
 import type { PinRecord, Series } from './ports.ts'
 
-/** A pin is read again and again, and the same members and contents are in very many. */
+/** Caches for decoding: records are read often, and the same peer IDs and CIDs recur in very many of them. */
 const peers = new Lru<PeerId, PeerId>(limits.membersMax)
-const cids = new Lru<string, true>(limits.pinCidsKnown)
+const cids = new Lru<string, true>(pinLimits.cidsKnown)
 
-/** The same text for the same member, however many pins name it. */
+/** Interns peer IDs, so that all pins that name a member share one string. */
 const peer: Shape<PeerId> = {
   pack: peerId.pack,
   read(value, refuse) {
+    const known = peers.peek(value as PeerId)
+    if (known) return known
     const peer = peerId.read(value, refuse)
-    const known = peers.get(peer)
-    if (known === undefined) peers.set(peer, peer)
-    return known ?? peer
+    peers.set(peer, peer)
+    return peer
   },
 }
 
@@ -33,7 +35,7 @@ const cid: Shape<string> = {
   pack: cidText.pack,
   read(value, refuse) {
     const text = cidText.read(value, refuse)
-    if (cids.get(text)) return text
+    if (cids.peek(text)) return text
     try {
       CID.parse(text)
       cids.set(text, true)
@@ -56,24 +58,28 @@ const copies: Shape<number> = {
 export const cutLabel = (name: string): string => name.slice(0, limits.pinLabelCharactersMax).toWellFormed()
 
 const folderName = text('name', limits.recordKeyBytesMax)
-/** Releases up to 0.4.0 stored the whole name of a folder here, and refuse one that is not cut. */
+/** Truncates on both write and read: versions up to 0.4.0 wrote a folder's full name, yet reject a long one. */
 const labelName: Shape<string> = { pack: cutLabel, read: (value, refuse) => cutLabel(folderName.read(value, refuse)) }
 
-const wish = row('wish', {
-  /** Random; names the wish. */
-  id: text('wish', limits.pinWishIdCharactersMax),
-  /** Who keeps a copy of its own besides, until it lets go. */
+const pinRequest = row('pin request', {
+  /** A random ID. */
+  id: text('pin request', pinLimits.requestIdCharactersMax),
+  /** The member that made the request. It keeps its own copy, in addition to the holders', until it releases that. */
   by: peer,
   copies,
   /** Wall time, milliseconds since 1970. */
   expiresMs: maybe(count('time')),
-  /** `by` wants no copy: it shall not be one of the holders. */
+  /** The member `by` wants no copy, and must not be chosen as a holder. */
   offload: flag,
 })
-export type Wish = TypeOf<typeof wish>
+export type PinRequest = TypeOf<typeof pinRequest>
 
-const endedWish = row('wish', { id: text('wish', limits.pinWishIdCharactersMax), by: peer, atMs: count('time') })
-export type EndedWish = TypeOf<typeof endedWish>
+const endedRequest = row('pin request', {
+  id: text('pin request', pinLimits.requestIdCharactersMax),
+  by: peer,
+  atMs: count('time'),
+})
+export type EndedRequest = TypeOf<typeof endedRequest>
 
 const series: Shape<Series> = row('series', {
   name: text('name', limits.folderWriterCharactersMax),
@@ -81,7 +87,7 @@ const series: Shape<Series> = row('series', {
 })
 
 const label = row('label', {
-  /** What people call it: the name of the file or folder that it was made from. */
+  /** The display name: that of the file or directory from which the pin was made. */
   name: maybe(labelName),
   by: peer,
   /** Wall time when it was pinned. */
@@ -90,15 +96,18 @@ const label = row('label', {
 export type Label = TypeOf<typeof label>
 
 const pinRow = row('pin', {
-  /** As it was given first: text, since there may be very many pins. */
+  /** The CID as it was first given. It stays a string, since there may be very many pins. */
   cid,
   /** Bytes of all blocks, each once. */
   sizeBytes: count('size'),
-  /** None: the pin has ended, and its holders may let go. Drivers that did not see each other may have written more than one may. */
-  wishes: list('list of wishes', wish, limits.membersMax),
-  /** Wishes that have ended: whose they were, and when that was, in wall time. */
-  ended: list('list of ended wishes', endedWish, limits.pinEndedWishesMax),
-  /** Members named, sorted. */
+  /**
+   * Empty if the pin has ended and its holders may release it. Concurrent writes can merge to more requests than one
+   * writer may add.
+   */
+  pinRequests: list('list of pin requests', pinRequest, limits.membersMax),
+  /** Tombstones of ended requests, each with its requester and the wall time when it ended. */
+  ended: list('list of ended pin requests', endedRequest, pinLimits.endedRequestsMax),
+  /** The members that were chosen to hold it, sorted. */
   holders: list('list of holders', peer, limits.membersMax),
   series: maybe(series),
   label: maybe(label),
@@ -108,7 +117,7 @@ const pinRow = row('pin', {
   group: maybe(group),
   /** Present if the content is held as groups and not whole. */
   set: maybe(groupSet),
-  /** Its holders are drawn as those of groups are, and not taken from the ring. */
+  /** The holders are chosen in proportion to capacity, as for groups, instead of by the ring. */
   isBalanced: maybe(flag),
 })
 type PinRow = TypeOf<typeof pinRow>
@@ -123,7 +132,7 @@ export function isGroup(pin: Pin | undefined): pin is GroupPin {
 const version = 1
 const invalid = (what: string) => new PinsError('PIN_INVALID', `a peer or the disk gave ${what} for a pin`)
 const versionedPin: Shape<Pin> = {
-  // Earlier releases ignore the later fields.
+  // Older versions of potluck ignore the trailing fields that they do not know.
   pack: (pin) => [version, ...(pinRow.pack(pin as PinRow) as unknown[])],
   read(values, refuse) {
     const [found, ...rest] = Array.isArray(values) ? values : []
@@ -139,7 +148,7 @@ export const { encode: encodePin, decode: decodePin } = message(versionedPin, {
 
 export const pinPrefix = 'pin/'
 
-/** Both versions of a CID name the same pin; the codec counts, since what hangs below is another thing. */
+/** CIDv0 and CIDv1 give the same key. The codec is part of the key, since it determines a block's links. */
 export function pinKey(cid: CID): string {
   return pinPrefix + CID.createV1(cid.code, cid.multihash).toString()
 }
@@ -159,8 +168,8 @@ export function cidOfKey(key: string): CID {
 }
 
 /**
- * A pin that somebody says is the one with this key. Throws PIN_INVALID, also when it is of another content: it would be held
- * under one name and let go under the other.
+ * Decodes a pin and checks that it belongs under `key`. Throws PIN_INVALID if it is malformed or names other content,
+ * which would then be held under one key and released under another.
  */
 export function decodePinOf(key: string, bytes: Uint8Array): Pin {
   const pin = decodePin(bytes)
@@ -170,7 +179,7 @@ export function decodePinOf(key: string, bytes: Uint8Array): Pin {
   return pin
 }
 
-/** The pin that a record says, all its values taken together; undefined if it says none. Values that are no pins are passed over. */
+/** Merges a record's siblings into one pin, skipping invalid values. Undefined if there is no valid value. */
 export function pinOf({ key, siblings }: Pick<PinRecord, 'key' | 'siblings'>): Pin | undefined {
   let merged: Pin | undefined
   for (const { value } of siblings) {
@@ -179,29 +188,32 @@ export function pinOf({ key, siblings }: Pick<PinRecord, 'key' | 'siblings'>): P
       const pin = decodePinOf(key, value)
       merged = merged ? mergePins(merged, pin) : pin
     } catch {
-      // Of another version, or forged by a member: nothing that this peer could act on.
+      // The value has another format version, or is forged. This peer cannot act on it.
     }
   }
   return merged
 }
 
-/** Such a value may be a request that a later release has written, so the record justifies no release. */
+/** True if a sibling cannot be decoded. It may be a newer potluck's pin request, so no copy may be released. */
 export function hasUnreadable({ key, siblings }: Pick<PinRecord, 'key' | 'siblings'>): boolean {
   return siblings.some((sibling) => sibling.value && !pinOf({ key, siblings: [sibling] }))
 }
 
-/** Commutative, associative and idempotent, but for the oldest of very many ended wishes. When one ended twice, the later time holds. */
+/**
+ * Commutative, associative and idempotent, except that the oldest ended requests are dropped beyond the limit. If a
+ * request was ended twice, the later time wins.
+ */
 export function mergePins(a: Pin, b: Pin): Pin {
   const ended = newestOf(uniqueById([...a.ended, ...b.ended].sort((one, other) => one.atMs - other.atMs)))
   const isEnded = new Set(ended.map(({ id }) => id))
-  // Two who removed it at the same time made one wish of it, with two ends: the later holds.
-  const byEnd = [...a.wishes, ...b.wishes].sort((one, other) => (one.expiresMs ?? 0) - (other.expiresMs ?? 0))
-  const wishes = uniqueById(byEnd).filter(({ id }) => !isEnded.has(id))
+  // Concurrent moves to the trash produce the same request ID with two expiry times. The later one wins.
+  const byEnd = [...a.pinRequests, ...b.pinRequests].sort((one, other) => (one.expiresMs ?? 0) - (other.expiresMs ?? 0))
+  const pinRequests = uniqueById(byEnd).filter(({ id }) => !isEnded.has(id))
   return {
     ...mergeContents(a, b),
     set: laterSet(a.set, b.set),
     isBalanced: a.isBalanced || b.isBalanced,
-    wishes,
+    pinRequests,
     ended,
     holders: [...new Set([...a.holders, ...b.holders])].sort(),
     series: mergeSeries(a.series, b.series),
@@ -223,7 +235,7 @@ function mergeContents(a: Pin, b: Pin): Pick<Pin, 'cid' | 'sizeBytes' | 'proven'
   }
 }
 
-/** The latest, and one with a name before one without. */
+/** A label with a name wins over one without; otherwise the later label wins. */
 function mergeLabels(a: Label | undefined, b: Label | undefined): Label | undefined {
   if (!a || !b) return a ?? b
   const rank = ({ name, by, atMs }: Label) => [name === undefined ? 0 : 1, atMs, name ?? '', by] as const
@@ -232,7 +244,7 @@ function mergeLabels(a: Label | undefined, b: Label | undefined): Label | undefi
   return at === -1 || ours[at]! > theirs[at]! ? a : b
 }
 
-/** The pin, called like this from now on. */
+/** Merges a new label into the pin. */
 export function withLabel(pin: Pin, label: Label): Pin {
   return { ...pin, label: mergeLabels(pin.label, label) }
 }
@@ -242,100 +254,110 @@ function mergeSeries(a: Series | undefined, b: Series | undefined): Series | und
   return { name: [a.name, b.name].sort()[0]!, others: [...new Set([...a.others, ...b.others])].sort() }
 }
 
-/** The partition whose walk of the ring gives the holders of a pin, which may be another than that of its record. */
+/** The ring partition that determines a pin's holders. For a series it can differ from the record's partition. */
 export function placeOf(key: string, { series }: Pick<Pin, 'series'>): number {
   return partitionOf(series ? pinPrefix + series.name : key)
 }
 
-/** The pin with one more wish, in place of what the same member wished and this one covers. Throws COPIES_INVALID when there are too many. */
-export function withWish(
+/**
+ * Adds a request, replacing the same member's earlier requests that it covers. Throws COPIES_INVALID if the pin has too
+ * many.
+ */
+export function withRequest(
   pin: Pin | undefined,
   cid: CID,
   sizeBytes: number,
-  wish: Wish,
+  pinRequest: PinRequest,
   series: Series | undefined = pin?.series,
 ): Pin {
-  const before = { ...(pin ?? { cid: cid.toString(), sizeBytes, wishes: [], ended: [], holders: [] }), series }
-  // Whoever adds the same every night has one wish, not one for each night.
-  const others = before.wishes.filter((other) => tagOf(other) !== tagOf(wish) || !covers(wish, other))
-  if (others.length >= limits.pinWishesMax)
+  const before = { ...(pin ?? { cid: cid.toString(), sizeBytes, pinRequests: [], ended: [], holders: [] }), series }
+  // Adding the same content every night must leave one request, not one per night.
+  const others = before.pinRequests.filter((other) => tagOf(other) !== tagOf(pinRequest) || !covers(pinRequest, other))
+  if (others.length >= pinLimits.requestsMax)
     throw new PinsError(
       'COPIES_INVALID',
       `${cid} has been pinned ${others.length} times; 'potluck pin rm' ends all of them`,
     )
-  return { ...before, sizeBytes: Math.max(before.sizeBytes, sizeBytes), wishes: uniqueById([...others, wish]) }
+  return {
+    ...before,
+    sizeBytes: Math.max(before.sizeBytes, sizeBytes),
+    pinRequests: uniqueById([...others, pinRequest]),
+  }
 }
 
-/** True if nothing is lost when `other` goes. Whoever wanted no copy and now asks for as many without saying so may have one. */
-function covers(wish: Wish, { by, copies, expiresMs, offload }: Wish): boolean {
-  const isLonger = wish.expiresMs === undefined || (expiresMs !== undefined && expiresMs <= wish.expiresMs)
-  const isSameHere = wish.offload === offload || !wish.offload
-  return wish.by === by && isSameHere && copies <= wish.copies && isLonger
+/**
+ * True if the first request makes the second redundant. A request without `offload` can replace one with it, so the
+ * member may then be a holder again.
+ */
+function covers(pinRequest: PinRequest, { by, copies, expiresMs, offload }: PinRequest): boolean {
+  const isLonger = pinRequest.expiresMs === undefined || (expiresMs !== undefined && expiresMs <= pinRequest.expiresMs)
+  const isSameHere = pinRequest.offload === offload || !pinRequest.offload
+  return pinRequest.by === by && isSameHere && copies <= pinRequest.copies && isLonger
 }
 
-/** The pin after these of its wishes have ended. */
-export function withoutWishes(pin: Pin, isOver: (wish: Wish) => boolean, nowMs: number): Pin {
-  const over = pin.wishes.filter(isOver)
+/** Ends the requests for which `isOver` is true, leaving tombstones. */
+export function withoutRequests(pin: Pin, isOver: (pinRequest: PinRequest) => boolean, nowMs: number): Pin {
+  const over = pin.pinRequests.filter(isOver)
   const atMs = Math.max(0, Math.round(nowMs))
   const ended = newestOf(uniqueById([...over.map(({ id, by }) => ({ id, by, atMs })), ...pin.ended]))
-  return { ...pin, wishes: pin.wishes.filter((wish) => !isOver(wish)), ended }
+  return { ...pin, pinRequests: pin.pinRequests.filter((pinRequest) => !isOver(pinRequest)), ended }
 }
 
-/** `abc` is a wish, `abc.1` the same when it has been removed, `abc.2` when it has been restored, and so on. */
+/** Splits a request ID. The request `abc` becomes `abc.1` in the trash, `abc.2` when it is restored, and so on. */
 export function turnsOf(id: string): { stem: string; turns: number } {
   const [stem = '', turns = '0'] = id.split('.')
   return { stem, turns: Number(turns) }
 }
 
-/** The tag that a wish was made with; its ID is then `TAG~abc`. */
-export function tagOf({ id }: Pick<Wish, 'id'>): string | undefined {
+/** The tag that a pin request was made with; its ID is then `TAG~abc`. */
+export function tagOf({ id }: Pick<PinRequest, 'id'>): string | undefined {
   return id.includes('~') ? id.slice(0, id.indexOf('~')) : undefined
 }
 
-export function isRemoved({ id }: Pick<Wish, 'id'>): boolean {
-  return turnsOf(id).turns % 2 === 1
+export function isRemoved({ id }: Pick<PinRequest, 'id'>): boolean {
+  return id.includes('.') && turnsOf(id).turns % 2 === 1
 }
 
-/** True for a pin that somebody wishes for; what is in the trash is none. */
-export function isWanted({ wishes }: Pick<Pin, 'wishes'>): boolean {
-  return !wishes.every(isRemoved)
+/** True if the pin has a request that is not in the trash. */
+export function isWanted({ pinRequests }: Pick<Pin, 'pinRequests'>): boolean {
+  return !pinRequests.every(isRemoved)
 }
 
 /** True for a pin that only the trash keeps. */
-export function isTrash(pin: Pick<Pin, 'wishes'>): boolean {
-  return pin.wishes.length > 0 && !isWanted(pin)
+export function isTrash(pin: Pick<Pin, 'pinRequests'>): boolean {
+  return pin.pinRequests.length > 0 && !isWanted(pin)
 }
 
-/** The wishes that count: what is in the trash besides asks for nothing. */
-function standing(pin: Pick<Pin, 'wishes'>): readonly Wish[] {
-  return isTrash(pin) ? pin.wishes : pin.wishes.filter((wish) => !isRemoved(wish))
+/** The effective requests. Requests in the trash count only if there are no others. */
+function effectiveRequests(pin: Pick<Pin, 'pinRequests'>): readonly PinRequest[] {
+  return isTrash(pin) ? pin.pinRequests : pin.pinRequests.filter((pinRequest) => !isRemoved(pinRequest))
 }
 
-/** Copies that are wanted: what the most demanding wish says. */
-export function copiesOf(pin: Pick<Pin, 'wishes' | 'group'>): number {
-  return pin.group?.placement.copies || standing(pin).reduce((most, { copies }) => Math.max(most, copies), 0)
+/** The wanted number of copies: that of a group's placement, or else the highest that any request asks for. */
+export function copiesOf(pin: Pick<Pin, 'pinRequests' | 'group'>): number {
+  return pin.group?.placement.copies || effectiveRequests(pin).reduce((most, { copies }) => Math.max(most, copies), 0)
 }
 
-/** Members that shall not hold it. */
-export function offloadersOf(pin: Pick<Pin, 'wishes' | 'series' | 'group'>): ReadonlySet<PeerId> {
-  const own = standing(pin).flatMap(({ by, offload }) => (offload ? [by] : []))
+/** The members that must not hold the pin. */
+export function offloadersOf(pin: Pick<Pin, 'pinRequests' | 'series' | 'group'>): ReadonlySet<PeerId> {
+  const own = effectiveRequests(pin).flatMap(({ by, offload }) => (offload ? [by] : []))
   return new Set([...own, ...(pin.series?.others ?? []), ...(pin.group?.placement.excluded ?? [])])
 }
 
-/** When the last wish ends; undefined if never. */
-export function endOf(pin: Pick<Pin, 'wishes'>): number | undefined {
-  const wishes = standing(pin)
+/** When the last pin request ends; undefined if never. */
+export function endOf(pin: Pick<Pin, 'pinRequests'>): number | undefined {
+  const pinRequests = effectiveRequests(pin)
   let endMs = 0
-  for (const { expiresMs } of wishes) {
+  for (const { expiresMs } of pinRequests) {
     if (expiresMs === undefined) return undefined
     endMs = Math.max(endMs, expiresMs)
   }
-  return wishes.length === 0 ? undefined : endMs
+  return pinRequests.length === 0 ? undefined : endMs
 }
 
-/** When the first wish ends; infinity if none does. */
-export function firstEndOf({ wishes }: Pick<Pin, 'wishes'>): number {
-  return wishes.reduce(
+/** When the first pin request ends; infinity if none does. */
+export function firstEndOf({ pinRequests }: Pick<Pin, 'pinRequests'>): number {
+  return pinRequests.reduce(
     (first, { expiresMs = Number.POSITIVE_INFINITY }) => Math.min(first, expiresMs),
     Number.POSITIVE_INFINITY,
   )
@@ -346,12 +368,12 @@ function uniqueById<T extends { id: string }>(items: readonly T[]): T[] {
   return [...byId.values()].sort((a, b) => (a.id < b.id ? -1 : 1))
 }
 
-function newestOf(ended: EndedWish[]): EndedWish[] {
+function newestOf(ended: EndedRequest[]): EndedRequest[] {
   const byAge = ended.toSorted((a, b) => b.atMs - a.atMs || (a.id < b.id ? -1 : 1))
-  return byAge.slice(0, limits.pinEndedWishesMax)
+  return byAge.slice(0, pinLimits.endedRequestsMax)
 }
 
 /** True if the record has this pin request, ended or not. */
 export function hasRequest(pin: Pin | undefined, id: string): boolean {
-  return pin !== undefined && [...pin.wishes, ...pin.ended].some((request) => request.id === id)
+  return pin !== undefined && [...pin.pinRequests, ...pin.ended].some((request) => request.id === id)
 }

@@ -1,6 +1,5 @@
-// Pins of the cluster: content that its members keep for each other. A pin is a record; the first of the record's owners that
-// is alive drives it, the holders named in it keep a copy, and everybody may ask. This file puts the parts together and is the
-// only one that others open.
+// The entry point for pins: content that the members of a cluster keep for each other. Each pin is a record. The first
+// live owner of the record coordinates the pin, the holders listed in it keep a copy, and any member can query it.
 
 import { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../api/pins.ts'
@@ -13,29 +12,30 @@ import { superseded } from '../../core/roots.ts'
 import { times } from '../../core/times.ts'
 import { addPin } from './adding.ts'
 import { askCoordinators, tooLarge } from './coordinator/reports.ts'
-import type { History } from './custody/history.ts'
+import type { CustodyHistory } from './custody/history.ts'
 import { restoreAsAdmin } from './custody/rescue.ts'
 import { PinsError } from './errors.ts'
-import { pinsCalled, previewAll } from './every-pin.ts'
+import { pinsWithLabel, previewAll } from './every-pin.ts'
 import type { Losses } from './folder-set.ts'
-import { groupPrefix, isGroupKey, isOfPin, pinSetPrefix, setOfKey } from './group-keys.ts'
+import { groupPrefix, isOfPin, pinSetPrefix, setOfKey } from './group-keys.ts'
 import { lossesOf, probedLosses } from './groups/availability.ts'
 import { infoOfSet } from './groups/set-info.ts'
+import { isWaitingWorthIt, pollInitialStatus, targetsHaveRoom } from './initial-status.ts'
+import { pinTimes } from './limits.ts'
 import type { CoordinatorReport, Orphan, Ruled } from './messages.ts'
-import { isPlenty, isWaitingWorthIt, lookAhead } from './initial-status.ts'
 import { openParts, type Parts } from './parts.ts'
-import { decodePinOf, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf, pinPrefix } from './pin.ts'
+import { decodePinOf, hasRequest, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf, pinPrefix } from './pin.ts'
 import type { Pool } from './pool.ts'
 import type { Change, PinRecord, PinsDeps, PinsSettings, PinsSummary, Preview, Shortage } from './ports.ts'
 import { reasonToDrop } from './reconcile/release-proof.ts'
 import { restore, unpin } from './removing.ts'
-import type { GroupState } from './safety/verdict.ts'
+import { type GroupState, holdersOf } from './safety/verdict.ts'
 import { waitingAnywhere } from './shortage.ts'
 import { infoOf } from './status.ts'
 import type { PassedTime } from './time/proven-time.ts'
 import type { PinOptions, UnpinOptions, WaitOptions } from './types.ts'
 
-/** Opens this peer's part in keeping pins. Its workers run only when something runs them. */
+/** Opens pin replication on this peer. The caller must run its `workers`. */
 export async function openPins(deps: PinsDeps, options: PinsSettings): Promise<Pins> {
   await using opening = new Scope()
   let pins: Pins | undefined
@@ -47,21 +47,21 @@ export async function openPins(deps: PinsDeps, options: PinsSettings): Promise<P
   return pins
 }
 
-interface Looked {
+interface Inspected {
   pin: Pin
   info: PinInfo
-  /** Of its groups, if it has any. */
+  /** The states of the pin's groups, if it has any. */
   states?: GroupState[]
 }
 
 export class Pins implements AsyncDisposable {
   /** Groups, for folders and for content that is added as a stream. */
   readonly pool: Pool
-  /** What holders keep against writers that are not admins. */
-  readonly history: History
+  /** Custody: the removed content that holders keep as protection against writers that are not admins. */
+  readonly history: CustodyHistory
   /** The time by which anything expires. */
   readonly passed: PassedTime
-  /** Driving, holding and auditing. They run only when something runs them. */
+  /** The background work of coordinating, holding and auditing. The caller must run these. */
   readonly workers: Worker[]
   readonly #parts: Parts
   readonly #scope: Scope
@@ -76,9 +76,10 @@ export class Pins implements AsyncDisposable {
   }
 
   /**
-   * Asks the cluster to keep a DAG, all of whose blocks are here and in a lease, and keeps it here until `letGo`. Durable
-   * here and written to the records when it resolves. A second pin of the same adds to the first: most copies, latest end.
-   * When it throws, nothing more is kept than before, but for what records say of writes that failed. Throws COPIES_INVALID.
+   * Asks the cluster to keep a DAG, and keeps a local copy until `releaseOwnCopy`. All blocks must be stored locally
+   * and leased. When this resolves, the pin is durable locally and its record is written. If content is pinned twice,
+   * the most copies and the latest expiry apply. After an error nothing new is kept, unless the failed record write
+   * took effect after all. Throws COPIES_INVALID.
    */
   async pin(cid: CID, options: PinOptions): Promise<PinInfo> {
     return await this.#statusAfter(await addPin(this.#parts, cid, options), options.signal)
@@ -90,20 +91,23 @@ export class Pins implements AsyncDisposable {
   }
 
   /**
-   * Nobody need keep it any more; `isFinal`: not even in the trash, if there is one. False if no record says that it is kept. Throws
-   * PINS_UNREACHED when that is not known, and ROLE_REFUSED.
+   * Ends the pin, which goes to the trash if one is configured and `isFinal` is not set. Returns false if the content
+   * is not pinned. Throws PINS_UNREACHED if that cannot be determined, and ROLE_REFUSED.
    */
   unpin(cid: CID, options: UnpinOptions = {}): Promise<boolean> {
     return unpin(this.#parts, cid, options)
   }
 
-  /** True for what is in the trash alone. */
+  /** True if only the trash keeps the content. */
   async isRemoved(cid: CID, options: Abortable = {}): Promise<boolean> {
     const pin = pinOf(await this.#parts.records.get(pinKey(cid), options))
     return pin !== undefined && isTrash(pin)
   }
 
-  /** Brings back what is in the trash, or on an admin in custody. False if it is not. Throws PINS_UNREACHED when that is not known. */
+  /**
+   * Restores a pin from the trash or, on an admin, from custody. Returns false if it is in neither. Throws
+   * PINS_UNREACHED if that cannot be determined.
+   */
   restore(cid: CID, options: Abortable = {}): Promise<boolean> {
     const parts = this.#parts
     return parts.history.mayRelease ? restoreAsAdmin(parts, cid, options) : restore(parts, cid, options)
@@ -114,7 +118,7 @@ export class Pins implements AsyncDisposable {
     return this.#parts.reconciler.orphans.list()
   }
 
-  /** The same for each machine that answers, after it has applied the ruling. Machines of earlier releases do not answer. */
+  /** Lists each online machine's orphans, after it has applied `ruling`. Versions before 0.4.0 do not answer. */
   async orphans(ruling: Ruled | undefined, { signal }: Abortable): Promise<Map<PeerId, readonly Orphan[]>> {
     const { peers, groups, membership } = this.#parts
     const found = new Map<PeerId, readonly Orphan[]>()
@@ -126,7 +130,9 @@ export class Pins implements AsyncDisposable {
     return found
   }
 
-  /** The pin that a set of groups belongs to. Not every group names it, so this reads all pins. Throws PINS_UNREACHED. */
+  /**
+   * The pin that a set of groups belongs to. Not every group names it, so this reads all pins. Throws PINS_UNREACHED.
+   */
   async pinOfSet(id: string, { signal }: Abortable): Promise<string | undefined> {
     for (let after: string | undefined = pinPrefix; after !== undefined; ) {
       const { entries, next, unreached } = await this.#parts.records.list(pinPrefix, { after, signal })
@@ -139,47 +145,56 @@ export class Pins implements AsyncDisposable {
   }
 
   /**
-   * Drops the copy that `pin` keeps here; this peer may still be a holder. False if those that shall hold it could not prove
-   * just now that they do: then it stays.
+   * Releases the local copy that `pin` made; this peer may still be a holder. Returns false, and keeps the copy, if the
+   * holders cannot prove theirs now.
    */
-  async letGo(cid: CID, { signal }: Abortable = {}): Promise<boolean> {
+  async releaseOwnCopy(cid: CID, { signal }: Abortable = {}): Promise<boolean> {
     const { holdings, local } = this.#parts
     const key = pinKey(cid)
     const kept = holdings.ownPin(key)
     // Groups that were written here keep their blocks too.
     await local.releaseProven(local.keys(groupPrefix + pinSetPrefix), { signal })
     if (!kept) return true
-    // The root stays with a replica, unless that has never been complete and is given up.
+    // A local replica keeps the same root, so no proof is needed, unless it was never complete and may be abandoned.
     const reason = holdings.get(key)?.wasHeld ? superseded : await reasonToDrop(this.#parts, key, { signal })
     if (!reason) return false
-    // Pinned anew meanwhile, it stays for that.
+    // The content was pinned again meanwhile, and the new request needs the copy.
     if (holdings.ownPin(key) !== kept) return false
     await holdings.removeOwn(key, { ...reason, isVoluntary: true })
     return true
   }
 
-  /** Undefined if the cluster does not keep it. Asks whoever drives it. */
+  /** Asks the pin's coordinator for its status. Undefined if the content is not pinned. */
   async status(cid: CID, options: Abortable = {}): Promise<PinInfo | undefined> {
-    return (await this.#look(cid, options))?.info
+    return (await this.#inspect(cid, options))?.info
   }
 
-  async #look(cid: CID, { signal }: Abortable): Promise<Looked | undefined> {
-    const { records, pinSets } = this.#parts
+  /** Asks the coordinator which members have proven a pin or group. The record gets new proofs only after a delay. */
+  async provenHolders(key: string, options: Abortable): Promise<PeerId[]> {
+    return holdersOf({ report: (await askCoordinators(this.#parts, [key], options)).get(key) })
+  }
+
+  async #inspect(cid: CID, { signal }: Abortable): Promise<Inspected | undefined> {
+    const { records, pinSets, holdings } = this.#parts
     const key = pinKey(cid)
-    const report = (await askCoordinators(this.#parts, [key], { signal })).get(key)
+    const told = (await askCoordinators(this.#parts, [key], { signal })).get(key)
+    // A new request from this peer may have reached a quorum, but not the coordinator yet.
+    const reported = told && decodePinOf(key, told.pin)
+    const isUnheard = holdings.ownPin(key)?.pinRequests.some(({ id }) => !hasRequest(reported, id))
+    const report = reported && !isWanted(reported) && isUnheard ? undefined : told
     const record = report ? undefined : await records.get(key, { signal })
     // All owners of the record may be among the machines that were lost.
-    const pin = report
-      ? decodePinOf(key, report.pin)
-      : record?.siblings.length
-        ? pinOf(record)
-        : pinSets.fromGroups(cid)
+    const pin = report ? reported : record?.siblings.length ? pinOf(record) : pinSets.fromGroups(cid)
     return pin && isWanted(pin) ? await this.#describe(pin, report, signal) : undefined
   }
 
-  async #describe(pin: Pin, report: CoordinatorReport | undefined, signal: AbortSignal | undefined): Promise<Looked> {
+  async #describe(
+    pin: Pin,
+    report: CoordinatorReport | undefined,
+    signal: AbortSignal | undefined,
+  ): Promise<Inspected> {
     const { coordinator, upgrades } = this.#parts
-    // A driver of an earlier release does not know that an upgrade would help.
+    // A coordinator that runs an older potluck does not know that an upgrade would help.
     const isTooLarge =
       report?.why !== undefined && pin.sizeBytes > coordinator.largestRoom && upgrades.pending().length > 0
     const told = isTooLarge ? { ...report, ...tooLarge(pin, coordinator) } : report
@@ -188,13 +203,16 @@ export class Pins implements AsyncDisposable {
     return { pin, states, info: infoOfSet(this.#parts, pin, states) }
   }
 
-  /** Which blocks of a pin no member that is here has; undefined if it has a copy of each, or is no pin. `isStalled`: it is not merely new. */
+  /**
+   * Finds the blocks of a pin that no online member has. Undefined if there are none, or the content is not pinned.
+   * `isStalled`: copying has stalled, so the lack of copies is not just because the pin is new.
+   */
   async losses(cid: CID, options: Abortable & { isStalled?: boolean } = {}): Promise<Losses | undefined> {
     const { groups } = this.#parts
-    const { pin, info, states } = (await this.#look(cid, options)) ?? {}
+    const { pin, info, states } = (await this.#inspect(cid, options)) ?? {}
     if (!pin) return undefined
     const sources = [pin, ...(states ?? []).flatMap(({ pin }) => pin ?? [])]
-    const peers = sources.flatMap(({ holders, wishes }) => [...holders, ...wishes.map(({ by }) => by)])
+    const peers = sources.flatMap(({ holders, pinRequests }) => [...holders, ...pinRequests.map(({ by }) => by)])
     if (options.isStalled) return probedLosses(groups, peers, options)
     if (states) return await lossesOf(this.#parts, states, options)
     if (info?.held !== 0 || (info.state === 'copying' && !pin.proven?.length)) return undefined
@@ -202,25 +220,28 @@ export class Pins implements AsyncDisposable {
   }
 
   /**
-   * The status of what has just been pinned here, after a moment in which members can say that they have no room for it;
-   * undefined, at once, if all that are asked first have plenty.
+   * The status of a pin that was just added here, after a short wait in which members can report that they are full.
+   * Returns undefined at once if all first-choice holders have room.
    */
-  async outlook(cid: CID, { signal }: Abortable = {}): Promise<PinInfo | undefined> {
+  async initialStatus(cid: CID, { signal }: Abortable = {}): Promise<PinInfo | undefined> {
     const parts = this.#parts
     const key = pinKey(cid)
     const pin = parts.holdings.ownPin(key)
     if (pin?.set) return await this.status(cid, { signal })
-    if (!pin || (await isPlenty(parts, { pin, key }, { signal }))) return undefined
+    if (!pin || (await targetsHaveRoom(parts, { pin, key }, { signal }))) return undefined
     const look = () => this.status(cid, { signal })
-    return isWaitingWorthIt(parts, pin) ? await lookAhead(parts, look, { signal }) : await look()
+    return isWaitingWorthIt(parts, pin) ? await pollInitialStatus(parts, look, { signal }) : await look()
   }
 
-  /** What waits for copies, anywhere in the cluster. Takes no longer than a moment. `except`: IDs of folders to leave out. */
-  waiting(options: Abortable & { except?: readonly string[]; hasSites?: boolean } = {}): Promise<Shortage> {
+  /** Summarizes the cluster's pins that lack copies, with a short timeout. `except`: IDs of folders to leave out. */
+  shortage(options: Abortable & { except?: readonly string[]; hasSites?: boolean } = {}): Promise<Shortage> {
     return waitingAnywhere({ ...this.#parts, list: () => this.list(options) }, options)
   }
 
-  /** All pins of the cluster, or all that is in its trash, in the order of their CIDs. Throws PINS_UNREACHED at the end if some may be missing. */
+  /**
+   * Lists the cluster's pins, or with `removed` its trash, in CID order. Throws PINS_UNREACHED at the end if the list
+   * may be incomplete.
+   */
   async *list({
     signal,
     removed = false,
@@ -246,7 +267,7 @@ export class Pins implements AsyncDisposable {
     this.#requireAll(silent)
   }
 
-  // Each record is at several members: fewer that are silent hide none.
+  // Each record has `copies` owners, so a listing is complete if fewer members than that did not answer.
   #requireAll(silent: ReadonlySet<PeerId>): void {
     const { membership, coordinator } = this.#parts
     const owners = membership.view().members.filter(({ capacity }) => capacity > 0).length
@@ -258,30 +279,34 @@ export class Pins implements AsyncDisposable {
     )
   }
 
-  /** Resolves when `count` members hold it. Throws COPIES_UNAVAILABLE when so many never can, NOT_KEPT when it is unpinned. */
+  /**
+   * Resolves when `count` members hold the pin. Throws COPIES_UNAVAILABLE if too few can, NOT_KEPT if it is unpinned.
+   */
   async wait(cid: CID, count: number, { signal, onProgress, onStalled }: WaitOptions = {}): Promise<PinInfo> {
     const { clock, records } = this.#parts
     let recorded = Promise.withResolvers<void>()
-    // The record changes when the copies are confirmed. Polling remains for progress, for groups, and for a change that is not heard of.
+    // The record changes when the copies are confirmed. Polling is still needed for progress, for groups, and in case a
+    // notification is lost.
     const onRecord = (record: PinRecord): unknown => (pinOf(record)?.proven?.length ?? 0) >= count && recorded.resolve()
     using _watching = { [Symbol.dispose]: records.watch(pinKey(cid), onRecord) }
     let possibleAtMs = clock.monotonicMs()
     let last = { done: -1, atMs: possibleAtMs, patienceMs: 0 }
     for (;;) {
-      const looked = await this.#look(cid, { signal })
-      if (!looked) throw new PinsError('NOT_KEPT', `${cid} is not pinned any more`)
-      const { pin, info } = looked
+      const inspected = await this.#inspect(cid, { signal })
+      if (!inspected) throw new PinsError('NOT_KEPT', `${cid} is not pinned any more`)
+      const { pin, info } = inspected
       const stalledMs = clock.monotonicMs() - last.atMs
-      const possible = this.#possible(looked, stalledMs >= times.waitFailingMs ? ['full', 'failing'] : ['full'])
+      const possible = this.#possible(inspected, stalledMs >= pinTimes.waitFailingMs ? ['full', 'failing'] : ['full'])
       if (possible >= count) possibleAtMs = clock.monotonicMs()
-      // Who seems to have no room may find that much of it is there already.
-      else if (clock.monotonicMs() - possibleAtMs >= times.roomLookMs) throw tooFewMembers(info, { count, possible })
+      // Allow some time: a member that reported no room may yet find that it already stores most of the blocks.
+      else if (clock.monotonicMs() - possibleAtMs >= pinTimes.roomCheckMs)
+        throw tooFewMembers(info, { count, possible })
       const { held, why, bytesPerSecond } = info
       if (held >= count) return info
       const total = pin.sizeBytes * count
       const most = info.places.map(({ bytes }) => bytes).sort((a, b) => b - a)
       const done = most.slice(0, pin.set ? most.length : count).reduce((sum, bytes) => sum + bytes, 0)
-      if (done > last.done) last = { done, atMs: clock.monotonicMs(), patienceMs: times.roomLookMs }
+      if (done > last.done) last = { done, atMs: clock.monotonicMs(), patienceMs: pinTimes.roomCheckMs }
       else if (held === 0 && stalledMs >= last.patienceMs) {
         last.patienceMs *= 2
         await onStalled?.(info)
@@ -294,8 +319,8 @@ export class Pins implements AsyncDisposable {
     }
   }
 
-  /** Members that could hold it, as far as is known: large enough, wished for, and in none of the `unable` states. */
-  #possible({ pin, info, states }: Looked, unable: readonly string[]): number {
+  /** How many members could hold the pin: those that are large enough, not excluded, and in no `unable` state. */
+  #possible({ pin, info, states }: Inspected, unable: readonly string[]): number {
     const { coordinator } = this.#parts
     const possibleFor = (pin: Pin, places: readonly { peer: PeerId; state: string }[]): number =>
       coordinator.possibleFor(pin, new Set(places.flatMap(({ peer, state }) => (unable.includes(state) ? [peer] : []))))
@@ -309,18 +334,18 @@ export class Pins implements AsyncDisposable {
     return states.reduce<number>((least, state) => Math.min(least, possibleOf(state)), limits.membersMax)
   }
 
-  /** What is called like this, or was before it was removed; the newest first, and some at most. */
-  called(label: string, options: Abortable = {}): Promise<PinInfo[]> {
-    return pinsCalled(this.#parts, label, options)
+  /** The newest few pins with this label, newest first. Falls back to the trash if there are none. */
+  findByLabel(label: string, options: Abortable = {}): Promise<PinInfo[]> {
+    return pinsWithLabel(this.#parts, label, options)
   }
 
-  /** Members that are named as its holders, and those that pinned it; nobody if it is no pin. */
+  /** The online holders of a pin, and the members that pinned it. Yields nothing if the content is not pinned. */
   async *holders(cid: CID, { signal }: Abortable = {}): AsyncGenerator<PeerInfo> {
     const { coordinator, records, groups, pinSets } = this.#parts
     const key = pinKey(cid)
     const pin = coordinator.get(key)?.pin ?? pinOf(await records.get(key, { signal }))
     if (!pin) return
-    yield* groups.reachable([...pin.holders, ...pin.wishes.map(({ by }) => by)])
+    yield* groups.reachable([...pin.holders, ...pin.pinRequests.map(({ by }) => by)])
     if (pin.set) yield* groups.reachable(await pinSets.holders(pin.set, { signal }))
   }
 
@@ -340,8 +365,8 @@ export class Pins implements AsyncDisposable {
   }
 
   /**
-   * What a member says that it holds and is about to hold, and what it has left: the smaller of its unused capacity and free disk
-   * space. Earlier releases do not say that.
+   * Asks a member for its used and reserved bytes, and its free bytes: the smaller of its unused capacity and free disk
+   * space. Older versions of potluck do not report free bytes.
    */
   space(
     peer: PeerId,
@@ -350,8 +375,8 @@ export class Pins implements AsyncDisposable {
     return this.#parts.peers.ask(peer, { kind: 'used' }, 'noted', options)
   }
 
-  /** Other settings from now on. */
-  change({
+  /** Applies changed settings. */
+  updateSettings({
     copies,
     capacity,
     graceMs,
@@ -364,34 +389,34 @@ export class Pins implements AsyncDisposable {
     coordinator.copies = copies
     if (room.capacity !== capacity) room.capacity = capacity
     presence.change({ graceMs, sleepMs })
-    holder.queue.places = concurrency
+    holder.queue.slots = concurrency
     holder.wake()
   }
 
-  /** Throws UPGRADE_NEEDED, naming the feature and the members that run a release without groups. */
+  /** Throws UPGRADE_NEEDED, naming the feature and the members, unless all members are known to support groups. */
   requireUpgraded(feature: string, options: Abortable = {}): Promise<void> {
     return this.#parts.upgrades.require(feature, options)
   }
 
-  /** Blocks of this peer have rotted or gone, and are fetched again. Resolves once the copies that they broke count no more. */
-  mend(): Promise<void> {
+  /** Starts fetching corrupt or missing local blocks again. Resolves once the damaged copies no longer count. */
+  repair(): Promise<void> {
     this.#parts.holder.recheckAll()
     return this.#parts.holder.losses.finished()
   }
 
-  /** Bytes that this peer holds and that others, who shall hold them instead, have not confirmed yet. */
+  /** On a leaving peer, the bytes that the new holders have not confirmed yet. Otherwise 0. */
   bytesToHandOver(): number {
     const { reconciler, local } = this.#parts
     if (!this.#isLeaving) return 0
     return local.unproven().reduce((sum, { pin }) => sum + pin.sizeBytes, reconciler.handover.remaining().sizeBytes)
   }
 
-  /** True when it holds nothing that others should and could: a member that leaves waits for this. */
+  /** True when no copy remains to be handed over. A leaving member waits for this. */
   drained(): boolean {
     return this.#parts.reconciler.handover.remaining().keys.length === 0 && this.#parts.local.unproven().length === 0
   }
 
-  /** Has others prove once more, now, what `drained` counts on. */
+  /** Repeats the audits on which `drained` relies. True if nothing remains to be handed over. */
   proveDrained({ signal }: Abortable = {}): Promise<boolean> {
     return this.#parts.reconciler.handover.proveAgain({ signal })
   }
@@ -399,16 +424,20 @@ export class Pins implements AsyncDisposable {
   summary(): PinsSummary {
     const { holdings, room, coordinator } = this.#parts
     // The groups of one pin or folder count as one. Folders report their own copies.
-    const nameOf = (key: string) => (isGroupKey(key) ? setOfKey(key) : key)
-    const [driven, short] = [new Set<string>(), new Set<string>()]
-    for (const one of coordinator.coordinated()) {
-      if (!isWanted(one.pin) || one.pin.set || (one.pin.group && !isOfPin(one.key))) continue
-      driven.add(nameOf(one.key))
-      if (coordinator.isShort(one)) short.add(nameOf(one.key))
-    }
+    const setsIn = (groups: { key: string }[]): number => new Set(groups.map(({ key }) => setOfKey(key))).size
+    const countOf = (all: number, groups: { key: string }[]): number => all - groups.length + setsIn(groups)
+    const wanted = [...coordinator.coordinated()].filter(
+      ({ key, pin }) => isWanted(pin) && !pin.set && (!pin.group || isOfPin(key)),
+    )
+    const [driven = 0, underReplicated = 0] = [wanted, wanted.filter((one) => coordinator.isShort(one))].map((some) =>
+      countOf(
+        some.length,
+        some.filter(({ pin }) => pin.group),
+      ),
+    )
     const { usedBytes: heldBytes, comingBytes: reservedBytes, capacity } = room
-    const pins = new Set(Array.from(holdings.all(), ({ key }) => nameOf(key))).size
-    return { pins, heldBytes, reservedBytes, capacity, driven: driven.size, underReplicated: short.size }
+    const pins = countOf(holdings.size, [...holdings.groups()])
+    return { pins, heldBytes, reservedBytes, capacity, driven, underReplicated }
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -420,7 +449,8 @@ export class Pins implements AsyncDisposable {
     return membership.member(membership.self)?.state === 'leaving'
   }
 
-  // Of what is new nobody has been asked yet. The wish stands by now, whatever comes of asking.
+  // The status of a pin that was just written; a new one has no holders to report on yet. The request is durable by
+  // now, so a failed query must not throw.
   async #statusAfter(pin: Pin, signal: AbortSignal | undefined): Promise<PinInfo> {
     if (pin.set)
       return (

@@ -1,4 +1,4 @@
-// The entry to the groups for code outside src/pins, which may import nothing from groups/.
+// The entry to the groups for code outside src/content/pins, which may import nothing from groups/.
 // folder-set.ts describes what a folder gets from here.
 
 import { CID } from 'multiformats/cid'
@@ -11,7 +11,7 @@ import type { Table } from '../../core/ports.ts'
 import type { Reason } from '../../core/roots.ts'
 import { keyIdIn } from '../../core/sealed.ts'
 import type { Coordinator } from './coordinator/coordinator.ts'
-import type { History } from './custody/history.ts'
+import type { CustodyHistory } from './custody/history.ts'
 import type { FolderHooks, FolderSet, ReplicatedFolder, StoredSet } from './folder-set.ts'
 import { isOfPin, prefixOfSet, setOfKey } from './group-keys.ts'
 import { FolderGroups } from './groups/folder-groups.ts'
@@ -37,14 +37,14 @@ import type { Upgrades } from './upgrades.ts'
 
 type PoolDeps = LiveSetDeps & {
   coordinator: Coordinator
-  history: History
+  history: CustodyHistory
   holder: Holder
   kept: KeptCopies
   pinSets: PinSets
 }
 
 export class Pool {
-  /** Which members have a block or a copy, and which are here. */
+  /** Which members have a block or a copy, and which are online. */
   readonly groups: Pick<Groups, 'probe' | 'states' | 'areJustified' | 'proves' | 'reachable' | 'isAway'>
   readonly upgrades: Upgrades
   /** What this machine keeps because of locks. */
@@ -58,7 +58,7 @@ export class Pool {
     this.locks = deps.locks
   }
 
-  /** The pool as the readers of one private folder use it. */
+  /** A view of the pool for a reader of one private folder. */
   sealed(sealing: Sealing): Pool {
     const { store } = sealing
     return new Pool({
@@ -89,6 +89,11 @@ export class Pool {
     )
   }
 
+  /** Repairs a private folder's index after a loss of blocks. Returns false if it is still damaged. */
+  async repairIndex(): Promise<boolean> {
+    return (await this.#deps.sealing?.index?.repair()) ?? true
+  }
+
   builder(options: SetOptions): SetBuilder {
     return this.#deps.pinSets.builder(options)
   }
@@ -106,13 +111,16 @@ export class Pool {
   }
 
   async hasGroups(set: string, options: Abortable): Promise<boolean> {
-    return (await this.#deps.groups.list(set, options)).values().some(({ wishes }) => wishes.length > 0)
+    return (await this.#deps.groups.list(set, options)).values().some(({ pinRequests }) => pinRequests.length > 0)
   }
 
-  /** The plain folders of which this machine coordinates a wanted index group, each with the machine that last appended to that. */
+  /**
+   * The plain folders of which this machine coordinates a wanted index group, each with the machine that last appended
+   * to the group.
+   */
   coordinatedFolders(): { id: string; name: string; by: PeerId }[] {
-    return [...this.#deps.coordinator.coordinated()].flatMap(({ key, pin: { group, label, wishes } }) =>
-      group?.kind === 'index' && label?.name && !isOfPin(key) && isWanted({ wishes })
+    return [...this.#deps.coordinator.coordinated()].flatMap(({ key, pin: { group, label, pinRequests } }) =>
+      group?.kind === 'index' && label?.name && !isOfPin(key) && isWanted({ pinRequests })
         ? { id: setOfKey(key), name: label.name, by: label.by }
         : [],
     )
@@ -128,7 +136,7 @@ export class Pool {
     await this.#change(set, (pin) => (isTrash(pin) ? restored(pin, this.#deps.time.nowMs()) : pin), options)
   }
 
-  /** This machine has closed the folder, and is a member like any other for it. */
+  /** Call when this machine has closed the folder: it stops being a preferred or excluded holder. */
   async resign(set: string, options: Abortable): Promise<void> {
     await this.#change(
       set,
@@ -151,8 +159,9 @@ export class Pool {
   }
 
   /**
-   * The groups of an encrypted set, whether each is completely here, and the keys that those here need. It fetches no block.
-   * `confirm` gets the blocks of each group before the catalog is believed.
+   * Lists the groups of an encrypted set, whether each is complete locally, and the IDs of the keys that the local
+   * manifests need. Fetches no block. `confirm` can verify each group's blocks before they are looked up in the
+   * catalog.
    */
   async survey(
     id: string,
@@ -179,8 +188,9 @@ export class Pool {
   }
 
   /**
-   * Passes on every block of a set that some member can give, and returns how many live ones none can. `isLast`: in its group.
-   * `lockedMs`: it is a locked state, which arrived then. `staged`: further manifests.
+   * Calls `take` with every available block of a set, and returns the number of live blocks that no member has.
+   * `isLast`: the block is the last of its group. `lockedMs`: the block is a locked state, which arrived at that time.
+   * `staged`: additional manifests to read.
    */
   async readAll(
     id: string,
@@ -195,7 +205,8 @@ export class Pool {
     let absentCount = 0
     for (const root of Array.from(new Set([...recorded, ...held, ...staged.map(String)]), (text) => CID.parse(text))) {
       await using session = fetcher.session(root, undefined, { ...options, hints: groups.reachable() })
-      // Reading comes first, because it reveals a corrupt block. The session would wait for one that no member has.
+      // Read locally first, which reveals corruption. Probe before fetching, or the session would wait for a lost
+      // block.
       const get = (cid: CID) =>
         readable.get(cid).catch(async (error: unknown) => {
           if ((await groups.probe([cid], options)).absent.length > 0) throw error
@@ -225,7 +236,7 @@ export class Pool {
     return absentCount
   }
 
-  /** The same for the blocks that are locked here. It needs no records and no other member. */
+  /** Like `readAll`, for the blocks that are locked on this machine. It needs no records and no other member. */
   async readLocked(
     id: string,
     take: Parameters<Pool['readAll']>[1],
@@ -244,7 +255,7 @@ export class Pool {
 
   async #change(set: string, change: (pin: GroupPin) => Pin, options: Abortable): Promise<void> {
     const all = await this.#deps.groups.list(set, options)
-    const keys = [...all].flatMap(([key, pin]) => (pin.wishes.length === 0 || change(pin) === pin ? [] : [key]))
+    const keys = [...all].flatMap(([key, pin]) => (pin.pinRequests.length === 0 || change(pin) === pin ? [] : [key]))
     await this.#deps.groups.updateAll(keys, change, options)
   }
 }
@@ -256,7 +267,10 @@ export async function hasAllListed(manifest: CID, blocks: ReadonlyMap<string, Bl
   return contents?.live.every(({ cid }) => blocks.has(keyOfBlock(cid))) === true
 }
 
-/** For a home that is a copy: its original may have appended to the same groups, so this one starts new ones. */
+/**
+ * Stops this machine from appending to its existing groups. For a copied home directory, whose original may have
+ * appended to them too.
+ */
 export async function disownGroups(table: Table): Promise<void> {
   const disowned = Array.from(table.range(localRange), ([put, value]) => ({
     put,

@@ -1,5 +1,6 @@
 // What pins need from the rest of a peer, their settings, and the plain results that they give.
 // Types only; nothing here decides or does anything.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -8,6 +9,7 @@ import type { Random } from '../../base/random.ts'
 import type { ActivityDeps } from '../../core/activities.ts'
 import type { CopyLog } from '../../core/copy-log.ts'
 import type { PeerId } from '../../core/peer.ts'
+import type { PendingWrites } from '../../core/pending-writes.ts'
 import type {
   AnswerCall,
   BlockReader,
@@ -25,7 +27,7 @@ import type { Rights } from '../../core/rights.ts'
 import type { NamedRoots, RootsChange } from '../../core/roots.ts'
 import type { Cause, Doubt, OnOneSite } from './messages.ts'
 
-/** A record as pins see it: the values that were written at the same time, and the version that they make. */
+/** A record as pins see it: its concurrent values, and their combined version (`context`). */
 export interface PinRecord {
   key: string
   /** A value that is undefined is a removal. */
@@ -38,7 +40,7 @@ export type ReadRecord = PinRecord & { stale?: boolean; acks: number; wanted: nu
 
 /** The records of the cluster, as pins need them. */
 export interface PinRecords {
-  /** `ownersOnly`: only owners count, and `stale` says that they were too few. */
+  /** With `ownersOnly`, answers from stand-ins do not count, and `stale` means that too few owners answered. */
   get(key: string, options?: Abortable & { ownersOnly?: boolean }): Promise<ReadRecord>
   /** Succeeds with one durable copy. */
   put(
@@ -46,26 +48,31 @@ export interface PinRecords {
     value: Uint8Array,
     options: Abortable & { context: string },
   ): Promise<{ acks: number; wanted: number }>
-  /** Like `put`, and leaves nothing. */
+  /** Like `put`, but writes a removal. */
   remove(key: string, options: Abortable & { context: string }): Promise<unknown>
   list(
     prefix: string,
     options?: Abortable & { after?: string },
   ): Promise<{ entries: PinRecord[]; next?: string | undefined; unreached: PeerId[] }>
-  /** Calls back with everything that this peer keeps below the prefix, then with every change of it; no siblings: it is others' now. */
+  /**
+   * Calls back with every record that this peer stores below the prefix, and then with each change. A record without
+   * siblings has moved to other owners.
+   */
   follow(prefix: string, listener: (record: PinRecord) => void): () => void
-  /** Calls back with new versions below the prefix, whoever keeps them. Some may be missed. */
+  /** Calls back with new versions below the prefix, whichever members store them. Some may be missed. */
   watch(prefix: string, listener: (record: PinRecord) => void): () => void
-  /** False while records are on their way to or from this peer, so that some pins may have no driver. */
+  /** False while records are on their way to or from this peer, so that some pins may have no coordinator. */
   isInformed(): boolean
 }
 
 /** The roots that this peer's store must not collect. */
 export interface Roots {
   has(cid: CID): boolean
-  /** All that are kept, in no order. */
+  /** All roots, in no particular order. */
   list(): Iterable<CID>
-  /** Durable when it resolves; the blocks must be held by a lease until then. `more` is part of the same transaction. */
+  /**
+   * Durable when it resolves; the blocks must be held by a lease until then. `more` is part of the same transaction.
+   */
   add(cid: CID, more?: RootsChange): Promise<void>
   /** False if it was not there. Durable when it resolves. */
   remove(cid: CID, more: RootsChange): Promise<boolean>
@@ -77,7 +84,7 @@ export interface PinsDeps extends ActivityDeps {
   membership: Membership
   /** Default: everybody is an admin. */
   rights?: Rights
-  /** Members of which a majority may repair, even if it is no majority of all. */
+  /** Selects a subset of members whose majority may repair copies, even without a majority of the whole cluster. */
   standby?: (peer: PeerId) => boolean
   records: PinRecords
   store: BlockStore & Losses & HeldBytes & { readonly pins: NamedRoots }
@@ -85,6 +92,7 @@ export interface PinsDeps extends ActivityDeps {
   readable?: BlockStore
   /** Free bytes on the store's disk. Default: no limit. */
   diskFreeBytes?: (() => Promise<number>) | undefined
+  pendingWrites?: PendingWrites | undefined
   /** The size of all blocks here, also of those that do not count toward the capacity. */
   storedBytes?: (() => number) | undefined
   /** Announces or withdraws a root of which this peer holds groups. */
@@ -93,38 +101,41 @@ export interface PinsDeps extends ActivityDeps {
   fetcher: Fetcher
   linksOf: LinksOf
   /**
-   * Bytes of all blocks of a DAG, each once. Throws if one of them cannot be read. `reader`: who reads its nodes, and says how
-   * much its leaves count; default: the store.
+   * The total size of a DAG's distinct blocks. Throws if one cannot be read. `reader` supplies the nodes and the sizes
+   * of the leaves; the default is the store.
    */
   measure(cid: CID, options?: Abortable & { reader?: Measured }): Promise<number>
   openCalls(options: { protocol: string; answer: AnswerCall }): Promise<Calls>
-  /** What this peer holds, and promises to hold. */
+  /** Stores which copies this peer holds or has agreed to hold. */
   table: TransactionalTable
-  /** For the vault: the table of the readable pins, which knows the releases of members that the vault has never met. */
+  /**
+   * For the vault: the table of the unencrypted pins. It has the software versions of members that the vault has never
+   * met.
+   */
   readableTable?: Table | undefined
-  /** Its locks, which stay when it leaves the cluster. Default: a part of `table`. */
+  /** Stores this peer's locks, which remain when it leaves the cluster. Default: a part of `table`. */
   lockTable?: TransactionalTable | undefined
   /** Default: changes of holders are not logged. */
   copyLog?: Pick<CopyLog, 'around'> | undefined
-  /** Something here is not needed any more, and may be collected. */
-  onLetGo(): void
+  /** Called when local content has been released, so that garbage collection can delete it. */
+  onReleased(): void
   clock: Clock
   random: Random
   log: Log
 }
 
 export interface PinsSettings {
-  /** Owners of each record, of whom one drives a pin; and copies of a pin that says nothing else. */
+  /** The number of owners of each record, and the default number of copies of a pin. */
   copies: number
-  /** Bytes that this peer holds for the cluster. */
+  /** The most bytes that this peer holds for the cluster. */
   capacity: number
   /** A holder that is away for longer is replaced. */
   graceMs: number
-  /** The same for one that sleeps; default: 14 days. */
+  /** The grace period for a sleeper; default: 14 days. */
   sleepMs?: number | undefined
-  /** Contents being fetched at a time, to hold them. */
+  /** How many replicas are fetched at a time. */
   concurrency: number
-  /** What is removed, or ends by itself, can be restored for so long; default: not at all. */
+  /** How long a removed or expired pin can be restored; default: not at all. */
   trashMs?: number | undefined
   /** The longest lock that this peer enforces; default: any. */
   lockMaxMs?: number | undefined
@@ -134,56 +145,58 @@ export interface PinsSettings {
 
 /** For pins that follow each other, such as the states of a folder. */
 export interface Series {
-  /** Pins of one series are held by the same members, so that only what is new moves. */
+  /** Pins of one series have the same holders, so only their new blocks are transferred. */
   readonly name: string
   /** Members that have the content anyway, and are not asked to hold it. */
   readonly others: readonly PeerId[]
 }
 
-/** A change of members, to be thought through. */
+/** A hypothetical membership change, for `Pins.preview`. */
 export type Change =
   | { kind: 'leave'; peer: PeerId }
   | { kind: 'forget'; peer: PeerId }
   | { kind: 'zone'; peer: PeerId; zone: string }
 
 export interface Preview {
-  /** Pins that get a new holder, and the bytes that will be copied: less, where some of their blocks are there already. */
+  /** Pins that get a new holder, and the most bytes to copy: a holder may have some of the blocks already. */
   pins: number
   bytes: number
-  /** Bytes by the member that takes them. */
+  /** The bytes that each member receives. */
   byPeer: Record<PeerId, number>
   /** Pins that will have fewer copies than wanted, since nobody is left to hold them. */
   short: number
-  /** Members that did not say which pins they know: there may be more. */
+  /** Members that did not list their pins, so the counts may be too low. */
   unreached: PeerId[]
 }
 
-/** Pins of the cluster with fewer copies than wanted that get no more now, and why: the commonest reasons. */
+/** The cluster's pins that lack copies and cannot get more now, with the most common reasons. */
 export interface Shortage {
   pins: number
   /** `copies`: the fewest that any of them has, counting proven ones on members that are away. */
   reasons: { why: string; pins: number; cause?: Cause | undefined; copies?: number | undefined }[]
-  /** So many members are away that some records may be on none that is here. */
+  /** So many members are offline that some records may have no online owner. */
   isPartial?: boolean | undefined
-  /** Some of those of which no member that is here has a complete copy: CIDs of pins, and names of folders. */
+  /** A sample of the content of which no online member has a complete copy: CIDs of pins, and names of folders. */
   down?: { pins: string[]; folders: string[] }
-  /** Members that did not say: there may be more. */
+  /** Members that did not answer, so the counts may be too low. */
   unreached: PeerId[]
   /** Some pins or folders lack copies that are being made. They are not among `pins`. */
   isCopying?: boolean
-  /** Why the answer may be incomplete, although the members that it needs are here. */
+  /** Why the answer may be incomplete, although the members that it needs are online. */
   doubt?: Doubt | undefined
-  /** If asked for: what is at one site only, and the members that did not say. It does not leave out any set. */
+  /**
+   * If requested: the content that is at only one site, and the members that did not report. `except` does not apply.
+   */
   sites?: { onOne: OnOneSite[]; silent: PeerId[] }
 }
 
 export interface PinsSummary {
-  /** Pins that this peer holds, or is about to; bytes that are here for them, each block once, and bytes on their way. */
+  /** Pins that this peer holds or is fetching, their stored bytes (each block once), and the bytes still to arrive. */
   pins: number
   heldBytes: number
   reservedBytes: number
   capacity: number
-  /** Pins that this peer drives, and how many of these have fewer copies than wanted. */
+  /** Pins that this peer coordinates, and how many of these have fewer copies than wanted. */
   driven: number
   underReplicated: number
 }

@@ -1,6 +1,6 @@
-// Who is there, as a driver needs to know it: how many members are seen, and who has been away for longer than the grace time.
-// Since when a member is away is remembered over restarts, by wall time: a clock that is wrong may cost a copy that was not
-// needed, and never one that was.
+// Tracks the members' presence for the coordinator: how many are online, and which have been away for longer than the
+// grace period. Departure times are stored as wall time and survive restarts. A wrong clock can cause an unnecessary
+// copy, but never the loss of a needed one.
 
 import { decode, encode } from '@ipld/dag-cbor'
 import type { Clock } from '../../base/clock.ts'
@@ -8,6 +8,7 @@ import { type Member, sleepersOf, votersOf } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership, Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
+import { pinTimes } from './limits.ts'
 import type { PinsDeps, PinsSettings } from './ports.ts'
 
 const prefix = 'away/'
@@ -31,14 +32,16 @@ export class Presence {
   #graces: Graces
   /** Wall time since when a member has been away. */
   readonly #awaySince = new Map<PeerId, number>()
+  /** Members whose time of departure is not in the table yet. */
+  readonly #unstored = new Set<PeerId>()
   readonly #openedAtMs: number
-  /** Monotonic times of the first and the last request in a row that a member did not answer. */
+  /** For each member, the monotonic times of the first and last of its consecutive unanswered requests. */
   readonly #unresponsive = new Map<PeerId, { sinceMs: number; lastMs: number }>()
   #counted: Count = { joined: 0, seen: 0 }
   #votes: Count = this.#counted
-  /** Monotonic time since when another member has been seen. */
+  /** Monotonic time since when at least one other member has been online. */
   #companySinceMs: number | undefined
-  /** Monotonic time since when a member has been here. */
+  /** Monotonic time since when a member has been online. */
   #hereSince = new Map<PeerId, number>()
 
   constructor({ membership, table, clock, standby = () => false }: PresenceDeps, graces: Graces) {
@@ -52,7 +55,16 @@ export class Presence {
       this.#awaySince.set(row.slice(prefix.length) as PeerId, Number(decode(bytes)))
   }
 
-  /** Notes who has gone and who is back, and counts. */
+  /** Records departure times at once. The next `update` may be seconds away while a call to such a member times out. */
+  noteDepartures(): void {
+    for (const member of this.#membership.members()) {
+      if (this.isHere(member) || this.#awaySince.has(member.peer)) continue
+      this.#awaySince.set(member.peer, Math.max(0, Math.round(this.#clock.nowMs())))
+      this.#unstored.add(member.peer)
+    }
+  }
+
+  /** Records departures and returns, and recounts the members. */
   async update(): Promise<void> {
     const joined = this.#membership.members().filter(({ state }) => state === 'joined')
     this.#counted = this.#count(joined)
@@ -64,14 +76,15 @@ export class Presence {
     const nowMs = Math.max(0, Math.round(this.#clock.nowMs()))
     for (const member of this.#membership.members()) {
       const { peer } = member
-      // Nobody expects an answer of one that is away: what it did before and does after are no row.
+      // An offline member is not expected to answer, so an absence ends its run of unanswered requests.
       if (!this.isHere(member)) this.#unresponsive.delete(peer)
       const sinceMs = this.#awaySince.get(peer)
       if (this.isHere(member)) {
         if (sinceMs !== undefined) await this.#forget(peer)
-      } else if (sinceMs === undefined || sinceMs > nowMs) {
-        this.#awaySince.set(peer, nowMs)
-        await this.#table.write([{ put: prefix + peer, value: encode(nowMs) }])
+      } else if (this.#unstored.delete(peer) || sinceMs === undefined || sinceMs > nowMs) {
+        const leftMs = Math.min(sinceMs ?? nowMs, nowMs)
+        this.#awaySince.set(peer, leftMs)
+        await this.#table.write([{ put: prefix + peer, value: encode(leftMs) }])
       }
     }
     for (const peer of this.#awaySince.keys()) if (!this.#membership.member(peer)) await this.#forget(peer)
@@ -97,19 +110,19 @@ export class Presence {
     return peer === this.#membership.self || (state !== 'left' && liveness !== 'dead')
   }
 
-  /** True for a member that answers, as far as is known. */
+  /** True for a member that has neither left nor been declared dead. */
   seesPeer(peer: PeerId): boolean {
     const member = this.#membership.member(peer)
     return member !== undefined && this.isHere(member)
   }
 
-  /** True for one that is no member any more. */
+  /** True for a peer that is no longer a member. */
   hasLeft(peer: PeerId): boolean {
     const member = this.#membership.member(peer)
     return !member || member.state === 'left'
   }
 
-  /** True for one that is no member any more, or has been away for too long. */
+  /** True for a peer that is no longer a member, or has been away for longer than its grace period. */
   isGone(peer: PeerId): boolean {
     if (this.hasLeft(peer)) return true
     if (this.seesPeer(peer)) return false
@@ -117,37 +130,37 @@ export class Presence {
     return sinceMs !== undefined && this.#clock.nowMs() - sinceMs > this.graceOf(peer)
   }
 
-  /** A member was asked about pins. */
-  asked(peer: PeerId, { answered }: { answered: boolean }): void {
+  /** Records whether a member answered a request about pins. */
+  noteAsked(peer: PeerId, { answered }: { answered: boolean }): void {
     const nowMs = this.#clock.monotonicMs()
     if (answered) this.#unresponsive.delete(peer)
     else this.#unresponsive.set(peer, { sinceMs: this.#unresponsive.get(peer)?.sinceMs ?? nowMs, lastMs: nowMs })
   }
 
   /**
-   * True for one that is here and yet has answered nothing about pins: for some time, or for as long as one that is away if it
-   * has a copy already. It is asked again from time to time.
+   * True for an online member that has not answered requests about pins for `unresponsiveMs`, or for the grace period
+   * if it has a copy. This lapses after `holderRetryMs`, so that the member is asked again.
    */
   isUnresponsive(peer: PeerId, { hasCopy }: { hasCopy: boolean }): boolean {
     const silence = this.#unresponsive.get(peer)
-    if (!silence || this.#clock.monotonicMs() - silence.lastMs > times.holderRetryMs) return false
-    return silence.lastMs - silence.sinceMs > (hasCopy ? this.#graces.graceMs : times.pinsUnresponsiveMs)
+    if (!silence || this.#clock.monotonicMs() - silence.lastMs > pinTimes.holderRetryMs) return false
+    return silence.lastMs - silence.sinceMs > (hasCopy ? this.#graces.graceMs : pinTimes.unresponsiveMs)
   }
 
-  /** True for one that has been away for longer than a restart takes: nothing new waits for it. */
+  /** True for a member that has been away for longer than a restart takes. New copies do not wait for it. */
   isAwayForLong(peer: PeerId): boolean {
     const sinceMs = this.#awaySince.get(peer)
-    return sinceMs !== undefined && this.#clock.nowMs() - sinceMs > times.pinsUnresponsiveMs
+    return sinceMs !== undefined && this.#clock.nowMs() - sinceMs > pinTimes.unresponsiveMs
   }
 
-  /** For how long it has been away; 0 if it is here, infinite if it is no member any more. */
+  /** How long a member has been away: 0 if it is online, infinite if it is no longer a member. */
   awayMs(peer: PeerId): number {
     if (this.hasLeft(peer)) return Number.POSITIVE_INFINITY
     if (this.seesPeer(peer)) return 0
     return Math.max(1, this.#clock.nowMs() - (this.#awaySince.get(peer) ?? this.#clock.nowMs()))
   }
 
-  /** Milliseconds until one that is away counts as gone; undefined if it is here. */
+  /** Milliseconds until an absent member's grace period ends; undefined if it is online. */
   goneInMs(peer: PeerId): number | undefined {
     const sinceMs = this.#awaySince.get(peer)
     return sinceMs === undefined ? undefined : Math.max(0, sinceMs + this.graceOf(peer) - this.#clock.nowMs())
@@ -158,35 +171,36 @@ export class Presence {
     return this.#counted
   }
 
-  /** The same for those that vote. */
+  /** Like `counted`, for the voters. */
   get votes(): Count {
     return this.#votes
   }
 
-  /** True while more than half of the voters are seen: who sees fewer may be the one that is cut off. */
-  get seesMost(): boolean {
+  /** True while more than half of the voters are seen. A peer that sees fewer may itself be cut off. */
+  get seesMajority(): boolean {
     const { joined, seen } = this.#votes
     return 2 * seen > joined
   }
 
   /**
-   * True if sleepers have waited long enough for the absent voters, and make copies without them. One that has only just met another
-   * member may be about to meet a voter too.
+   * True if the absent voters are past their grace period, so that sleepers may make copies without them. A sleeper
+   * that has only just reached another member waits, because it may be about to reach a voter too.
    */
   get mayAdd(): boolean {
-    if (this.seesMost || sleepersOf(this.#membership.view()).size === 0) return false
+    if (this.seesMajority || sleepersOf(this.#membership.view()).size === 0) return false
     const companyMs = this.#clock.monotonicMs() - (this.#companySinceMs ?? Number.POSITIVE_INFINITY)
     return (
-      companyMs >= times.membersSeenMs && this.#voters().every(({ peer }) => this.seesPeer(peer) || this.isGone(peer))
+      companyMs >= pinTimes.membersSeenMs &&
+      this.#voters().every(({ peer }) => this.seesPeer(peer) || this.isGone(peer))
     )
   }
 
-  /** This machine has slept, and knows nothing about the others' time in between. */
+  /** Call after this machine has slept: it cannot know whether other members were online meanwhile. */
   woke(): void {
     this.#companySinceMs = undefined
   }
 
-  /** True if a member has left, or has been here for long enough to deliver what it wrote while it was cut off. */
+  /** True if a member has left, or has been online for long enough to deliver what it wrote while it was cut off. */
   isCaughtUp(peer: PeerId): boolean {
     const hereMs = this.#clock.monotonicMs() - (this.#hereSince.get(peer) ?? Number.POSITIVE_INFINITY)
     return this.hasLeft(peer) || hereMs >= times.pinsConfirmedMs
@@ -203,15 +217,17 @@ export class Presence {
     return 2 * all.seen <= all.joined && 2 * standby.seen > standby.joined ? standby : all
   }
 
-  // Whoever is cut off notices that at first only by doubts; and one that has just started takes everybody for alive.
+  // Suspected members do not count, because suspicion is the first sign of being cut off. A peer that has just started
+  // assumes that all members are alive, so at first it counts only those that it has met.
   #isSeen({ peer, liveness }: Member): boolean {
     if (peer === this.#membership.self) return true
-    const isNew = this.#clock.monotonicMs() - this.#openedAtMs < times.membersSeenMs
+    const isNew = this.#clock.monotonicMs() - this.#openedAtMs < pinTimes.membersSeenMs
     return liveness === 'alive' && (!isNew || this.#membership.proven(peer))
   }
 
   async #forget(peer: PeerId): Promise<void> {
     this.#awaySince.delete(peer)
+    this.#unstored.delete(peer)
     await this.#table.write([{ delete: prefix + peer }])
   }
 }

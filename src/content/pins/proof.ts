@@ -1,6 +1,6 @@
-// Proof that members have a content: each must hash a new nonce with some of its blocks, taken by chance. Audits ask for it
-// again and again, and so does whoever is about to let go of its own copy: the word of others may be an hour old, and their disks
-// may have lost everything since. Who has lost much is found out; a single block that has rotted may not be.
+// Proof that members have some content: each must hash a fresh nonce with randomly chosen blocks. Audits request it
+// regularly. So does a peer that is about to release its copy, because the holders' reports may be an hour old and
+// their disks may have failed since. Sampling detects large losses, but may miss a single corrupt block.
 
 import { CID } from 'multiformats/cid'
 import { equals } from 'uint8arrays/equals'
@@ -11,9 +11,9 @@ import { type Block, codecs, sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { LinksOf } from '../../core/ports.ts'
-import { times } from '../../core/times.ts'
 import type { Context } from './context.ts'
 import { readManifest, sampleManifest } from './groups/manifest.ts'
+import { pinLimits, pinTimes } from './limits.ts'
 import type { Pin } from './pin.ts'
 
 export type ProofDeps = Pick<
@@ -21,13 +21,13 @@ export type ProofDeps = Pick<
   'membership' | 'store' | 'fetcher' | 'linksOf' | 'peers' | 'clock' | 'random' | 'log'
 >
 
-/** A block to ask for; without its bytes if nobody gives it, and then no answer can be checked. */
+/** A block to ask for. `bytes` is missing if it could not be fetched, in which case no answer can be checked. */
 export interface Sample {
   cid: CID
   bytes?: Uint8Array
 }
 
-/** `unchecked`: it answered, and nobody could say whether that was right. */
+/** `unchecked`: the member answered, but the block was not available to verify the answer. */
 export type Verdict = 'proven' | 'failed' | 'unchecked' | 'silent'
 
 /** Chooses the block to ask for, where a random walk from the root would not do. */
@@ -46,8 +46,8 @@ export function proofOf(nonce: Uint8Array, bytes: Uint8Array): Uint8Array {
 }
 
 /**
- * True if the other holders prove their copies now, so that the one here may go. Nothing could repair the copy of an only holder
- * afterwards, so it must prove every block that is here.
+ * True if the other holders prove their copies now, so that the local copy may be released. A sole holder's copy could
+ * not be repaired afterwards, so it must prove every block that is stored here.
  */
 export async function holdersProve(
   deps: Context,
@@ -64,7 +64,7 @@ export async function holdersProve(
   })
 }
 
-/** This machine may have only an earlier revision of the manifest. */
+/** Lists a group's live blocks, fetching the manifest: this machine may have only an earlier revision. */
 function liveBlocks(
   { clock, fetcher, membership }: ProofDeps,
   root: CID,
@@ -76,12 +76,13 @@ function liveBlocks(
     await using session = fetcher.session(root, undefined, { hints, signal })
     return (await readManifest(session, root, { signal })).live.map(({ cid }) => cid)
   }
-  return withDeadline(clock, times.auditBlockMs, `getting the manifest ${root}`, read, { signal })
+  return withDeadline(clock, pinTimes.auditBlockMs, `getting the manifest ${root}`, read, { signal })
 }
 
 /**
- * True if there is somebody to ask and everybody who is asked proves it now: for as many blocks as one audit takes, or with
- * `whole` for every block that can be read here. Where none can, nobody is believed for that: one is fetched from others.
+ * True if `members` is not empty and all of them pass an audit now. The audit covers one request's worth of blocks, or
+ * with `whole` every block that is readable locally. If no local block is readable, a sampled audit is not skipped: it
+ * uses a block fetched from the members.
  */
 export async function allProve(
   deps: ProofDeps,
@@ -101,9 +102,9 @@ export async function allProve(
     if (failed.length > 0) deps.log.warn(`${root} stays here: ${failed.join(', ')} could not prove to have it`)
     return verdicts.every((verdict) => verdict === 'proven')
   }
-  if (pick) return await eachProves([await anySample(deps, root, members, signal, pick)])
+  if (pick) return await eachProves([await randomSample(deps, root, members, signal, pick)])
   for await (const blocks of blocksHere(deps, listed ?? root, signal)) {
-    if (blocks.length === 0 && !whole) return await eachProves([await anySample(deps, root, members, signal)])
+    if (blocks.length === 0 && !whole) return await eachProves([await randomSample(deps, root, members, signal)])
     if (!(await eachProves(blocks))) return false
     if (!whole) break
   }
@@ -130,13 +131,13 @@ export async function askForProof(
   } catch (error) {
     signal?.throwIfAborted()
     log.debug(`${peer} was not asked for proof: ${sentenceOf(error)}`)
-    // Garbage proves nothing.
+    // A malformed answer counts as a failure.
     return codeOf(error) === 'PIN_INVALID' ? 'failed' : 'silent'
   }
 }
 
-/** A block of a content by chance, read here or fetched from these members; nothing is kept. */
-export async function anySample(
+/** Picks a random block of a DAG, reading locally or fetching from `members`. Fetched blocks are not stored. */
+export async function randomSample(
   { fetcher, membership, linksOf, random, clock, log }: Omit<ProofDeps, 'store' | 'peers'>,
   root: CID,
   members: Iterable<PeerId>,
@@ -151,10 +152,10 @@ export async function anySample(
       sought.cid = cid
       return session.get(cid, { signal: each })
     }
-    return await (pick ? pick(read) : anyBlock({ linksOf, random }, sought, read))
+    return await (pick ? pick(read) : randomLeaf({ linksOf, random }, sought, read))
   }
   try {
-    return await withDeadline(clock, times.auditBlockMs, `getting a block of ${root}`, walk, { signal })
+    return await withDeadline(clock, pinTimes.auditBlockMs, `getting a block of ${root}`, walk, { signal })
   } catch (error) {
     signal?.throwIfAborted()
     log.debug(`nobody gave block ${sought.cid} of ${root} to ask for proof with: ${sentenceOf(error)}`)
@@ -162,8 +163,8 @@ export async function anySample(
   }
 }
 
-/** A block by chance, from where `sought` begins on down; `sought` is always the one that is being read. */
-export async function anyBlock(
+/** Follows random links from `sought.cid` to a leaf. Updates `sought.cid`, so the caller knows which read failed. */
+export async function randomLeaf(
   { linksOf, random }: Pick<ProofDeps, 'linksOf' | 'random'>,
   sought: { cid: CID },
   read: (cid: CID) => Promise<Block>,
@@ -176,7 +177,7 @@ export async function anyBlock(
   }
 }
 
-/** What cannot be looked into has none. */
+/** A block that cannot be decoded is treated as having no links. */
 function linksIn(block: Block, linksOf: LinksOf): CID[] {
   try {
     return linksOf(block)
@@ -185,7 +186,7 @@ function linksIn(block: Block, linksOf: LinksOf): CID[] {
   }
 }
 
-/** The blocks of a list, or a root and then those below it, as many at a time as one audit takes. What cannot be read here is passed over. */
+/** Yields the local blocks of a list or a DAG in random order, in batches of one audit. Skips unreadable blocks. */
 async function* blocksHere(
   { store, linksOf, random }: Pick<ProofDeps, 'store' | 'linksOf' | 'random'>,
   from: CID | CID[],
@@ -208,7 +209,7 @@ async function* blocksHere(
       found.add(link.toString())
       open.push(link)
     }
-    if (blocks.length < limits.pinsAudited) continue
+    if (blocks.length < pinLimits.audited) continue
     yield blocks
     blocks = []
   }

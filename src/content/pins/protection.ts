@@ -1,5 +1,5 @@
-// The guard that pins put on the store's roots. It finds the copy that a root belongs to, and executes what `protectionOf` decides,
-// so that no caller of a release has to remember locks or custody.
+// The guard that pins put on the store's roots. It finds the copy that a root belongs to, and executes what
+// `protectionOf` decides, so that no caller of a release has to remember locks or custody.
 import type { CID } from 'multiformats/cid'
 import { type Guard, protectionOf, type Reason } from '../../core/roots.ts'
 import type { Copy, Custody } from './custody/custody.ts'

@@ -1,5 +1,5 @@
-// Unpinning, and taking that back. Both are told to the record's owners, of whom enough must answer: what only stand-ins know says
-// nothing, and what was ended unseen would come back.
+// Unpins content and restores it from the trash. Both need answers from the record's owners: a stand-in may not know
+// the pin, and a request that the removal did not see would remain in force.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -24,22 +24,22 @@ export async function unpin(
   const { record, pin } = await recordOf(deps, cid, { signal })
   const kept = holdings.ownPin(key)
   const trashMs = isFinal ? 0 : deps.trashMs
-  // Of a wish that this peer keeps the others may not know yet, and must not hear later.
+  // Include local requests that have not reached the record yet, or they would revive the pin later.
   const known = pin && kept ? mergePins(pin, kept) : (pin ?? kept)
-  if (!known || (known.wishes.length === 0 && !kept))
+  if (!known || (known.pinRequests.length === 0 && !kept))
     return releases && isFinal && (await history.releaseEndedPin(cid, known, { signal }))
   if (trashMs > 0 && isTrash(known)) return false
   const after =
     tag === undefined ? removed(known, time.nowMs(), trashMs) : removedTag(known, tag, time.nowMs(), trashMs)
   if (after === known) return false
-  // First, so that the command can be repeated if this fails.
+  // Release custody first, so that the command can be repeated if this fails.
   if (releases) await history.releasePin(cid, known, trashMs, { signal })
-  if (known.wishes.length > 0) {
+  if (known.pinRequests.length > 0) {
     await records.put(key, encodePin(after), { context: record.context, signal })
     await alignGroups(deps, after, signal)
   }
-  // Who pinned it anew meanwhile here keeps it: that wish has not been ended.
-  if (trashMs === 0 && after.wishes.length === 0 && holdings.ownPin(key) === kept)
+  // If the content was pinned here again meanwhile, that request has not ended, and the copy stays.
+  if (trashMs === 0 && after.pinRequests.length === 0 && holdings.ownPin(key) === kept)
     await holdings.removeOwn(key, { kind: 'ended' })
   reconciler.release([key])
   return true
@@ -56,7 +56,7 @@ export async function restore(deps: Parts, cid: CID, { signal }: Abortable): Pro
   return true
 }
 
-/** If this fails, the pin's driver does it. */
+/** Copies the pin's requests to its groups. If this fails, the pin's coordinator does it later. */
 async function alignGroups({ pinSets }: Parts, pin: Pin, signal: AbortSignal | undefined): Promise<void> {
   if (pin.set) await pinSets.align(pin, pin.set, { signal }).catch(() => signal?.throwIfAborted())
 }
@@ -67,7 +67,7 @@ async function recordOf(
   cid: CID,
   { signal }: Abortable,
 ): Promise<{ record: PinRecord; pin: Pin | undefined }> {
-  // What stand-ins lack says nothing, and what few owners have is ended as far as it is seen.
+  // Only enough owners can show that there is no pin. If fewer answer but have it, act on the requests that they know.
   const record = await records.get(pinKey(cid), { ownersOnly: true, signal })
   const pin = pinOf(record)
   if (pin || !record.stale) return { record, pin }

@@ -1,7 +1,7 @@
-// The room that this peer gives to its cluster. What is there counts once, however many pins need it, so that versions of a
-// folder take little more than one of them; what is on its way is reserved for as long as it is fetched, and what has been lost
-// until it has come back. What has been let go counts until it has been collected: whoever finds no room meanwhile waits for
-// that.
+// Accounts for the capacity that this peer offers to its cluster. A block counts once however many pins need it, so
+// many versions of a folder take little more space than one. Space is reserved for running fetches, and for lost blocks
+// until they are repaired. Released content counts until garbage collection deletes it; a fetch that needs its space
+// waits for that.
 
 import type { CID } from 'multiformats/cid'
 import { textOf } from '../../base/bytes.ts'
@@ -11,16 +11,16 @@ import type { Holdings } from './holder/holdings.ts'
 import type { Locks } from './locks/locks.ts'
 import type { PinsDeps } from './ports.ts'
 
-type RoomDeps = Pick<PinsDeps, 'store' | 'diskFreeBytes' | 'storedBytes' | 'onLetGo'> & {
+type RoomDeps = Pick<PinsDeps, 'store' | 'diskFreeBytes' | 'storedBytes' | 'onReleased'> & {
   holdings: Holdings
   custody?: Custody
   locks?: Locks
 }
 
-/** `later`: there may be room when what is on its way has come, or what was let go has gone. */
+/** `later`: there may be room once running fetches have ended, or released content has been collected. */
 export type Verdict = 'fits' | 'later' | 'full'
 
-/** Decides whether so many more bytes can be taken: pure. */
+/** Decides whether `needBytes` more bytes fit. Pure. */
 export function verdictOn({
   needBytes,
   capacity,
@@ -32,53 +32,53 @@ export function verdictOn({
   capacity: number
   usedBytes: number
   comingBytes: number
-  /** Nothing that counts could be collected. */
+  /** True if `usedBytes` includes no garbage. */
   isExact: boolean
 }): Verdict {
   if (usedBytes + comingBytes + needBytes <= capacity) return 'fits'
   if (needBytes > capacity) return 'full'
-  // Of what comes for others it may need much too.
+  // The pin may share many blocks with the running fetches, and need less once they end.
   return comingBytes > 0 || !isExact ? 'later' : 'full'
 }
 
-/** Room for one pin, until it is disposed of: what has come by then counts as used. */
+/** Space reserved for one pin. On disposal, the bytes that have arrived count as used. */
 export interface Reservation extends Disposable {
-  /** So much of it has come. False if that is more than there is room for. */
-  came(bytes: number): boolean
-  /** All of it has come, and is needed here. */
+  /** Reports the total bytes received. Returns false if they exceed both the reservation and the capacity. */
+  noteReceived(bytes: number): boolean
+  /** Marks the fetch as complete, so that its blocks are not treated as garbage. */
   keep(): void
 }
 
-export class Room {
+export class HolderSpace {
   readonly #deps: RoomDeps
   #capacity: number
   /** Bytes that were missing of each pin that is being fetched, and how many of them are still to come. */
   readonly #reservations = new Set<{ lease: Lease; needBytes: number; leftBytes: number }>()
-  /** Grows with everything that is let go. What the last process fetched in vain is still here. */
-  #letGo = 1
+  /** Counts releases. It starts at 1, because the previous process may have left blocks of unfinished fetches. */
+  #releases = 1
   #collected = 0
-  /** Grows whenever something may fit that did not. */
+  /** Incremented whenever a pin that was refused may now fit. */
   changes = 0
-  /** Of the bytes that the store has ever lost, those that have come back or never will. */
+  /** The part of `store.lostBytes` that has been repaired or never will be. */
   #settledBytes: number
-  /** What the store had lost when last all that is held had been looked through. */
-  #lookedBytes: number
+  /** The value of `store.lostBytes` when the last check of all replicas ended. */
+  #checkedBytes: number
   #seenBytes = 0
-  #isMending = false
+  #isRepairing = false
 
   constructor(deps: RoomDeps, { capacity }: { capacity: number }) {
     this.#deps = deps
     this.#capacity = capacity
     const { store, holdings } = deps
     const countedBytes = store.heldBytes ?? 0
-    // What the last process lost is not known: at most all that may be missing, as if no block were in two pins.
+    // The previous process's losses are unknown. Assume the most that can be missing, as if pins shared no blocks.
     const { heldBytes, brokenBytes, isRechecking } = holdings
     const mostBytes = isRechecking ? Math.max(0, heldBytes + brokenBytes - countedBytes) : brokenBytes
-    this.#lookedBytes = store.lostBytes
+    this.#checkedBytes = store.lostBytes
     this.#settledBytes = store.lostBytes - mostBytes
   }
 
-  /** Bytes that this peer gives. */
+  /** The bytes that this peer offers to the cluster. */
   get capacity(): number {
     return this.#capacity
   }
@@ -88,11 +88,11 @@ export class Room {
     this.changes++
   }
 
-  /** Bytes that are there, or will be again. While a store does not know, what all pins would take by themselves. */
+  /** Bytes that are held or await repair. Until the store has counted them, the sum of the pins' sizes. */
   get usedBytes(): number {
     const { store, holdings } = this.#deps
     if (store.heldBytes === undefined) return holdings.heldBytes + holdings.brokenBytes
-    // What was lost and has come in other ways, such as with what people read, is missing no more, and still in this sum.
+    // Cap at the capacity: a lost block that returned another way, such as by a user's read, still counts as missing.
     const leftBytes = Math.max(0, this.capacity - store.heldBytes)
     return store.heldBytes + Math.min(leftBytes, Math.max(0, this.#missingBytes - this.#goneBytes))
   }
@@ -100,22 +100,22 @@ export class Room {
   /** Bytes that were lost and have not come back. */
   get #missingBytes(): number {
     let bytes = this.#deps.store.lostBytes - this.#settledBytes
-    for (const reservation of this.#reservations) bytes -= backBytes(reservation)
+    for (const reservation of this.#reservations) bytes -= repairedBytes(reservation)
     return bytes
   }
 
-  /** Those of them that no pin needs. Which do shows only when all pins have been looked through. */
+  /** The missing bytes that no pin needs. They are known only after all replicas have been checked. */
   get #goneBytes(): number {
     const { store, holdings } = this.#deps
-    if (this.#isMending || store.lostBytes !== this.#lookedBytes) return 0
+    if (this.#isRepairing || store.lostBytes !== this.#checkedBytes) return 0
     return Math.max(0, this.#missingBytes - holdings.brokenBytes)
   }
 
-  /** Some of what is held may be missing: its room is kept for it. */
-  set isMending(isMending: boolean) {
-    this.#isMending = isMending
-    if (isMending) return
-    this.#lookedBytes = this.#deps.store.lostBytes
+  /** Set while replicas are checked and repaired. The space of all lost blocks stays reserved meanwhile. */
+  set isRepairing(isRepairing: boolean) {
+    this.#isRepairing = isRepairing
+    if (isRepairing) return
+    this.#checkedBytes = this.#deps.store.lostBytes
     this.#changed()
   }
 
@@ -142,16 +142,18 @@ export class Room {
 
   verdict(needBytes: number): Verdict {
     const { capacity, usedBytes } = this
-    // In full: some of what has come may not be counted yet.
+    // Count reservations in full, because `usedBytes` may not include the received blocks yet.
     let comingBytes = 0
     for (const reservation of this.#reservations) comingBytes += reservation.needBytes
-    const isExact = this.#letGo === this.#collected && this.#deps.store.heldBytes !== undefined
+    const isExact = this.#releases === this.#collected && this.#deps.store.heldBytes !== undefined
     const verdict = verdictOn({ needBytes, capacity, usedBytes, comingBytes, isExact })
     if (verdict === 'later' && !isExact) this.collect()
     return verdict
   }
 
-  /** Room for so many new bytes that come under a lease. What else comes under it was here before, and its room has been kept. */
+  /**
+   * Reserves space for new bytes under a lease. Any further bytes under it are repairs, whose space is already kept.
+   */
   reserve(needBytes: number, lease: Lease): Reservation {
     const reservation = { lease, needBytes, leftBytes: needBytes }
     let isKept = false
@@ -160,36 +162,36 @@ export class Room {
       keep: () => {
         isKept = true
       },
-      came: (bytes) => {
+      noteReceived: (bytes) => {
         reservation.leftBytes = Math.max(0, needBytes - bytes)
         return bytes <= needBytes || this.usedBytes <= this.capacity
       },
       [Symbol.dispose]: () => {
         this.#reservations.delete(reservation)
-        // Beside what was on its way nothing else fitted, though it may have taken less than was reserved.
+        // Pins that were refused because of this reservation may fit now, if it used less than it reserved.
         if (needBytes > 0) this.changes++
-        // Of what was reserved in vain what has come may be collected.
-        if (!isKept && needBytes > 0) this.letGo()
-        this.#settledBytes = Math.min(this.#deps.store.lostBytes, this.#settledBytes + backBytes(reservation))
+        // The blocks of an unfinished fetch are garbage.
+        if (!isKept && needBytes > 0) this.noteReleased()
+        this.#settledBytes = Math.min(this.#deps.store.lostBytes, this.#settledBytes + repairedBytes(reservation))
         this.#changed()
       },
     }
   }
 
-  /** Something that counts is not needed any more. */
-  letGo(): void {
-    this.#letGo++
+  /** Records that content which counts against the capacity has been released. */
+  noteReleased(): void {
+    this.#releases++
   }
 
-  /** What nothing needs any more shall go soon. */
+  /** Requests a garbage collection soon. */
   collect(): void {
-    this.#deps.onLetGo()
+    this.#deps.onReleased()
   }
 
-  /** To be called when a collection begins. */
+  /** Call when a garbage collection begins. The result tells it which roots count against the capacity. */
   count(): HeldCount {
-    const letGo = this.#letGo
-    // What is on its way counts by its lease, and what its owner keeps here may have been refused.
+    const releases = this.#releases
+    // Running fetches count through their leases. An own copy does not count: its replica may have been refused.
     const held = new Set<string>()
     const { holdings } = this.#deps
     for (const one of holdings.all())
@@ -199,7 +201,7 @@ export class Room {
     return {
       isHeld: (root) => held.has(nameOf(root)),
       done: () => {
-        this.#collected = letGo
+        this.#collected = releases
         this.#changed()
       },
     }
@@ -214,11 +216,11 @@ export class Room {
 }
 
 /** Bytes that had been lost and have come back. */
-function backBytes({ lease, needBytes }: { lease: Lease; needBytes: number }): number {
+function repairedBytes({ lease, needBytes }: { lease: Lease; needBytes: number }): number {
   return Math.max(0, lease.newBytes - needBytes)
 }
 
-/** Both versions of a CID name the same. Quicker than text for people: there may be very many. */
+/** A key that is equal for CIDv0 and CIDv1. It is faster than `toString`, which matters with very many roots. */
 function nameOf({ code, multihash }: CID): string {
   return code + textOf(multihash.bytes)
 }

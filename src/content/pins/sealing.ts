@@ -1,5 +1,5 @@
-// What the groups of a private folder need of its readers. A manifest lists sealed blocks, each with a label from which a reader
-// can tell the plaintext that it stands for. Types only; src/folders/private implements them.
+// What the groups of a private folder need of its readers. A manifest lists sealed blocks, each with a label from which
+// a reader can tell the plaintext that it stands for. Types only; src/folders/private implements them.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { BlockStore, Losses } from '../../core/ports.ts'
@@ -8,14 +8,19 @@ import type { BlockStore, Losses } from '../../core/ports.ts'
 export interface Entry {
   readonly cid: CID
   readonly sizeBytes: number
-  /** Of a sealed block: tells a reader which plaintext it stands for. */
+  /** For a sealed block: lets a reader derive the CID of its plaintext. */
   readonly label?: Uint8Array
 }
 
 export interface Sealing {
-  /** They have the folder's plaintext by its CIDs, and sealed blocks by theirs. */
+  readonly index?: { repair(): Promise<boolean> }
+  /**
+   * Both stores serve the folder's plaintext blocks by their plaintext CIDs, and sealed blocks by their sealed CIDs.
+   */
   readonly store: BlockStore & Losses & { readonly readable: BlockStore }
-  /** Encrypts blocks that are here, and returns their entries in the same order. Those that cannot be read are left out. */
+  /**
+   * Encrypts blocks that are here, and returns their entries in the same order. Those that cannot be read are left out.
+   */
   seal(entries: readonly Entry[], options: Abortable): Promise<Entry[]>
   /** Entries for blocks that no machine has. */
   placeholders(entries: readonly Entry[]): Promise<Entry[]>

@@ -1,7 +1,6 @@
-// Answering other members about pins. Only peers that have proven that they are members are answered at all; what they say of
-// the pins that this peer drives or holds is believed as far as an audit or a look at the record cannot show it wrong.
+// Answers requests about pins. Only peers that have proven their membership get an answer. Their claims about the pins
+// that this peer coordinates or holds are trusted unless an audit or the record contradicts them.
 
-import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { AnswerCall } from '../../core/ports.ts'
 import { requireRight } from '../../core/rights.ts'
@@ -13,6 +12,7 @@ import { custodyOf, snapshotsAt } from './custody/answers.ts'
 import { PinsError } from './errors.ts'
 import type { PinSets } from './groups/pin-sets.ts'
 import type { Holder } from './holder/holder.ts'
+import { pinLimits } from './limits.ts'
 import { type Answer, answers, type Doubt, type Request, requests } from './messages.ts'
 import { onOneSiteHere } from './one-site.ts'
 import { pinKey } from './pin.ts'
@@ -20,7 +20,7 @@ import type { Reconciler } from './reconcile/reconciler.ts'
 import { waitingHere } from './shortage.ts'
 import { poolLevel } from './upgrades.ts'
 
-/** About what one place takes in a message. */
+/** The approximate size of one holder's entry in a report. */
 const bytesOfPlace = 256
 
 export type ServeDeps = Context & { coordinator: Coordinator; holder: Holder; reconciler: Reconciler; pinSets: PinSets }
@@ -29,12 +29,12 @@ export function answerCalls(deps: ServeDeps): AnswerCall {
   return async (bytes, from) => {
     if (!deps.membership.proven(from))
       throw new PinsError('NOT_MEMBER', 'this peer has not seen a proof that you are a member; join the cluster first')
-    return answers.encode(await act(deps, requests.decode(bytes), from))
+    return answers.encode(await handleRequest(deps, requests.decode(bytes), from))
   }
 }
 
-/** Does what a request asks, of this peer itself too. */
-export async function act(deps: ServeDeps, request: Request, from: PeerId): Promise<Answer> {
+/** Handles a request from another member or from this peer itself. */
+export async function handleRequest(deps: ServeDeps, request: Request, from: PeerId): Promise<Answer> {
   const { clock, room, coordinator, holder, reconciler, store } = deps
   const head = () => ({ nowMs: clock.nowMs(), usedBytes: room.usedBytes + room.comingBytes })
   const noted = () =>
@@ -48,7 +48,7 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
     }) as const
   switch (request.kind) {
     case 'hold': {
-      // Together, so that they are made durable together.
+      // Concurrently, so that the writes share a commit.
       const progress = await Promise.all(request.pins.map((wanted) => holder.hold(wanted)))
       return { ...head(), kind: 'progress', progress }
     }
@@ -63,9 +63,9 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
       return { ...head(), kind: 'told', reports: reportsFor(deps, request) }
     case 'audit': {
       const hashes = await answerAudit(store, request.blocks, request.nonce)
-      // What an audit finds missing is seldom all; and whoever asks mostly has what it asks for.
+      // One missing block usually means more, so check all replicas. The auditor probably has the block to repair with.
       if (hashes.includes(undefined)) {
-        for (const cid of request.blocks) holder.lacks(pinKey(cid), from)
+        for (const cid of request.blocks) holder.noteFailedAudit(pinKey(cid), from)
         holder.recheckAllSoon()
       }
       return { ...head(), kind: 'hashes', hashes }
@@ -87,7 +87,7 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
     case 'orphans':
       requireRight(deps.rights, from, 'manageOrphans')
       if (request.ruling) await reconciler.rule(request.ruling.id, request.ruling.action, {})
-      return { ...head(), kind: 'orphans', orphans: reconciler.orphans.list().slice(0, limits.pinsPerMessage) }
+      return { ...head(), kind: 'orphans', orphans: reconciler.orphans.list().slice(0, pinLimits.perMessage) }
     case 'revision':
       return { ...head(), kind: 'revision', revision: deps.holdings.lastComplete(request.key) }
     case 'waiting': {
@@ -98,9 +98,9 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
   }
 }
 
-/** A report that does not fit in the message counts as unknown, and is requested again, alone or elsewhere. */
+/** The reports on the requested pins. Those that do not fit in the message are undefined, and are requested again. */
 function reportsFor(deps: ServeDeps, request: Extract<Request, { kind: 'tell' }>): ReturnType<typeof reportOn>[] {
-  let roomBytes = limits.pinBytesPerMessage
+  let roomBytes = pinLimits.bytesPerMessage
   return request.keys.map((key) => {
     const one = roomBytes > 0 ? reportOn(deps, key) : undefined
     roomBytes -= one ? one.pin.byteLength + one.holders.length * bytesOfPlace : 0
@@ -110,7 +110,7 @@ function reportsFor(deps: ServeDeps, request: Extract<Request, { kind: 'tell' }>
   })
 }
 
-/** Why this member's account of the copies may be too good. `away`: members whose failure the asker has noticed. */
+/** Why this member may be counting too many copies. `away`: members that the requester knows to be offline. */
 function doubtOf(
   { holder, records, presence, reconciler }: ServeDeps,
   away: readonly PeerId[] = [],

@@ -1,18 +1,17 @@
-// Which pins and folders of the cluster have too few copies and get no more now, and why. Each driver counts its own, and
-// the member that asks adds them up. Reasons carry their cause and copies as data; the sentence is only for people.
+// Which pins and folders of the cluster have too few copies and get no more now, and why. Each coordinator counts its
+// own, and the member that asks adds them up. Reasons carry their cause and copies as data; the sentence is only for
+// people.
 
 import type { PinInfo } from '../../api/pins.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
-import { limits } from '../../core/limits.ts'
 import { votersOf } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { times } from '../../core/times.ts'
 import type { Context } from './context.ts'
 import type { Coordinator } from './coordinator/coordinator.ts'
 import { askCoordinators, type ReportDeps, reportOn } from './coordinator/reports.ts'
-
 import { isOfPin, setOfKey } from './group-keys.ts'
+import { pinLimits, pinTimes } from './limits.ts'
 import type { OnOneSite, Reason } from './messages.ts'
 import { joinOnOneSite } from './one-site.ts'
 import { copiesOf, decodePinOf, isWanted } from './pin.ts'
@@ -21,7 +20,7 @@ import { hasPossibleCopies, untrackedText } from './safety/verdict.ts'
 
 type ShortageDeps = Context & { coordinator: Coordinator; list: () => AsyncIterable<PinInfo> }
 
-/** Of the pins and groups that this peer drives; the commonest reasons first. */
+/** Why the pins and groups that this peer coordinates lack copies, in the order of `combine`. */
 export function waitingHere(
   deps: Pick<ReportDeps, 'coordinator' | 'presence'> & { pinSets: { untracked: ReadonlySet<string> } },
   except: readonly string[] = [],
@@ -31,16 +30,17 @@ export function waitingHere(
     const set = deps.coordinator.get(key)?.pin.set
     if (set) found.push({ why: untrackedText, cause: 'failing', copies: 0, down: [key], pins: 0, sets: [set.id] })
   }
-  // In a cluster with fewer members than `copies` every pin is short. Those must not use up the sample and hide the endangered ones.
-  const looked = { onAll: 0, others: 0 }
+  // In a cluster with fewer members than `copies` every pin is short. Those must not use up the sample and hide the
+  // endangered ones.
+  const sampled = { onAll: 0, others: 0 }
   let isCopying = false
-  for (const driven of deps.coordinator.coordinated()) {
-    const { key, pin } = driven
-    if (!isWanted(pin) || pin.group?.blocks === 0 || !deps.coordinator.isShort(driven)) continue
+  for (const tracked of deps.coordinator.coordinated()) {
+    const { key, pin } = tracked
+    if (!isWanted(pin) || pin.group?.blocks === 0 || !deps.coordinator.isShort(tracked)) continue
     if (pin.group && except.includes(setOfKey(key))) continue
-    const held = pin.holders.filter((peer) => deps.coordinator.confirms(driven, peer) && deps.presence.seesPeer(peer))
+    const held = pin.holders.filter((peer) => deps.coordinator.confirms(tracked, peer) && deps.presence.seesPeer(peer))
     const isOnAll = hasPossibleCopies(held.length, copiesOf(pin), deps.coordinator.possibleFor(pin))
-    if (looked[isOnAll ? 'onAll' : 'others']++ >= limits.pinsSampledForReasons) continue
+    if (sampled[isOnAll ? 'onAll' : 'others']++ >= pinLimits.sampledForReasons) continue
     const { why, cause, copiesWithAway: copies, holders = [] } = reportOn(deps, key) ?? {}
     isCopying ||= why === undefined && !isOnAll
     if (why === undefined) continue
@@ -50,7 +50,7 @@ export function waitingHere(
   return { pins: found.reduce((sum, { pins }) => sum + pins, 0), reasons: combine(found), isCopying }
 }
 
-/** The same for the whole cluster: each member is asked for what it drives. */
+/** Asks every online member for its `waitingHere`, and adds up the answers. */
 export async function waitingAnywhere(
   deps: ShortageDeps,
   { except = [], hasSites = false, signal }: Abortable & { except?: readonly string[]; hasSites?: boolean },
@@ -68,7 +68,7 @@ export async function waitingAnywhere(
     const question = (signal: AbortSignal) =>
       peers.ask(peer, { kind: 'waiting', except, away: absent, hasSites }, 'waiting', { signal })
     try {
-      const waiting = await withDeadline(clock, times.waitingAskedMs, 'asking for its pins', question, { signal })
+      const waiting = await withDeadline(clock, pinTimes.waitingAskedMs, 'asking for its pins', question, { signal })
       pins += waiting.pins
       found.push(...waiting.reasons)
       if (waiting.onOneSite) onOneSite.push(...waiting.onOneSite)
@@ -79,7 +79,7 @@ export async function waitingAnywhere(
       signal?.throwIfAborted()
       log.debug(`${peer} did not say which of its pins wait: ${sentenceOf(error)}`)
       unreached.push(peer)
-      // The earliest release refuses the question.
+      // The first version of potluck refuses this request, which is no reason for doubt.
       if (!deps.upgrades.isOutdated(peer)) progress.doubt ??= 'silence'
     }
   }
@@ -114,7 +114,9 @@ export async function waitingAnywhere(
   }
 }
 
-/** Adds up equal reasons. Those with the fewest copies come first, so that the cut never hides the worst. */
+/**
+ * Adds up equal reasons. Those with the fewest copies come first, so that truncating the list never hides the worst.
+ */
 function combine(reasons: readonly Reason[]): Reason[] {
   const combined = Array.from(
     Map.groupBy(reasons, ({ why }) => why),
@@ -127,18 +129,18 @@ function combine(reasons: readonly Reason[]): Reason[] {
         pins: same.reduce((sum, { pins }) => sum + pins, 0),
         cause: same.find(({ cause }) => cause)?.cause,
         copies: copies.length > 0 ? Math.min(...copies) : undefined,
-        sets: distinct('sets', limits.pinsPerMessage),
-        down: distinct('down', limits.pinsNamedDown),
+        sets: distinct('sets', pinLimits.perMessage),
+        down: distinct('down', pinLimits.namedDown),
       }
     },
   )
   const weight = ({ pins, sets = [] }: Reason): number => pins + sets.length
   const danger = ({ copies = 2, cause }: Reason): number =>
     2 * Math.min(copies, 2) + Number(cause === 'members' || cause === 'away')
-  return combined.sort((a, b) => danger(a) - danger(b) || weight(b) - weight(a)).slice(0, limits.reasonsListed)
+  return combined.sort((a, b) => danger(a) - danger(b) || weight(b) - weight(a)).slice(0, pinLimits.reasonsListed)
 }
 
-/** Members of earlier releases send only a sentence. The state of a pin that has that reason supplies the rest. */
+/** Fills in `cause` and `copies`, which older versions do not send, from the status of a pin with the same reason. */
 async function withCauses(
   { list, coordinator }: ShortageDeps,
   reasons: Reason[],
@@ -160,7 +162,7 @@ async function withCauses(
   return reasons
 }
 
-/** Pure. For a pin whose driver did not say. */
+/** Infers the cause from a pin's status, for a coordinator that did not report one. Pure. */
 export function causeOf(
   { places, held, open = 0, size }: PinInfo,
   largestRoom = Number.POSITIVE_INFINITY,
@@ -179,5 +181,5 @@ async function namesOf(deps: ReportDeps, keys: string[], signal: AbortSignal | u
     if (series || (group && !isOfPin(key))) folders.add(label?.name ?? cid)
     else if (!group || group.subject) pins.add(group?.subject ?? cid)
   }
-  return { pins: [...pins].slice(0, limits.pinsNamedDown), folders: [...folders] }
+  return { pins: [...pins].slice(0, pinLimits.namedDown), folders: [...folders] }
 }

@@ -1,5 +1,5 @@
-// The state of a pin as people and programs see it: what its record says, and what whoever drives it has told of its holders.
-// Pure; it asks nobody. When nobody has told anything, the members that the record names count as asked, and none as a holder.
+// Builds a pin's public status from its record and its coordinator's report. Pure. Without a report, the recorded
+// holders are shown as `asked`, and none counts as a copy.
 import type { PinInfo } from '../../api/pins.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
@@ -9,7 +9,7 @@ import { copiesOf, endOf, type Pin } from './pin.ts'
 import { zonesIn } from './safety/tolerance.ts'
 import { holdersOf, isMoving, toleratedBy } from './safety/verdict.ts'
 
-/** `report` is undefined when nobody who drives the pin has answered. */
+/** `report` is undefined if no coordinator has answered. */
 export function infoOf(
   { membership }: { membership: Pick<Membership, 'member'> },
   pin: Pin,

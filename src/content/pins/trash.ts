@@ -1,6 +1,6 @@
-// The trash: what somebody has unpinned, and can still bring back. Each wish for it goes on for some days as one that ends by itself,
-// under an id that tells how often it has been removed and restored. So members that know of no trash keep it just as long, and
-// merging needs nothing new.
+// The trash: unpinned content that can still be restored. Each pin request is replaced by one that expires after the
+// trash period, with an ID that counts its removals and restores. Members whose potluck predates the trash therefore
+// keep the content just as long, and merging needs no special rule.
 
 import type { Abortable } from '../../base/abort.ts'
 import type { Context } from './context.ts'
@@ -12,56 +12,62 @@ import {
   isTrash,
   isWanted,
   type Pin,
+  type PinRequest,
   pinOf,
   tagOf,
   turnsOf,
-  type Wish,
-  withoutWishes,
+  withoutRequests,
 } from './pin.ts'
 
-/** The pin after these of its wishes have gone to the trash, where they stay until `untilMs`. */
-function toTrash(pin: Pin, isOver: (wish: Wish) => boolean, nowMs: number, untilMs: number): Pin {
+/** Moves the requests for which `isOver` is true to the trash, where they stay until `untilMs`. */
+function toTrash(pin: Pin, isOver: (pinRequest: PinRequest) => boolean, nowMs: number, untilMs: number): Pin {
   const expiresMs = Math.max(0, Math.round(untilMs))
-  return turned(pin, (wish) => !isRemoved(wish) && isOver(wish), nowMs, expiresMs)
+  return turned(pin, (pinRequest) => !isRemoved(pinRequest) && isOver(pinRequest), nowMs, expiresMs)
 }
 
-/** The pin after everybody's wishes have gone to the trash for so long; without a time they end. */
+/** Moves all requests to the trash for `trashMs`, or ends them if that is 0. */
 export function removed(pin: Pin, nowMs: number, trashMs: number): Pin {
-  return trashMs > 0 ? toTrash(pin, () => true, nowMs, nowMs + trashMs) : withoutWishes(pin, () => true, nowMs)
+  return trashMs > 0 ? toTrash(pin, () => true, nowMs, nowMs + trashMs) : withoutRequests(pin, () => true, nowMs)
 }
 
-/** The pin without the wish that has this tag. It goes to the trash only if no other wish stands, and replaces tagged ones there. */
+/**
+ * Removes the request with this tag. It goes to the trash only if it was the last active request, and then replaces any
+ * tagged requests there.
+ */
 export function removedTag(pin: Pin, tag: string, nowMs: number, trashMs: number): Pin {
-  const isMeant = (wish: Wish): boolean => tagOf(wish) === tag && !isRemoved(wish)
-  if (!pin.wishes.some(isMeant)) return pin
-  if (trashMs === 0 || pin.wishes.some((wish) => !isMeant(wish) && !isRemoved(wish)))
-    return withoutWishes(pin, isMeant, nowMs)
-  const rest = withoutWishes(pin, (wish) => isRemoved(wish) && tagOf(wish) !== undefined, nowMs)
+  const isMeant = (pinRequest: PinRequest): boolean => tagOf(pinRequest) === tag && !isRemoved(pinRequest)
+  if (!pin.pinRequests.some(isMeant)) return pin
+  if (trashMs === 0 || pin.pinRequests.some((pinRequest) => !isMeant(pinRequest) && !isRemoved(pinRequest)))
+    return withoutRequests(pin, isMeant, nowMs)
+  const rest = withoutRequests(pin, (pinRequest) => isRemoved(pinRequest) && tagOf(pinRequest) !== undefined, nowMs)
   return toTrash(rest, isMeant, nowMs, nowMs + trashMs)
 }
 
-/** `nowMs` by the cluster's clock. `provenMs`: wishes in the trash whose end is no later have really spent their time there. */
+/**
+ * `nowMs` is cluster time, by which active requests expire. Requests in the trash expire by `provenMs`, which a wrong
+ * clock cannot advance.
+ */
 export interface Deadline {
   nowMs: number
   provenMs: number
 }
 
-export function hasEnded(wish: Wish, { nowMs, provenMs }: Deadline): boolean {
-  return wish.expiresMs !== undefined && wish.expiresMs <= (isRemoved(wish) ? provenMs : nowMs)
+export function hasEnded(pinRequest: PinRequest, { nowMs, provenMs }: Deadline): boolean {
+  return pinRequest.expiresMs !== undefined && pinRequest.expiresMs <= (isRemoved(pinRequest) ? provenMs : nowMs)
 }
 
-/** The same for wishes whose time is over: they go to the trash, and from there for good. */
-export function afterEnds(pin: Pin, nowMs: number, trashMs: number, provenMs = nowMs): Pin {
-  const isOver = (wish: Wish) => hasEnded(wish, { nowMs, provenMs })
-  return withoutWishes(trashMs > 0 ? toTrash(pin, isOver, nowMs, nowMs + trashMs) : pin, isOver, nowMs)
+/** Applies expiry: expired requests go to the trash, and those that have expired in the trash end. */
+export function afterExpiry(pin: Pin, nowMs: number, trashMs: number, provenMs = nowMs): Pin {
+  const isOver = (pinRequest: PinRequest) => hasEnded(pinRequest, { nowMs, provenMs })
+  return withoutRequests(trashMs > 0 ? toTrash(pin, isOver, nowMs, nowMs + trashMs) : pin, isOver, nowMs)
 }
 
-/** The pin as it was before it was removed, but for a time when it was to end by itself. */
+/** Takes the requests out of the trash. Their original expiry times are not restored. */
 export function restored(pin: Pin, nowMs: number): Pin {
   return turned(pin, isRemoved, nowMs, undefined)
 }
 
-/** What of the trash here goes for so many bytes of something else: what was removed first. */
+/** Chooses replicas in the trash to evict in order to free `needBytes`, the earliest removed first. */
 export async function oldestTrash(deps: Context, needBytes: number, { signal }: Abortable): Promise<Replica[]> {
   const trash = [...deps.holdings.all()].filter(({ pin, wasHeld }) => wasHeld && isTrash(pin))
   trash.sort((a, b) => (endOf(a.pin) ?? 0) - (endOf(b.pin) ?? 0))
@@ -76,22 +82,27 @@ export async function oldestTrash(deps: Context, needBytes: number, { signal }: 
   return going
 }
 
-/** Somebody may have restored it, and nobody have told yet. False while that cannot be found out. */
+/** Reads the record, since the pin may have been restored without this peer's knowledge. False if it cannot be read. */
 async function isStillTrash({ records, holdings }: Context, held: Replica, { signal }: Abortable): Promise<boolean> {
   const record = await records.get(held.key, { ownersOnly: true, signal }).catch(() => undefined)
   signal?.throwIfAborted()
   if (!record || record.stale || hasUnreadable(record)) return false
   const pin = pinOf(record)
   if (!pin || !isWanted(pin)) return true
-  await holdings.heard(held, pin)
+  await holdings.noteRecord(held, pin)
   return false
 }
 
-function turned(pin: Pin, isMeant: (wish: Wish) => boolean, nowMs: number, expiresMs: number | undefined): Pin {
-  const next = pin.wishes.filter(isMeant).map((wish): Wish => {
-    const { stem, turns } = turnsOf(wish.id)
-    return { ...wish, id: `${stem}.${turns + 1}`, expiresMs }
+function turned(
+  pin: Pin,
+  isMeant: (pinRequest: PinRequest) => boolean,
+  nowMs: number,
+  expiresMs: number | undefined,
+): Pin {
+  const next = pin.pinRequests.filter(isMeant).map((pinRequest): PinRequest => {
+    const { stem, turns } = turnsOf(pinRequest.id)
+    return { ...pinRequest, id: `${stem}.${turns + 1}`, expiresMs }
   })
-  const rest = withoutWishes(pin, isMeant, nowMs)
-  return { ...rest, wishes: [...rest.wishes, ...next].sort((a, b) => (a.id < b.id ? -1 : 1)) }
+  const rest = withoutRequests(pin, isMeant, nowMs)
+  return { ...rest, pinRequests: [...rest.pinRequests, ...next].sort((a, b) => (a.id < b.id ? -1 : 1)) }
 }

@@ -1,4 +1,5 @@
-// The options with which a caller pins a DAG, unpins it and waits for its copies. Types only; pins.ts has the operations.
+// The options with which a caller pins a DAG, unpins it and waits for its copies. Types only; pins.ts has the
+// operations.
 
 import type { PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -8,26 +9,26 @@ import type { SetBuilder } from './groups/set-builder.ts'
 import type { Series } from './ports.ts'
 
 export interface PinOptions extends Abortable {
-  /** Copies wanted; default: the options' `copies`. */
+  /** The wanted number of copies; default: the setting `copies`. */
   copies?: number | undefined
-  /** Bytes of all its blocks, each counted once. */
+  /** The total size of the DAG's distinct blocks. */
   sizeBytes: number
-  /** It has the last blocks, which become durable with the root. */
+  /** A writer with the last unflushed blocks, which become durable together with the root. */
   writer?: RootsChange['writer']
-  /** Their number, if it is known. */
+  /** The number of blocks, if known. */
   blocks?: number | undefined
-  /** Its groups, if they were published while it was added. Its blocks need not be here then, and none are kept. */
+  /** The groups, if they were published during the add. The blocks then need not be local, and no own copy is kept. */
   streamed?: SetBuilder | undefined
-  /** Wall time when the wish ends, as this peer's clock says it; if the others' say otherwise, they are believed. */
+  /** When the request expires, by this peer's wall clock. It is converted to cluster time. */
   expiresMs?: number | undefined
-  /** No copy shall stay here: this peer is not one of the holders. */
+  /** Keep no local copy: this peer is not chosen as a holder. */
   offload?: boolean | undefined
   series?: Series | undefined
-  /** What people call it. */
+  /** The pin's display name. */
   label?: string | undefined
-  /** Names this wish, so that it can be ended alone: at most 16 letters and digits. */
+  /** Names this pin request, so that it can be ended alone: at most 16 letters and digits. */
   tag?: string | undefined
-  /** It gets new groups even if those that its record names seem usable. */
+  /** Build new groups even if those in the pin's record seem usable. */
   regroups?: boolean | undefined
 }
 
@@ -35,7 +36,7 @@ export interface UnpinOptions extends Abortable {
   isFinal?: boolean | undefined
   /** No user has asked for it. Any role may do it, and the holders' custody is not released. */
   isAutomatic?: boolean | undefined
-  /** Ends only the wish with this tag. Use it with `isAutomatic`. */
+  /** Ends only the pin request with this tag. Use it with `isAutomatic`. */
   tag?: string | undefined
 }
 

@@ -1,5 +1,6 @@
-// Which members run a release that knows groups. A member that is here says so when asked; for one that is away, the
-// record that it wrote at its first start does. A member of which neither is known counts as not upgraded.
+// Tracks which features each member's version of potluck supports, as a *level*. An online member reports its level
+// when asked. For an offline member, it is read from the record that the member wrote at its first start. A member
+// whose level is unknown counts as not upgraded.
 
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
@@ -10,27 +11,27 @@ import type { Member } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { PinsError } from './errors.ts'
 import { groupTimes } from './groups/limits.ts'
-import type { Peers } from './peers.ts'
+import type { PinClient } from './peers.ts'
 import type { PinsDeps } from './ports.ts'
 import type { Presence } from './presence.ts'
 
-/** What a release understands; later releases raise it. */
+/** The level that each feature needs. A level includes all lower ones. */
 const levels = { groups: 1, roles: 2, form3: 3, conversion: 4, form4: 5 }
 export const poolLevel = levels.form4
-/** Of a member's record, and of the local row that remembers it. */
+/** The key prefix of a member's level record, and of the local row that caches it. */
 const prefix = 'level/'
 
 type UpgradesDeps = Pick<PinsDeps, 'membership' | 'records' | 'table' | 'readableTable' | 'clock' | 'rights'> & {
   presence: Presence
-  peers: Peers
+  peers: PinClient
 }
 
 export class Upgrades extends WakeableWorker {
   readonly name = 'releases of members'
   readonly #deps: UpgradesDeps
-  /** Members that answered as earlier releases do, with their incarnation then. */
+  /** Members that answered without a level, as versions without groups do, with their incarnation at the time. */
   readonly #outdated = new Map<PeerId, number>()
-  /** Members that have told their level, with their incarnation then. */
+  /** Members that have answered, with their incarnation at the time. */
   readonly #answered = new Map<PeerId, number>()
   #attempts = 0
 
@@ -50,7 +51,7 @@ export class Upgrades extends WakeableWorker {
     return pending.length === 0 ? 'all members support groups' : `not known to be upgraded: ${pending.join(', ')}`
   }
 
-  /** True only if it has answered as an earlier release does. */
+  /** True only if the member has answered without a level, and so does not support groups. */
   isOutdated(peer: PeerId): boolean {
     return this.#outdated.has(peer)
   }
@@ -64,35 +65,38 @@ export class Upgrades extends WakeableWorker {
     return this.#pendingMembers().map(({ peer }) => peer)
   }
 
-  /** The same after asking those that have not answered since their last start. */
+  /** Like `pending`, after asking the members that have not answered since their last start. */
   async check({ signal }: Abortable = {}): Promise<PeerId[]> {
     const unknown = this.#pendingMembers().filter(({ peer, incarnation }) => this.#outdated.get(peer) !== incarnation)
     await Promise.all(unknown.map((member) => this.#askPatiently(member, signal)))
     return this.pending()
   }
 
-  /** Throws UPGRADE_NEEDED. */
+  /** Throws UPGRADE_NEEDED unless all members support groups. */
   async require(feature: string, options: Abortable = {}): Promise<void> {
     const pending = await this.check(options)
     if (pending.length > 0) throw new PinsError('UPGRADE_NEEDED', upgradeText(feature, pending))
   }
 
-  /** The same for roles and private folders. */
+  /** Like `require`, for roles and private folders. */
   requireRoles(feature: string, options: Abortable = {}): Promise<void> {
     return this.#requireLevel(levels.roles, feature, options)
   }
 
-  /** The same for what needs form 3 of a folder. */
+  /** Like `require`, for features that need form 3 of a folder's format. */
   requireForm3(feature: string, options: Abortable = {}): Promise<void> {
     return this.#requireLevel(levels.form3, feature, options)
   }
 
-  /** The same for making a plain folder private. */
+  /** Like `require`, for making a plain folder private. */
   requireConversion(feature: string, options: Abortable = {}): Promise<void> {
     return this.#requireLevel(levels.conversion, feature, options)
   }
 
-  /** The error UPGRADE_NEEDED if a member cannot read form 4. Scans repeat this, so absent members are left to the worker. */
+  /**
+   * Returns an UPGRADE_NEEDED error if a member cannot read form 4 of the folder format, which allows long names. Scans
+   * call this often, so it asks only online members; the worker looks up the others.
+   */
   async longNamesRefusal({ signal }: Abortable = {}): Promise<Error | undefined> {
     const present = this.#unanswered().filter(({ peer }) => this.#deps.presence.seesPeer(peer))
     await Promise.all(present.map((member) => this.#askPatiently(member, signal)))
@@ -107,7 +111,7 @@ export class Upgrades extends WakeableWorker {
     return this.#withoutForm4().filter((peer) => !unsure.has(peer))
   }
 
-  /** A storage machine reads no map. */
+  /** Members not known to support form 4. Storage machines are left out, because they never read a folder's map. */
   #withoutForm4(): PeerId[] {
     const { rights, readableTable } = this.#deps
     return this.#pendingMembers(levels.form4)
@@ -120,7 +124,7 @@ export class Upgrades extends WakeableWorker {
     return this.#pendingMembers(poolLevel).filter(({ peer, incarnation }) => this.#answered.get(peer) !== incarnation)
   }
 
-  /** Members that are here and answer that they support groups, but not form 3. */
+  /** Online members that answer that they support groups, but not form 3. */
   async withoutForm3({ signal }: Abortable = {}): Promise<PeerId[]> {
     const { presence } = this.#deps
     const present = this.#pendingMembers(levels.form3).filter(({ peer }) => presence.seesPeer(peer))
@@ -128,14 +132,14 @@ export class Upgrades extends WakeableWorker {
     return this.knownWithoutForm3().filter((peer) => presence.seesPeer(peer))
   }
 
-  /** The same by what they said last, with those that are away. */
+  /** Like `withoutForm3`, but from the cached levels, and including offline members. */
   knownWithoutForm3(): PeerId[] {
     const isBetween = (level: number): boolean => level >= levels.groups && level < levels.form3
     const pending = this.#pendingMembers(levels.form3).map(({ peer }) => peer)
     return pending.filter((peer) => isBetween(levelOf(this.#deps.table.get(prefix + peer))))
   }
 
-  /** True unless every member is known to be of a release after 0.2.0. */
+  /** True unless every member is known to run a version after 0.2.0. */
   get mayLackForm3(): boolean {
     return this.#pendingMembers(levels.form3).length > 0
   }
@@ -154,7 +158,7 @@ export class Upgrades extends WakeableWorker {
     await Promise.all(due.values().map((member) => this.#ask(member, signal)))
     const key = prefix + membership.self
     const isDue = levelOf(table.get(key)) < poolLevel && membership.member(membership.self) !== undefined
-    // A storage machine sees nobody who could keep a readable record.
+    // On a storage machine, the ring of unencrypted records has no member that could store the record.
     const hasOwners = membership.view().members.some(({ capacity }) => capacity > 0)
     if (isDue && hasOwners) {
       const { siblings, context } = await abortable(records.get(key, { signal }), signal)
@@ -176,7 +180,7 @@ export class Upgrades extends WakeableWorker {
       )
   }
 
-  /** A member that has only just appeared refuses requests until its handshake with this peer has ended. */
+  /** Repeats `#ask` briefly, because a member that has just connected refuses requests until its handshake ends. */
   async #askPatiently(member: Member, signal: AbortSignal | undefined): Promise<void> {
     const { presence, clock } = this.#deps
     const untilMs = clock.monotonicMs() + groupTimes.handshakeMs
@@ -184,7 +188,7 @@ export class Upgrades extends WakeableWorker {
       await sleep(clock, groupTimes.handshakeMs / 20, signal)
   }
 
-  /** False if nothing was learned. */
+  /** Asks a member for its level, or reads its record. Returns false if neither gave a result. */
   async #ask({ peer, incarnation }: Member, signal: AbortSignal | undefined): Promise<boolean> {
     const { peers, presence, records, table, clock } = this.#deps
     const within = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T | undefined> =>

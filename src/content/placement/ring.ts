@@ -1,6 +1,6 @@
-// The ring: who owns which partition, worked out from the members alone, so that all peers of one epoch have the same answer
-// without asking. Pure: the only memory is a cache, by epoch. Liveness plays no part in it. Consistent hashing with virtual
-// nodes (Karger and others 1997) on fixed partitions, over zones.
+// The ring assigns partitions to owners. It is computed from the member list alone and ignores liveness, so all peers
+// with the same epoch agree without communicating. Pure, apart from a cache by epoch. The method is consistent hashing
+// with virtual nodes (Karger and others 1997) on fixed partitions, spread over zones.
 import { Lru } from '../../base/lru.ts'
 import { limits, partitionCount } from '../../core/limits.ts'
 import { epochOf, type RingMember, type View, votersOf } from '../../core/member.ts'
@@ -15,7 +15,7 @@ export interface Move {
   lost: PeerId[]
 }
 
-/** The view of these members, given in any order. A PeerId given twice, or a capacity that is no size, is a bug and throws. */
+/** Builds a view from members in any order. A duplicate peer or an invalid capacity is a bug, and throws. */
 export function viewOf(members: Iterable<RingMember>): View {
   const sorted = [...members].map(({ peer, zone, capacity, sleeps, isStorage }) =>
     Object.freeze({ peer, zone, capacity, ...(sleeps && { sleeps }), ...(isStorage && { isStorage }) }),
@@ -31,7 +31,7 @@ export function viewOf(members: Iterable<RingMember>): View {
 
 const rings = new Lru<string, Ring>(limits.ringsKept)
 
-/** The ring of a view. Cheap to ask for again: rings are remembered by epoch. */
+/** The ring of a view. Rings are cached by epoch, so repeated calls are cheap. */
 export function ringOf(view: View): Ring {
   const known = rings.get(view.epoch)
   if (known) return known
@@ -45,7 +45,7 @@ export class Ring {
   readonly #tokenOrder: TokenOrder
   /** If some members sleep: for every partition, the index of the member that stays on and is its first owner. */
   readonly #anchors: Uint16Array | undefined
-  /** Of every partition the first `#width` owners, as indices of `#peers`; grown when more are asked for. */
+  /** The first `#width` owners of every partition, as indices into `#peers`. Widened on demand. */
   #rows: Uint16Array = new Uint16Array()
   #width = 0
   #primaries: Map<PeerId, number> | undefined
@@ -65,20 +65,20 @@ export class Ring {
     this.#anchors = ownerRows(among, 1).map((at) => indices[at]!)
   }
 
-  /** The owners of a partition, primary first: n distinct members, or all that hold anything if there are fewer. */
+  /** The owners of a partition, primary first: n distinct members, or all members with capacity if there are fewer. */
   owners(partition: number, n: number): readonly PeerId[] {
     if (!Number.isInteger(partition) || partition < 0 || partition >= partitionCount)
       throw new RangeError(`there is no partition ${partition}`)
     const count = Math.min(n, this.#peers.length)
     this.#widen(count)
     const from = partition * this.#width
-    // A plain loop: whoever looks for what two peers share asks for every partition.
+    // A plain loop for speed: finding the partitions that two peers share calls this for every partition.
     const owners: PeerId[] = []
     for (let at = from; at < from + count; at++) owners.push(this.#peers[this.#rows[at]!]!)
     return owners
   }
 
-  /** The part (0 to 1) of all partitions whose primary this peer is. */
+  /** The fraction (0 to 1) of all partitions of which this peer is the primary owner. */
   share(peer: PeerId): number {
     this.#primaries ??= this.#countPrimaries()
     return (this.#primaries.get(peer) ?? 0) / partitionCount
@@ -91,7 +91,7 @@ export class Ring {
     return counts
   }
 
-  // In powers of two, so that however many different n are asked for, the walk is taken a few times only.
+  // The width grows in powers of two, so the rows are recomputed only a few times, whatever counts are requested.
   #widen(count: number): void {
     if (count <= this.#width) return
     this.#width = Math.min(2 ** Math.ceil(Math.log2(count)), this.#peers.length)
@@ -103,7 +103,7 @@ export class Ring {
   }
 }
 
-/** What changes hands between two views with n copies: every partition whose set of owners differs, in order. */
+/** The partitions whose n owners differ between two views, in order. */
 export function movesBetween(from: View, to: View, n: number): Move[] {
   const moves: Move[] = []
   if (from.epoch === to.epoch) return moves

@@ -1,10 +1,10 @@
-// The walk around the ring that finds the owners of every partition at once. Owners of a partition are found clockwise from
-// its start: round after round over the zones, in each round the next new member of every zone that has one left, in the
-// order in which they stand. So zones are filled as evenly as they can be, fewer owners are always the beginning of more,
-// and a member that joins displaces others and never moves anything between them. Nothing here knows PeerIds or epochs.
+// Finds the owners of all partitions in one walk around the ring. A partition's owners are found clockwise from its
+// start, in rounds: each round takes the next unused member of every zone that has one, in ring order. As a result,
+// zones fill as evenly as possible, a shorter owner list is a prefix of a longer one, and a join moves partitions only
+// to the new member. Members are plain indices here; peer IDs and epochs play no part.
 //
-// Walking backwards makes this cheap: a token that is passed brings its member, and its zone, to the front of who comes next.
-// One pass over the tokens gives all partitions, however unlike capacities and zones are.
+// Walking backwards makes this cheap: each token moves its member and its zone to the front of a list, so the lists are
+// always in clockwise order. One pass over the tokens yields all partitions, however uneven capacities and zones are.
 import { partitionCount } from '../../core/limits.ts'
 
 /** Members by index, with the zone (by index) and the tokens of each. */
@@ -19,14 +19,14 @@ export interface TokenOrder {
 
 const partitionBits = BigInt(Math.log2(partitionCount))
 
-/** Puts the members' tokens in order around the ring. Tokens at one place stand in the order of the members. */
+/** Sorts the members' tokens by ring position. Ties are broken by member index. */
 export function orderTokens(zones: Uint16Array, tokens: readonly BigUint64Array[]): TokenOrder {
   const partition = (token: bigint) => Number(token >> (64n - partitionBits))
   const starts = new Uint32Array(partitionCount + 1)
   for (const list of tokens) for (const token of list) starts[partition(token) + 1]!++
   for (let index = 1; index <= partitionCount; index++) starts[index]! += starts[index - 1]!
 
-  // Within a partition all tokens have the same leading bits: a key drops them (by overflow) and carries the member instead.
+  // The tokens of a partition share their leading bits. The sort key shifts those out and appends the member's index.
   const keys = new BigUint64Array(starts[partitionCount]!)
   const ends = starts.slice()
   for (const [member, list] of tokens.entries())
@@ -44,7 +44,7 @@ export function ownerRows({ zones, zoneCount, ring, starts }: TokenOrder, width:
   const zoneOrder = new Order(zoneCount + 1)
   const memberOrder = new Order(zones.length + zoneCount)
   const headOf = (zone: number) => zones.length + zone
-  // Steps since the walk began when a member was met last: the later, the nearer it is now.
+  // The step at which each member was last passed. A higher step means nearer to the current position.
   const met = new Uint32Array(zones.length)
   let steps = 0
 
@@ -58,7 +58,7 @@ export function ownerRows({ zones, zoneCount, ring, starts }: TokenOrder, width:
     }
   }
 
-  // Next members of the zones, the nearest first. One piece of memory for all rows: there are thousands of them.
+  // The next member of each zone, nearest first. The buffer is reused for all of the thousands of rows.
   const round = new Uint16Array(zoneCount)
   const fillRow = (partition: number) => {
     let size = 0
@@ -82,7 +82,7 @@ export function ownerRows({ zones, zoneCount, ring, starts }: TokenOrder, width:
     }
   }
 
-  // The ring is round: the first time around tells who comes after its end.
+  // The ring wraps around, so a first lap establishes which members follow the last partition.
   for (let partition = partitionCount - 1; partition >= 0; partition--) pass(partition)
   for (let partition = partitionCount - 1; partition >= 0; partition--) {
     pass(partition)
@@ -92,8 +92,8 @@ export function ownerRows({ zones, zoneCount, ring, starts }: TokenOrder, width:
 }
 
 /**
- * Makes `member` the first owner of a row. It takes its zone's first place and the rest of that zone move back by one, so zones stay
- * as even as they were, and fewer owners are still the beginning of more.
+ * Makes `member` the first owner of a row. It takes its zone's first slot and that zone's other owners move back by
+ * one, so zones stay as even as before, and a shorter row is still a prefix of a longer one.
  */
 export function putFirst(row: Uint16Array, member: number, zones: Uint16Array): void {
   let displaced = member
@@ -109,7 +109,7 @@ export function putFirst(row: Uint16Array, member: number, zones: Uint16Array): 
   row[0] = member
 }
 
-// Linked lists of small numbers: each is alone until it is brought to the front of the list that begins with `head`.
+// Circular move-to-front lists of small integers. Each item is a list of its own until `toFront` puts it after `head`.
 class Order {
   readonly next: Uint16Array
   readonly #previous: Uint16Array

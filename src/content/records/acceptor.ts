@@ -1,5 +1,5 @@
-// An owner's side of compare-and-set: what it has promised and accepted for each key. Promises are durable before they are
-// given. An accepted write is not part of the record; it becomes that once its proposer, or a later one, issues it.
+// An owner's side of compare-and-set: what it has promised and accepted for each key. Promises are durable before they
+// are given. An accepted write is not part of the record; it becomes that once its proposer, or a later one, issues it.
 import { partitionOf } from '../../core/keyspace.ts'
 import type { Table } from '../../core/ports.ts'
 import { message, tuple } from '../../core/shapes.ts'
@@ -32,19 +32,21 @@ export class Acceptor {
     for (const key of [...this.#open.keys()]) this.noticed(key, deps.replica.read(key)?.set)
   }
 
-  /** Promises to accept nothing below this ballot, and tells what is here and what was accepted. */
+  /** Promises to accept nothing below this ballot. The answer carries the local record and the last accepted write. */
   prepare(key: string, ballot: Ballot): Promise<Answer> {
     return this.#deps.replica.exclusively(key, async () => {
       const [promised, accepted] = this.#read(key)
       if (compareBallots(ballot, promised) <= 0) return { type: 'outbid', ballot: promised }
-      // What is in the record needs no finishing, but its ballot outranks what others accepted before it.
-      const told: Accepted | undefined = accepted && [accepted[0], this.#open.has(key) ? accepted[1] : null]
-      await this.#write(key, ballot, told)
-      return { type: 'promised', set: this.#deps.replica.bytesOf(key) ?? null, accepted: told ?? null }
+      // A write that is in the record need not be completed, but its ballot still outranks those accepted earlier.
+      const reported: Accepted | undefined = accepted && [accepted[0], this.#open.has(key) ? accepted[1] : null]
+      await this.#write(key, ballot, reported)
+      return { type: 'promised', set: this.#deps.replica.bytesOf(key) ?? null, accepted: reported ?? null }
     })
   }
 
-  /** Accepts a write, unless a higher ballot was promised. Throws RECORD_INVALID for one that its author did not sign. */
+  /**
+   * Accepts a write, unless a higher ballot was promised. Throws RECORD_INVALID for one that its author did not sign.
+   */
   accept(key: string, ballot: Ballot, bytes: Uint8Array): Promise<Answer> {
     return this.#deps.replica.exclusively(key, async () => {
       const [promised] = this.#read(key)
@@ -57,7 +59,7 @@ export class Acceptor {
     })
   }
 
-  /** Takes note of a record as it is now: an accepted write that is in it needs no finishing. */
+  /** Called with a record's current state. Once it contains the accepted write, no proposer has to complete that. */
   noticed(key: string, set: SiblingSet | undefined): void {
     const id = this.#open.get(key)
     if (id !== undefined && set && knows(set, id)) this.#open.delete(key)
@@ -76,5 +78,5 @@ export class Acceptor {
   }
 }
 
-/** As it is kept: what was promised, and what was accepted. */
+/** The stored row: the promised ballot and the accepted write. */
 const promises = message(tuple<readonly [Ballot, Accepted | null]>('promise', ballot, accepted), bounds)

@@ -1,18 +1,19 @@
-// Anti-entropy: two owners of the same partitions compare one hash over all of them, and go down only where it differs: to
-// groups of partitions, to partitions, to keys. So equal stores cost one small question, and whatever was missed by writes,
-// hints and repairs is found in the end. One co-owner a step, in turn.
+// Anti-entropy: two owners compare one hash over all partitions that they share, and descend only where it differs: to
+// ranges of partitions, to partitions, to keys. Identical stores thus cost one small request, and any difference left
+// by writes, hints and read repair is eventually found. Each step compares with the next co-owner in turn.
 
 import { sameBytes } from '../../base/bytes.ts'
 import type { Random } from '../../base/random.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import type { ActivityDeps } from '../../core/activities.ts'
-import { limits, partitionCount } from '../../core/limits.ts'
+import { partitionCount } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { counted } from '../../core/units.ts'
+import { recordLimits, recordTimes } from './limits.ts'
 import type { PartitionRange } from './messages.ts'
-import type { Peers } from './peers.ts'
+import type { RecordsClient } from './peers.ts'
 import type { Readiness } from './readiness.ts'
 import type { Replica } from './replica.ts'
 import type { Rings } from './rings.ts'
@@ -24,7 +25,7 @@ export interface AntiEntropyDeps extends ActivityDeps {
   rings: Rings
   replica: Replica
   readiness: Readiness
-  peers: Peers
+  peers: RecordsClient
   watchers: Watchers
   random: Random
 }
@@ -33,7 +34,7 @@ export class AntiEntropyWorker implements Worker {
   readonly name = 'anti-entropy'
   readonly #deps: AntiEntropyDeps
   #last: PeerId | undefined
-  /** By member, the count of changes that it reported last. */
+  /** The change counter that each member reported last. */
   readonly #changes = new Map<PeerId, number | undefined>()
   #doing = 'has not compared anything yet'
 
@@ -50,7 +51,7 @@ export class AntiEntropyWorker implements Worker {
     const peer = this.#next()
     if (peer) {
       const partitions = await this.compareWith(peer, signal)
-      // They agree on the ring, or they would not have compared.
+      // The comparison succeeded, so both peers agree on the ring.
       const { replica, rings } = this.#deps
       await readiness.met(replica.digests.held().every((partition) => rings.isOwner(partition)))
       this.#doing =
@@ -60,19 +61,19 @@ export class AntiEntropyWorker implements Worker {
     } else this.#doing = 'no other owner is there to compare with'
     if (readiness.isLastOwner) await readiness.met(true)
     await readiness.compared(peer)
-    if (readiness.isIncomplete) return { next: 'later', delayMs: times.fillEveryMs, idleMs: times.idlePollMs }
-    // Not in step with everybody else.
-    return { next: 'later', delayMs: times.antiEntropyEveryMs * (0.5 + random.unit()), idleMs: times.idlePollMs }
+    if (readiness.isIncomplete) return { next: 'later', delayMs: recordTimes.fillEveryMs, idleMs: times.idlePollMs }
+    // Jitter keeps the members from comparing at the same time.
+    return { next: 'later', delayMs: recordTimes.antiEntropyEveryMs * (0.5 + random.unit()), idleMs: times.idlePollMs }
   }
 
-  /** Makes all partitions shared with a peer equal; returns how many differed. Throws what calls throw. */
+  /** Synchronizes all partitions shared with a peer, and returns how many differed. Throws like `RecordsClient.ask`. */
   async compareWith(peer: PeerId, signal: AbortSignal): Promise<number> {
     let differing = await this.#differing(peer, [[0, partitionCount]], signal)
     while (differing.some(([from, to]) => to - from > 1)) {
       const parts = differing.flatMap(split)
       differing = []
-      for (let at = 0; at < parts.length; at += limits.recordRangesMax)
-        differing.push(...(await this.#differing(peer, parts.slice(at, at + limits.recordRangesMax), signal)))
+      for (let at = 0; at < parts.length; at += recordLimits.rangesMax)
+        differing.push(...(await this.#differing(peer, parts.slice(at, at + recordLimits.rangesMax), signal)))
     }
     for (const [partition] of differing) await syncPartition(this.#deps, peer, partition, { signal })
     return differing.length
@@ -90,8 +91,8 @@ export class AntiEntropyWorker implements Worker {
   }
 
   /**
-   * News of records that this peer does not own comes only by gossip, which may be lost. So whoever follows such records polls while
-   * any change elsewhere. Earlier releases do not report whether they do.
+   * Changes to records that this peer does not own arrive only by gossip, which can be lost. So watchers are prompted
+   * to poll whenever another member's change counter moves. Older versions send no counter, which counts as a change.
    */
   #noteChanges(peer: PeerId, changes: number | undefined): void {
     const { membership, rings, activities, watchers } = this.#deps
@@ -99,12 +100,12 @@ export class AntiEntropyWorker implements Worker {
     const ownsAll = owners.length <= rings.copies && rings.isOwner(0)
     if (!ownsAll && (changes === undefined || changes !== this.#changes.get(peer))) {
       activities?.members.note()
-      watchers.gaps.tell('possible')
+      watchers.gaps.emit('possible')
     }
     this.#changes.set(peer, changes)
   }
 
-  /** The co-owner after the last one, among those alive. */
+  /** The next member in rotation that offers space and is not dead. */
   #next(): PeerId | undefined {
     const { membership } = this.#deps
     const others = membership
@@ -121,7 +122,7 @@ export class AntiEntropyWorker implements Worker {
 }
 
 function split([from, to]: PartitionRange): PartitionRange[] {
-  const size = Math.ceil((to - from) / limits.recordRangesMax)
+  const size = Math.ceil((to - from) / recordLimits.rangesMax)
   const parts: PartitionRange[] = []
   for (let at = from; at < to; at += size) parts.push([at, Math.min(at + size, to)])
   return parts

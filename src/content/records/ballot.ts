@@ -1,11 +1,11 @@
-// Ballots of compare-and-set, one register for each key, as in "CASPaxos: Replicated State Machines without logs" (Rystsov,
-// 2018): an owner promises to accept nothing below the highest ballot that it has seen, and keeps what it accepted last.
-// Pure; who asks whom is in compare-and-set.ts, and the promises are durable in acceptor.ts.
+// Ballots of compare-and-set, with one register per key, as in "CASPaxos: Replicated State Machines without logs"
+// (Rystsov, 2018): an owner promises to accept nothing below the highest ballot that it has seen, and keeps the write
+// that it accepted last. Pure; the proposer is in compare-and-set.ts, and acceptor.ts stores the promises.
 
-/** The proposer tells ballots of one round apart. */
+/** The proposer's ID breaks ties between ballots of the same round. */
 export type Ballot = readonly [round: number, proposer: string]
 
-/** A write that an owner has accepted, encoded; null once it is in the owner's record. The ballot counts all the same. */
+/** An encoded write that an owner has accepted. The write is null once it is in the record; the ballot still counts. */
 export type Accepted = readonly [ballot: Ballot, write: Uint8Array | null]
 
 export const noBallot: Ballot = [0, '']

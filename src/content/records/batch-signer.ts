@@ -1,8 +1,9 @@
-// Signs this peer's own writes. Those that are asked for in the same turn, as answers that came together bring them, share one
-// signature; nothing waits for anything else to happen. What it has signed needs no check here.
-import { limits } from '../../core/limits.ts'
+// Signs this peer's own writes. Writes requested in the same turn of the event loop share one signature, so batching
+// adds no delay. They are registered with the verifier, which then skips their signature check.
+
 import type { Signer } from '../../core/ports.ts'
 import { signWrites, type WriteParts } from './encoding.ts'
+import { recordLimits } from './limits.ts'
 import type { Verifier } from './verifier.ts'
 import type { Write } from './version.ts'
 
@@ -32,8 +33,8 @@ export class BatchSigner {
     for (let seen = 0; seen < this.#waiting.length; await undefined) seen = this.#waiting.length
     const waiting = this.#waiting
     this.#waiting = []
-    for (let at = 0; at < waiting.length; at += limits.recordsSignedTogether)
-      this.#signSome(waiting.slice(at, at + limits.recordsSignedTogether))
+    for (let at = 0; at < waiting.length; at += recordLimits.signedTogether)
+      this.#signSome(waiting.slice(at, at + recordLimits.signedTogether))
   }
 
   #signSome(waiting: readonly Waiting[]): void {

@@ -1,10 +1,10 @@
-// Records on their way to owners. Those that become ready in the same turn, as a group commit makes them, go to a peer in one
-// message and are answered together; each caller gets the answer to its own. Nothing waits for anything else to happen. Owners
-// that get the same get the same message, which is encoded once.
+// Sends records to their owners in batches. Records that become ready in the same turn of the event loop, as after a
+// group commit, are sent to a peer in one message, so batching adds no delay. Each caller gets the answer for its own
+// record. Owners that receive the same records share one request, which is encoded once.
 import { codeOf } from '../../base/errors.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Answer, Carried, Request } from './messages.ts'
-import type { Peers } from './peers.ts'
+import type { RecordsClient } from './peers.ts'
 import { expect, inMessages } from './sync.ts'
 
 interface Waiting {
@@ -13,14 +13,14 @@ interface Waiting {
 }
 
 export class BatchedPuts {
-  readonly #peers: Peers
+  readonly #peers: RecordsClient
   #waiting = new Map<PeerId, Waiting[]>()
 
-  constructor(peers: Peers) {
+  constructor(peers: RecordsClient) {
     this.#peers = peers
   }
 
-  /** Has an owner keep a record; the answer is of kind `kept`. Throws like `Peers.ask`. */
+  /** Asks an owner to store a record. The answer has type `kept`. Throws like `RecordsClient.ask`. */
   put(peer: PeerId, record: Carried): Promise<Answer> {
     const answered = Promise.withResolvers<Answer>()
     if (this.#waiting.size === 0) void Promise.resolve().then(() => this.#flush())
@@ -48,7 +48,7 @@ export class BatchedPuts {
       for (const [index, { answered }] of batch.entries())
         answered.resolve({ type: 'kept', news: [news[index] ?? null], isOwner })
     } catch (error) {
-      // One bad record must not take the others with it.
+      // Retry one by one, so that an invalid record does not fail the others.
       if (codeOf(error) === 'RECORD_INVALID' && batch.length > 1)
         for (const item of batch) void this.#send(peer, [item], putOf([item], undefined))
       else for (const { answered } of batch) answered.reject(error)
@@ -58,7 +58,7 @@ export class BatchedPuts {
 
 type Put = Request & { type: 'put' }
 
-/** The request for a batch: the last one, if that was for the same records. */
+/** Builds the request for a batch. Reuses `last` if it has the same records, which saves encoding them again. */
 function putOf(batch: readonly Waiting[], last: Put | undefined): Put {
   if (last?.records.length === batch.length && batch.every(({ record }, at) => record === last.records[at])) return last
   return { type: 'put', records: batch.map(({ record }) => record), missing: [], tells: true, known: false }

@@ -1,13 +1,13 @@
-// The changes of the records under a prefix, without gaps. Notifications come from this replica and from gossip, which can be lost.
-// Whenever one may have been missed, the prefix is listed again and compared with the versions that the reader has seen.
-// A slow reader gets only the latest version of each key.
+// The changes of the records under a prefix, without gaps. Notifications come from this replica and from gossip, which
+// can be lost. Whenever one may have been missed, the prefix is listed again and compared with the versions that the
+// reader has seen. A slow reader gets only the latest version of each key.
 import { abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
-import { limits } from '../../core/limits.ts'
 import { parseVersion } from './encoding.ts'
 import { RecordsError } from './errors.ts'
+import { recordLimits } from './limits.ts'
 import type { Records } from './records.ts'
 import { foundOf } from './results.ts'
 import type { Found, ListedVersions } from './types.ts'
@@ -38,10 +38,13 @@ export class Changes extends WakeableWorker {
   readonly #clock: Clock
   readonly #prefix: string
   readonly #startedMs: number
-  readonly #unread = new Lru<string, Found>(limits.watchedBytes, weightOf)
+  readonly #unread = new Lru<string, Found>(recordLimits.watchedBytes, weightOf)
   readonly #seen = new Map<string, Seen>()
   #source: ChangeSource | undefined
-  /** The first listing only records what was there, unless that is too late to tell. */
+  /**
+   * True while the first listing is to record existing versions without delivering them. Cleared early if a change may
+   * have been lost, since the listing could not distinguish it from an old value.
+   */
   #isBaseline = true
   #gap: Gap | undefined
   #lastListing = { endedMs: 0, tookMs: 0 }
@@ -59,7 +62,7 @@ export class Changes extends WakeableWorker {
     return `${this.#unread.size} changes are unread`
   }
 
-  /** Follows these records until the returned function is called. A peer gets new ones when it joins a cluster. */
+  /** Follows `source` until the returned function is called. A peer gets a new source when it joins a cluster. */
   attach(source: ChangeSource): () => void {
     this.#source = source
     const stopWatching = source.watch(this.#prefix, (found) => {
@@ -79,14 +82,15 @@ export class Changes extends WakeableWorker {
     }
   }
 
-  /** The present values, in place of the first listing. Read them before the worker runs. */
+  /** Yields the current values, replacing the first listing. Must be consumed before the worker runs. */
   async *present(signal: AbortSignal): AsyncGenerator<Found> {
     this.#isBaseline = false
     this.#gap = undefined
     for await (const { entries, isComplete } of this.#pages(signal)) {
       if (!isComplete) this.#gap ??= 'likely'
       for (const listed of entries) {
-        // Under a strict policy, only a strict read tells a value from before the policy from a write that it excludes.
+        // Under a strict policy, only a strict read distinguishes a value that predates the policy from a plain write
+        // that the policy excludes.
         const found = listed.stale && this.#source ? await this.#source.get(listed.key, { signal }) : listed
         const unread = this.#unread.get(found.key)
         if (unread && !isNewer(unread.context, found.context)) this.#unread.delete(found.key)
@@ -145,7 +149,7 @@ export class Changes extends WakeableWorker {
         else await this.#offerInTurn(found, signal)
       }
     }
-    // Its tombstone has expired, or it belongs to a cluster that this peer has left.
+    // Report keys that are no longer listed as removed: their tombstone expired, or this peer has left their cluster.
     for (const [key, seen] of hasAll ? unlisted : []) {
       if (this.#seen.get(key) !== seen || this.#unread.get(key)) continue
       this.#seen.delete(key)
@@ -171,19 +175,19 @@ export class Changes extends WakeableWorker {
     }
   }
 
-  /** It was written during the first listing, and its notification may be lost. */
+  /** True if the record was written after the watch began. Its notification may have been lost. */
   #isRecent({ siblings }: Found): boolean {
     return siblings.some(({ atMs }) => atMs > this.#startedMs && atMs <= this.#clock.nowMs())
   }
 
-  /** A listing goes at the reader's pace, or it would overflow the queue itself. */
+  /** Waits for the reader after queuing a version. Otherwise the listing itself would overflow the queue. */
   async #offerInTurn(found: Found, signal: AbortSignal): Promise<void> {
     const taken = Promise.withResolvers<void>()
     this.#onTaken = taken.resolve
     if (this.#offer(found)) await abortable(taken.promise, signal)
   }
 
-  /** False if the reader has this version, or will get it. */
+  /** Queues a version for the reader. Returns false if it has already been seen or queued. */
   #offer(found: Found): boolean {
     const { key, context } = found
     if (!isNewer(context, this.#unread.get(key)?.context ?? this.#seen.get(key)?.version)) return false
@@ -208,5 +212,5 @@ export class Changes extends WakeableWorker {
 
 function weightOf({ siblings }: Found): number {
   const bytes = siblings.reduce((sum, { value }) => sum + (value?.byteLength ?? 0), 1_024)
-  return Math.min(bytes, limits.watchedBytes)
+  return Math.min(bytes, recordLimits.watchedBytes)
 }

@@ -1,28 +1,27 @@
-// Used only while some member runs a release without layouts; otherwise see strict/proposer.ts.
+// Used only while some member runs a version of potluck without layouts; otherwise see strict/proposer.ts.
 //
-// Compare and set: of several callers that saw the same version at most one writes. Each key has a register that its owners
-// hold together, after "CASPaxos: Replicated State Machines without logs" (Rystsov, 2018): a proposer has a majority promise
-// to accept nothing below its ballot, learns from the same majority what the version is and whether an earlier proposer may
-// have got through, finishes that one's write if so, and only then has a majority accept its own. Two majorities share an
-// owner, so of two proposers one sees the other or is outbid.
+// Compare-and-set: of several callers that saw the same version, at most one writes. Each key has a register that its
+// owners hold together, after "CASPaxos: Replicated State Machines without logs" (Rystsov, 2018). A proposer gets a
+// majority to promise to accept nothing below its ballot. Their answers show the current version and any earlier write
+// that may have been chosen. The proposer completes that write first, and only then asks a majority to accept its own.
+// Any two majorities share an owner, so of two proposers one sees the other or is outbid.
 //
-// An accepted write becomes part of the record when it is issued, which any later proposer can do as well: it is the same
-// write, with the same id. While a hand-off runs, majorities of old and new owners are needed. The promise holds while the
-// ring stands still; plain writes are no part of it and make siblings.
+// An accepted write becomes part of the record when it is issued. Any later proposer can issue it too, since it keeps
+// its ID. During a hand-off, majorities of both the old and the new owners are needed. The guarantee holds only while
+// the ring does not change. Plain writes bypass this protocol and create siblings.
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
 import { partitionOf } from '../../core/keyspace.ts'
-import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
-import { times } from '../../core/times.ts'
 import { type Ballot, highestAccepted } from './ballot.ts'
-import type { Asked, Coordinator, Outcome } from './coordinator.ts'
+import type { Asked, Outcome, QuorumCoordinator } from './coordinator.ts'
 import { decodeSet, decodeWrite } from './encoding.ts'
 import { RecordsError, shownKey } from './errors.ts'
+import { recordLimits, recordTimes } from './limits.ts'
 import type { Answer, Request } from './messages.ts'
-import type { Peers } from './peers.ts'
+import type { RecordsClient } from './peers.ts'
 import { majorityOf } from './quorum.ts'
 import { contextOf } from './results.ts'
 import type { Rings } from './rings.ts'
@@ -42,12 +41,12 @@ import {
 export interface CompareAndSetDeps {
   membership: Membership
   rings: Rings
-  peers: Peers
+  peers: RecordsClient
   verifier: Verifier
   rules: Rules
   clock: Clock
   random: Random
-  coordinator: Coordinator
+  coordinator: QuorumCoordinator
 }
 
 export interface CompareAndSetRequest {
@@ -58,13 +57,16 @@ export interface CompareAndSetRequest {
   asked: Asked
 }
 
-/** Throws VERSION_MISMATCH; QUORUM_UNAVAILABLE, after which the write may still happen. */
+/**
+ * Writes if the key has the expected version. Throws VERSION_MISMATCH, or QUORUM_UNAVAILABLE, after which the write may
+ * still happen.
+ */
 export async function compareAndSet(deps: CompareAndSetDeps, request: CompareAndSetRequest): Promise<Outcome> {
   const { key, expected, sign, asked } = request
   let own: Write | undefined
   let round = 0
-  for (let attempt = 0; attempt < limits.recordBallotsMax; attempt++) {
-    if (attempt > 0) await sleep(deps.clock, times.recordBallotWaitMs * attempt * deps.random.unit(), asked.signal)
+  for (let attempt = 0; attempt < recordLimits.ballotsMax; attempt++) {
+    if (attempt > 0) await sleep(deps.clock, recordTimes.ballotWaitMs * attempt * deps.random.unit(), asked.signal)
     const ballot: Ballot = [round + 1, deps.membership.self]
     const prepared = await majority(deps, key, { type: 'prepare', key, ballot }, asked)
     round = Math.max(round + 1, prepared.outbid)
@@ -73,7 +75,8 @@ export async function compareAndSet(deps: CompareAndSetDeps, request: CompareAnd
     const begun = unfinished(deps, set, prepared.answers)
     if (own && knows(set, own.id)) return await deps.coordinator.write(own, asked)
     if (!begun && !matches(set, expected)) throw mismatch(key, set)
-    // `none` also matches a later removal, which the write signed earlier would not replace.
+    // An empty `expected` (the key must have no value) also matches a tombstone that was written after `own` was
+    // signed. `own` would not replace that tombstone, so give up.
     if (!begun && own && !sameVersion(own.context, versionOf(set))) break
     own ??= begun ? undefined : await sign(versionOf(set))
     const write = begun ?? own!
@@ -91,22 +94,25 @@ export async function compareAndSet(deps: CompareAndSetDeps, request: CompareAnd
 }
 
 interface Vote {
-  /** A majority of every group said yes. */
+  /** A majority of the current owners agreed, and during a hand-off also a majority of each earlier ring's owners. */
   isWon: boolean
   answers: Answer[]
-  /** The highest round that somebody had promised to another. */
+  /** The highest round that an owner had promised to another proposer. */
   outbid: number
 }
 
-/** Asks all owners; resolves once the outcome is certain. Throws QUORUM_UNAVAILABLE, RING_CHANGED. */
+/**
+ * Asks all owners. Resolves as soon as the vote is won, and otherwise when all have answered or failed. Throws
+ * QUORUM_UNAVAILABLE, RING_CHANGED.
+ */
 async function majority(deps: CompareAndSetDeps, key: string, request: Request, asked: Asked): Promise<Vote> {
-  const groups = deps.rings.groups(partitionOf(key))
+  const ownerSets = deps.rings.groups(partitionOf(key))
   const answers = new Map<PeerId, Answer>()
   const refused = new Set<PeerId>()
   let outbid = 0
   let ringChanged: unknown
-  const count = (has: { has(peer: PeerId): boolean }) =>
-    groups.every((owners) => owners.filter((peer) => has.has(peer)).length >= majorityOf(owners.length))
+  const hasMajority = (has: { has(peer: PeerId): boolean }) =>
+    ownerSets.every((owners) => owners.filter((peer) => has.has(peer)).length >= majorityOf(owners.length))
   const vote = Promise.withResolvers<void>()
   const ask = async (peer: PeerId) => {
     try {
@@ -118,14 +124,14 @@ async function majority(deps: CompareAndSetDeps, key: string, request: Request, 
     } catch (error) {
       if (codeOf(error) === 'RING_CHANGED') ringChanged = error
     }
-    if (count(answers)) vote.resolve()
+    if (hasMajority(answers)) vote.resolve()
   }
-  const all = Promise.all([...new Set(groups.flat())].map(ask))
+  const all = Promise.all([...new Set(ownerSets.flat())].map(ask))
   await Promise.race([vote.promise, all])
   asked.signal?.throwIfAborted()
-  const isWon = count(answers)
+  const isWon = hasMajority(answers)
   if (!isWon && ringChanged) throw ringChanged
-  if (!isWon && refused.size === 0) throw unavailable(groups[0]!.length, answers.size)
+  if (!isWon && refused.size === 0) throw unavailable(ownerSets[0]!.length, answers.size)
   return { isWon, answers: [...answers.values()], outbid }
 }
 

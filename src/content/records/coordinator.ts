@@ -1,6 +1,7 @@
-// Reads and writes of one key, for whichever peer a client talks to. A write is issued by one owner (or, when none can be
-// reached, by a stand-in), and nobody is told that it was written before its issuer keeps it; its whole set of siblings goes to
-// the other owners, and to stand-ins for those that do not answer. A read takes what enough owners have, and mends those that are behind.
+// Coordinates reads and writes of one key on the peer that the client uses. One owner, or a stand-in if no owner is
+// reachable, issues a write by giving it a dot, and must store it before it is acknowledged. The whole sibling set is
+// sent to the other owners, and to stand-ins for those that do not answer. A read merges the answers of enough owners
+// and repairs the outdated ones.
 
 import { abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
@@ -8,16 +9,14 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { partitionOf } from '../../core/keyspace.ts'
-import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
-import { times } from '../../core/times.ts'
 import type { BatchedPuts } from './batched-puts.ts'
 import { decodeSet, encodeSet } from './encoding.ts'
 import { RecordsError, shownKey } from './errors.ts'
-import { strictTimes } from './limits.ts'
+import { recordLimits, recordTimes, strictTimes } from './limits.ts'
 import type { Answer, Carried, Request } from './messages.ts'
-import { type Peers, setsOf } from './peers.ts'
+import { type RecordsClient, setsOf } from './peers.ts'
 import { type Asked, planOf, tooFewOwners } from './plan.ts'
 import { countOf, needOf, type Plan } from './quorum.ts'
 import { QuorumCall, type Ticker } from './quorum-call.ts'
@@ -37,15 +36,15 @@ export interface CoordinatorDeps extends SearchDeps {
   labels: MachineLabels
   readiness: Readiness
   replica: Replica
-  peers: Peers
+  peers: RecordsClient
   batchedPuts: BatchedPuts
   verifier: Verifier
   rules: Rules
   clock: Clock
   ticker: Ticker
-  /** Issues a write as this peer, which owns its key; the second argument hears what is on its way to the disk. */
+  /** Issues a write on this peer, which owns its key. `onDecided` receives the new set before it is durable. */
   issueHere: (write: Write, onDecided: (set: Uint8Array) => void) => Promise<Answer>
-  /** Gossips a write of `issueHere`. */
+  /** Gossips a write that `issueHere` has issued. */
   announce: (key: string) => void
   log: Log
 }
@@ -54,9 +53,9 @@ export interface CoordinatorDeps extends SearchDeps {
 interface Issued {
   readonly peer: PeerId
   readonly set: Uint8Array
-  /** Comes when the issuer has it durably; rejects if it cannot be stored. */
+  /** Resolves once the issuer has stored the write durably; rejects if it cannot. */
   readonly answer: Promise<Answer>
-  /** The answer, if it has come. */
+  /** The issuer's answer, if it has already arrived. */
   readonly known: Map<PeerId, Answer>
 }
 
@@ -68,14 +67,14 @@ export interface EarlyCopies {
   readonly stored: ReadonlyMap<PeerId, () => Promise<boolean>>
 }
 
-/** What a call came to. */
+/** The result of a read or write. */
 export interface Outcome extends Omit<GetResult, keyof Found> {
   set: SiblingSet
-  /** Every group of owners gave what was wanted. */
+  /** True if the current owners, and during a hand-off the earlier ones too, gave the required number of answers. */
   isEnough: boolean
 }
 
-export class Coordinator {
+export class QuorumCoordinator {
   readonly #deps: CoordinatorDeps
   #repairs = 0
 
@@ -84,11 +83,11 @@ export class Coordinator {
   }
 
   /**
-   * `what` the user is doing, as an error names it. Throws QUORUM_UNAVAILABLE when nobody answers, or too few for an explicit
-   * level that is not strict.
+   * Reads a key. `what` names the user's operation in error messages. Throws QUORUM_UNAVAILABLE if no member answers,
+   * or if a read that is not strict gets fewer answers than its explicit level.
    */
   async read(key: string, asked: Asked, what: 'read' | 'write' = 'read'): Promise<Outcome> {
-    return await this.#planned(async () => {
+    return await this.#retryOnRingChange(async () => {
       const plan = planOf(this.#deps, key, asked, { asksAll: false })
       const request: Request = { type: 'get', key, strict: asked.isStrict, isSearch: false }
       const { self } = this.#deps.membership
@@ -99,7 +98,7 @@ export class Coordinator {
       const call = this.#newCall(plan, asked, known, ask)
       const isEnough = await call.run()
       const outcome = this.#outcome(key, plan, call, isEnough)
-      // What this peer keeps for others counts for nothing, but it is not hidden from its own user either.
+      // A local copy held for other owners does not count toward the quorum, but is still merged into the result.
       const isHidden = known.has(self) || (this.#deps.readiness.wasAway && call.answers.size > 0)
       const own = isHidden ? undefined : this.#deps.replica.read(key)
       if (own) outcome.set = this.#deps.rules.merge(outcome.set, own.set)
@@ -116,14 +115,15 @@ export class Coordinator {
     })
   }
 
-  /** Throws QUORUM_UNAVAILABLE, and TOO_MANY_SIBLINGS. A write that is tried again keeps its id, and so stays one write. */
+  /** Throws QUORUM_UNAVAILABLE or TOO_MANY_SIBLINGS. A retried write keeps its ID, so it is not duplicated. */
   async write(write: Write, asked: Asked): Promise<Outcome> {
-    return await this.#planned(() => this.#writeOnce(write, asked))
+    return await this.#retryOnRingChange(() => this.#writeOnce(write, asked))
   }
 
   /**
-   * The version that a write without a context replaces: what its issuer has. A strict write asks the owners before anything
-   * is issued, so that a minority leaves nothing behind that would spread later. Throws QUORUM_UNAVAILABLE.
+   * The version that a write without a context replaces: the local one on an owner, otherwise the result of a read. A
+   * strict write always reads first, so that in a minority it fails before storing anything that could spread later.
+   * Throws QUORUM_UNAVAILABLE.
    */
   async present(key: string, asked: Asked): Promise<SiblingSet> {
     if (asked.isStrict) {
@@ -138,7 +138,10 @@ export class Coordinator {
     return (await this.read(key, { level: undefined, isStrict: false, signal }, 'write')).set
   }
 
-  /** Stores a chosen value at the owners. `holders` resolves once all have answered or failed. Throws QUORUM_UNAVAILABLE. */
+  /**
+   * Stores the agreed value of a strict operation at the owners. `holders` resolves once all have answered or failed.
+   * Throws QUORUM_UNAVAILABLE.
+   */
   async replicate(
     key: string,
     set: SiblingSet,
@@ -146,11 +149,11 @@ export class Coordinator {
     early?: EarlyCopies,
   ): Promise<Outcome & { holders: Promise<PeerId[]> }> {
     const record: Carried = [key, encodeSet(set)]
-    return await this.#planned(async () => {
+    return await this.#retryOnRingChange(async () => {
       const { rings, membership, batchedPuts } = this.#deps
       const whole = planOf(this.#deps, key, asked, { asksAll: true })
       const isAmongVoters = asked.among === 'voters' && hasNonVoters(rings.view)
-      // Former owners store nothing, and the layout has already fenced them.
+      // Skip former owners: they store nothing new, and the layout already keeps them from agreeing on another value.
       const plan = { ...whole, groups: whole.groups.slice(0, isAmongVoters ? 2 : 1) }
       const stored = early?.epoch === rings.epoch ? early.stored : undefined
       let own: Promise<unknown> | undefined
@@ -162,7 +165,8 @@ export class Coordinator {
         return await putting
       })
       const isEnough = await call.run().finally(() => void this.#leaveHints(key, record[1], plan, call))
-      // The others have had a head start, and the caller's next plain write replaces only what is stored here.
+      // Voters that stored the value early can complete the quorum without this peer. Wait for the local copy too,
+      // because the caller's next plain write replaces only the version stored here.
       if (own && stored?.size) await abortable(own, asked.signal)
       const awake = plan.groups[0]!.owners.filter((peer) => membership.member(peer)?.liveness === 'alive')
       if (isEnough && isAmongVoters && awake.length > 1) await call.untilAnswers(2, strictTimes.secondCopyMs)
@@ -178,12 +182,12 @@ export class Coordinator {
     if (owners === 0 || needOf(level, owners) === undefined) throw tooFewOwners(level, owners)
   }
 
-  /** Adds what other members hold to a read that too few complete owners answered. */
+  /** Merges other members' copies into a read when too few of the answering owners have received the partition. */
   async #search(key: string, plan: Plan, { level, isStrict, signal }: Asked, outcome: Outcome): Promise<void> {
     const { peers, rules, rings } = this.#deps
     const needsQuorum = level !== undefined && level !== 'one' && level !== 1
     if (!needsQuorum && !isStrict && !isRemoved(outcome.set)) return
-    const options = { signal, timeoutMs: needsQuorum ? times.recordIssueMs : times.recordSettleMs }
+    const options = { signal, timeoutMs: needsQuorum ? recordTimes.issueMs : recordTimes.settleMs }
     const ask = async (peer: PeerId) =>
       this.#checked(key, await peers.ask(peer, { type: 'get', key, strict: false, isSearch: true }, options))
     const { epoch } = rings
@@ -216,7 +220,7 @@ export class Coordinator {
       const running = call.run()
       if (issued.known.size === 0) issued.answer.then(() => this.#announce(key, missing, call)).catch(noAnswer)
       isEnough = await running
-      // It is the issuer's to say that it has failed, however many others have the write.
+      // The write fails if its issuer cannot store it, however many other owners have.
       await abortable(issued.answer, asked.signal)
     } finally {
       void issued.answer.then(
@@ -230,16 +234,16 @@ export class Coordinator {
     return outcome
   }
 
-  /** Gossip is left out if every member that is here acknowledges the write promptly. */
+  /** Gossips the write, unless every live member is an owner and acknowledges it promptly. */
   async #announce(key: string, owners: readonly PeerId[], call: QuorumCall): Promise<void> {
     const { membership, announce } = this.#deps
     const present = membership.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'dead')
     if (present.every(({ peer }) => owners.includes(peer)))
-      await call.untilAnswers(present.length, times.recordHedgeMs).catch(noAnswer)
+      await call.untilAnswers(present.length, recordTimes.hedgeMs).catch(noAnswer)
     if (!present.every(({ peer }) => owners.includes(peer) && call.answers.has(peer))) announce(key)
   }
 
-  /** Has the write issued by the first that can. */
+  /** Tries the candidate issuers in order until one issues the write. */
   async #issue(write: Write, plan: Plan, asked: Asked): Promise<Issued> {
     const { membership, peers, log } = this.#deps
     const owners = plan.groups[0]!.owners
@@ -249,7 +253,7 @@ export class Coordinator {
       if (peer === membership.self && missing.length === 0) return await this.#issueAsOwner(write)
       const request = { type: 'issue', write: write.bytes, missing } as const
       try {
-        const options = { signal: asked.signal, timeoutMs: times.recordIssueMs }
+        const options = { signal: asked.signal, timeoutMs: recordTimes.issueMs }
         const answer = this.#checked(write.key, await peers.ask(peer, request, options))
         const [set] = setsOf(answer)
         if (set) return { peer, set, answer: Promise.resolve(answer), known: new Map([[peer, answer]]) }
@@ -262,11 +266,11 @@ export class Coordinator {
     throw this.#unavailable(plan, undefined, asked, 'write')
   }
 
-  // Others may have the write while it is still on its way to the disk here: both take a commit, and neither waits for the other.
+  // Returns before the write is durable here, so that the local commit and those of the other owners run in parallel.
   async #issueAsOwner(write: Write): Promise<Issued> {
     const decided = Promise.withResolvers<Uint8Array>()
     const answer = this.#deps.issueHere(write, decided.resolve)
-    // What was here already, or cannot be, is not decided before it is answered.
+    // `onDecided` is not called for a write that is already stored or is rejected, so fall back to the answer.
     answer.then((given) => decided.resolve(setsOf(given)[0]!), decided.reject)
     return { peer: this.#deps.membership.self, set: await decided.promise, answer, known: new Map() }
   }
@@ -289,14 +293,14 @@ export class Coordinator {
   #newCall(plan: Plan, asked: Asked, known: Map<PeerId, Answer>, ask: (peer: PeerId) => Promise<Answer>): QuorumCall {
     const { clock, ticker } = this.#deps
     const isPatient = asked.level !== undefined && !asked.isStrict
-    const settleForMs = isPatient || (asked.isStrict && plan.asksAll) ? times.recordMs : times.recordSettleMs
+    const settleForMs = isPatient || (asked.isStrict && plan.asksAll) ? recordTimes.recordMs : recordTimes.settleMs
     return new QuorumCall(
       { clock, ticker, ask },
-      { plan, known, settleForMs, limitMs: times.recordMs, signal: asked.signal },
+      { plan, known, settleForMs, limitMs: recordTimes.recordMs, signal: asked.signal },
     )
   }
 
-  /** Throws RECORD_INVALID: who answers with rubbish has not answered. */
+  /** Verifies the writes in an answer. Throws RECORD_INVALID, so that an invalid answer counts as no answer. */
   #checked(key: string, answer: Answer): Answer {
     for (const bytes of setsOf(answer))
       for (const { write } of decodeSet(key, bytes).siblings) this.#deps.verifier.check(write)
@@ -315,14 +319,14 @@ export class Coordinator {
       owners: group.owners.filter((owner) => call.answers.has(owner)),
       standIns: plan.standIns.filter((peer) => call.answers.has(peer)),
     }
-    // A write that takes what it can get still wants to be at all owners, and says how far it came.
+    // A best-effort write aims at all owners, so its acknowledgments are reported against their number.
     const wanted = plan.asksAll && !plan.isPatient ? group.owners.length : group.need
     return { set, acks: countOf(group, plan, call.answers), wanted, from, isEnough }
   }
 
-  /** Sends what a read has found to those that answered with less. */
+  /** Read repair: sends the merged set to the owners whose answer differed from it. */
   async #repair(key: string, plan: Plan, call: QuorumCall, set: SiblingSet): Promise<void> {
-    if (set.siblings.length === 0 || this.#repairs >= limits.recordRepairsMax) return
+    if (set.siblings.length === 0 || this.#repairs >= recordLimits.repairsMax) return
     const bytes = encodeSet(set)
     const known = this.#deps.readiness.wasAway
     const request: Request = { type: 'put', records: [[key, bytes]], missing: [], tells: false, known }
@@ -337,7 +341,9 @@ export class Coordinator {
     }
   }
 
-  /** When all have answered or failed: remembers who has missed the write, unless a stand-in does. */
+  /**
+   * After the last answer or failure, stores hints for the owners that missed the write, unless a stand-in has them.
+   */
   async #leaveHints(key: string, set: Uint8Array, plan: Plan, call: QuorumCall): Promise<void> {
     await call.drained()
     const owners = plan.groups[0]!.owners
@@ -349,12 +355,12 @@ export class Coordinator {
       .catch((error) => this.#deps.log.debug(`no hint was kept for '${key}': ${sentenceOf(error)}`))
   }
 
-  async #planned<T>(work: () => Promise<T>): Promise<T> {
+  async #retryOnRingChange<T>(work: () => Promise<T>): Promise<T> {
     for (let attempt = 1; ; attempt++) {
       try {
         return await work()
       } catch (error) {
-        if (codeOf(error) !== 'RING_CHANGED' || attempt === limits.recordPlansMax) throw error
+        if (codeOf(error) !== 'RING_CHANGED' || attempt === recordLimits.plansMax) throw error
       }
     }
   }
@@ -384,5 +390,5 @@ export class Coordinator {
   }
 }
 
-// A store that is being filled does not answer strict reads, not even its own peer's.
+// Ignores an expected failure. For example, an incomplete store refuses strict reads even from its own peer.
 function noAnswer(): void {}

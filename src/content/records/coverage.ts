@@ -1,5 +1,6 @@
-// Which partitions this store has received in full. An owner that is still waiting for a partition cannot say that a key in it
-// does not exist. The store has caught up with a ring once every other member has handed over and has been compared with it.
+// Which partitions this store has received in full. An owner that is still waiting for a partition cannot say that a
+// key in it does not exist. The store has caught up with a ring once every other member has handed over and has been
+// compared with it.
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -12,7 +13,7 @@ import { ringOf, viewOf } from '../placement/ring.ts'
 import type { AntiEntropyWorker } from './anti-entropy.ts'
 import { invalid } from './errors.ts'
 import { strictTimes } from './limits.ts'
-import type { Peers } from './peers.ts'
+import type { RecordsClient } from './peers.ts'
 import { type Rings, ring } from './rings.ts'
 import { coverageRow } from './rows.ts'
 import { copies, voterId } from './strict/layout.ts'
@@ -29,7 +30,7 @@ interface CoverageDeps {
   layouts: LayoutStore
 }
 
-export class Coverage {
+export class PartitionCoverage {
   readonly #deps: CoverageDeps
   /** The last ring that this store caught up with. */
   #base: { view: View; copies: number } | undefined
@@ -70,7 +71,10 @@ export class Coverage {
   }
 }
 
-/** Members that may hold records. One without capacity only does until it has handed over, so it is not waited for. */
+/**
+ * Members that may hold records. A member without capacity holds some only until its hand-off ends, so it is included
+ * only while it is alive.
+ */
 export function holdersOf(membership: Membership): PeerId[] {
   return membership
     .members()
@@ -78,7 +82,12 @@ export function holdersOf(membership: Membership): PeerId[] {
     .map(({ peer }) => peer)
 }
 
-type CatchUpDeps = CoverageDeps & { coverage: Coverage; peers: Peers; antiEntropy: AntiEntropyWorker; log: Log }
+type CatchUpDeps = CoverageDeps & {
+  coverage: PartitionCoverage
+  peers: RecordsClient
+  antiEntropy: AntiEntropyWorker
+  log: Log
+}
 
 export class CatchUpWorker extends WakeableWorker {
   readonly name = 'catch-up'
@@ -96,8 +105,8 @@ export class CatchUpWorker extends WakeableWorker {
       : 'waiting for partitions from other members'
   }
 
-  /** True once it has the records of every member that is here. Unlike full coverage, this does not wait for absent ones. */
-  get hasHeardAll(): boolean {
+  /** True once this store has compared with every live member. Unlike full coverage, this ignores dead ones. */
+  get hasComparedWithLiveMembers(): boolean {
     const { membership, rings, coverage } = this.#deps
     const { ring, heard } = this.#progress
     const isOpen = (peer: PeerId): boolean =>

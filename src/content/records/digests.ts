@@ -1,25 +1,25 @@
-// Hashes over what this peer holds as an owner, one for each partition, so that two peers find out whether they hold the same
-// without listing it. A partition's hash is the exclusive or of its records' hashes: it follows every change without reading
-// the rest, and does not depend on order. In memory; counted anew from the table when that is opened.
+// One hash per partition over the records that this peer stores as an owner, so that two peers can compare them without
+// listing them. A partition's hash is the XOR of its records' hashes, so it can be updated incrementally and does not
+// depend on order. The hashes are kept in memory and recomputed when the table is opened.
 import { sha256 } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
+import { recordLimits } from './limits.ts'
 
 export const hashBytes = 16
 
 export type Digest = Uint8Array
 
 const nothing: Digest = new Uint8Array(hashBytes)
-/** The hash of so many empty partitions. Most of the small ranges in a comparison are empty. */
+/** At index n, the hash of n empty partitions. Most of the small ranges in a comparison are empty. */
 const emptyHashes: Digest[] = []
 
 export class PartitionDigests {
   changes = 0
   readonly #partitions = new Map<number, Uint8Array>()
   readonly #counts = new Map<number, number>()
-  /** Of lists that were asked for before, while nothing has changed. */
+  /** Cached results of `over`. Any change clears them. */
   #known: WeakMap<readonly number[], Uint8Array> | undefined
 
-  /** Takes note that a record changed from some bytes to others; undefined where there is none. */
+  /** Updates the hash for a changed record. `from` is undefined for a new record, `to` for a deleted one. */
   replace(partition: number, key: string, from: Uint8Array | undefined, to: Uint8Array | undefined): void {
     this.#known = undefined
     this.changes++
@@ -60,7 +60,7 @@ export class PartitionDigests {
     const known = this.#known?.get(partitions)
     if (known) return known
     const { length } = partitions
-    if (length <= limits.recordRangesMax && !partitions.some((partition) => this.holds(partition))) {
+    if (length <= recordLimits.rangesMax && !partitions.some((partition) => this.holds(partition))) {
       emptyHashes[length] ??= sha256(new Uint8Array(length * hashBytes)).slice(0, hashBytes)
       return emptyHashes[length]
     }

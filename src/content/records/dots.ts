@@ -1,23 +1,23 @@
-// The dots that this store issues. Counts are reserved in blocks, and a block is durable before its first count is used: after
-// a crash counting goes on behind the block, so no count is ever issued twice. The store's id is made with its table.
+// Issues this store's dots. Counts are reserved in blocks, and a block is durable before its first count is used. After
+// a crash, counting resumes past the block, so no count is issued twice. The store's ID is created with its table.
 //
-// A dot may reach others before its write is durable here, so a crash can make this store forget a write that others hold. Under
-// its old id the next count would claim to have seen that write, and whoever merges the two would take it for replaced. So what
-// is issued after a crash, or after a failed commit, has an id of its own: it claims nothing of what was issued before. The price
-// is one more entry in the versions of keys that are written before and after.
+// A dot can reach other peers before its write is durable here, so a crash can make this store lose a write that they
+// hold. A later count under the same ID would claim to have seen that write, and a merge would drop it as replaced. So
+// dots issued after a crash or a failed commit use a new ID, which implies nothing about earlier dots. This costs one
+// more entry in the version vector of each key that is written both before and after.
 //
-// A table that was rolled back looks like one that was closed in order, so every run issues under an id of its own too. That is
-// bounded for each key. Beyond the bound a run draws one of the key's earlier ids, and counts on from the wall clock: should a run
-// that was rolled back have drawn the same, the new write replaces that run's instead of being lost.
+// A table that was rolled back is indistinguishable from one that was closed cleanly, so every run of the peer also
+// uses its own ID. The number of such IDs per key is limited. At the limit, a run picks one of the key's earlier IDs at
+// random and advances its count to the wall clock. If a rolled-back run picked the same ID, the new write then replaces
+// that run's write instead of being lost.
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { SleepWatch } from '../../base/sleep.ts'
-import { limits } from '../../core/limits.ts'
 import type { Table } from '../../core/ports.ts'
 import { count, flag, message, row, type TypeOf } from '../../core/shapes.ts'
 import { storeId } from './encoding.ts'
 import { invalid, RecordsError } from './errors.ts'
-import { runLimits } from './limits.ts'
+import { recordLimits, runLimits } from './limits.ts'
 import { countRow, generationRow, generationRows, partitionOfGenerationRow, storeRow } from './rows.ts'
 import type { Rules } from './rules.ts'
 import type { Dot, SiblingSet, StoreId, Vector } from './version.ts'
@@ -46,7 +46,7 @@ export interface DotsDeps {
 
 interface Run {
   readonly id: string
-  /** Selects among the earlier ids of a key. */
+  /** A random number in [0, 1) that selects which of a key's earlier IDs to reuse. */
   readonly draw: number
   hasSkipped: boolean
 }
@@ -55,11 +55,11 @@ export class Dots {
   readonly store: StoreId
   readonly #deps: DotsDeps
   readonly #generations = new Map<number, number>()
-  /** The last count given out, and the last that may be. */
+  /** The last count issued, and the last count reserved. */
   #last: number
   #reserved: number
   #reserving: Promise<void> | undefined
-  /** How often writes may have been lost after others had heard of them, and how much of that is durable. */
+  /** The number of crashes and failed commits that may have lost a write already sent out, and its value on disk. */
   #losses: number
   #lossesKept: number
   #isClosed = false
@@ -87,7 +87,7 @@ export class Dots {
     return new Dots(deps, store, nothingYet)
   }
 
-  /** A dot that nobody has, for a write on top of `set`. Throws RING_CHANGED once closed, and what keeps the table from being written. */
+  /** A new dot for a write on top of `set`. Throws RING_CHANGED once closed, and the table's write errors. */
   async next(partition: number, set: SiblingSet): Promise<Dot> {
     this.#requireOpen()
     const run = this.#currentRun()
@@ -99,17 +99,17 @@ export class Dots {
       await this.#reserve()
       this.#requireOpen()
     }
-    if (this.#reserved - this.#last < limits.recordDotsReserved / 2) this.#reserve().catch(() => {})
+    if (this.#reserved - this.#last < recordLimits.dotsReserved / 2) this.#reserve().catch(() => {})
     const { store, count } = this.#dotIn(partition, set)
     this.#last++
     const chosen = idFor(set.seen, store, run)
-    // Only a run that was rolled back, or a lie, can have counted further.
+    // A reused ID can be at this count already only because of a rolled-back run or a forged version.
     const isTaken = chosen !== `${store}.${run.id}` && (set.seen.get(chosen) ?? 0) >= count
     return { store: isTaken ? `${store}.${run.id}` : chosen, count }
   }
 
   #dotIn(partition: number, set: SiblingSet): Dot {
-    // Either of the two only grows: their sum has not been used here before one of them grew.
+    // Both terms only grow, so an increase in either gives a generation that this partition has not used.
     const generation = (this.#generations.get(partition) ?? 0) + this.#losses
     return this.#deps.rules.nextDot({ store: this.store, generation, lastCount: this.#last, set })
   }
@@ -121,12 +121,12 @@ export class Dots {
     return this.#run
   }
 
-  /** A write that was given a dot was not stored: what is issued from now on has another id. */
+  /** Called when a write got a dot but could not be stored. Later dots use a new ID. */
   lost(): void {
     this.#losses++
   }
 
-  /** Everything issued is durable, and nothing more is issued: the next opening goes on in the same generation. */
+  /** Records a clean shutdown, so that the next run keeps the generation. All issued writes must be durable. */
   async close(): Promise<void> {
     this.#isClosed = true
     await this.#reserving?.catch(() => {})
@@ -134,12 +134,15 @@ export class Dots {
     await this.#keep({ reserved: this.#last, losses: this.#losses, isClean: true })
   }
 
-  /** True if this store issued the dot. */
+  /** True if this store issued the dot, in any run or generation. */
   isOwn({ store }: Dot): boolean {
     return store.split(/[~.]/)[0] === this.store
   }
 
-  /** The row that says that this store has given a partition up once more; `apply` when it is durable. */
+  /**
+   * The table write that starts a new *generation* (a suffix of the store's ID) for a partition that is handed off.
+   * Call `apply` once the write is durable.
+   */
   nextGeneration(partition: number): { row: { put: string; value: Uint8Array }; apply: () => void } {
     const generation = (this.#generations.get(partition) ?? 0) + 1
     return {
@@ -148,7 +151,7 @@ export class Dots {
     }
   }
 
-  /** After a join the same store is open anew: who went on with the old one would issue the counts that the new one issues. */
+  /** Throws once closed. Joining a cluster reopens the store, and two instances would issue the same counts. */
   #requireOpen(): void {
     if (this.#isClosed)
       throw new RecordsError('RING_CHANGED', 'this machine joins or leaves a cluster at this moment; try again', {
@@ -164,7 +167,7 @@ export class Dots {
   }
 
   async #reserveBlock(): Promise<void> {
-    const [reserved, losses] = [Math.max(this.#reserved, this.#last) + limits.recordDotsReserved, this.#losses]
+    const [reserved, losses] = [Math.max(this.#reserved, this.#last) + recordLimits.dotsReserved, this.#losses]
     await this.#keep({ reserved, losses, isClean: false })
     this.#reserved = reserved
     this.#lossesKept = losses
@@ -194,7 +197,7 @@ function idFor(seen: Vector, store: StoreId, { id, draw }: Run): StoreId {
   return earlier[Math.floor(draw * earlier.length)] ?? own
 }
 
-/** What is issued from the next opening on is another store's: this table is a copy, and the other one may have gone on. */
+/** Gives the store a new ID when it is next opened. For a copied table, whose original may have issued more dots. */
 export async function renewStore(table: Table): Promise<void> {
   await table.write([{ delete: storeRow }, { delete: countRow }])
 }

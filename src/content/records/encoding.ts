@@ -1,5 +1,5 @@
-// Records as bytes: a write that its author signed, the set of siblings that replicas store and exchange, and the version
-// that callers hold in their hands as text. All are canonical DAG-CBOR, so equal sets have equal bytes and equal hashes.
+// The encoding of records: signed writes, the sibling sets that replicas store and exchange, and the version strings
+// given to callers. All are canonical DAG-CBOR, so equal sets have equal bytes and equal hashes.
 
 import { sameBytes } from '../../base/bytes.ts'
 import { Lru } from '../../base/lru.ts'
@@ -9,13 +9,14 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Signer } from '../../core/ports.ts'
 import { bytes, count, flat, list, message, nullable, type Shape, text, tuple, word } from '../../core/shapes.ts'
 import { invalid, RecordsError } from './errors.ts'
+import { recordLimits } from './limits.ts'
 import { pathBytesMax, signTogether } from './signatures.ts'
 import { compareDots, covers, type Dot, type SiblingSet, type Vector, type Version, type Write } from './version.ts'
 
 const signatureBytesMax = 128
 
 const keyText = text('key', limits.recordKeyBytesMax)
-/** Refuses a key that no honest peer sends. */
+/** A record key. Decoding rejects a key that `keyFault` finds invalid. */
 export const key: Shape<string> = {
   pack: (value) => value,
   read(value, refuse) {
@@ -29,7 +30,7 @@ export const peer = text<PeerId>('PeerId', 128)
 export const storeId = text('store id', 64)
 const writeId = text('write id', 64)
 
-const counts = flat('version', { store: storeId, count: count('count') }, limits.recordStoresMax)
+const counts = flat('version', { store: storeId, count: count('count') }, recordLimits.storesMax)
 const vector: Shape<Vector> = {
   pack(value) {
     const packed: (string | number)[] = []
@@ -45,7 +46,7 @@ const writeIds: Shape<readonly string[]> = {
   read: (packed, refuse) => ids.read(packed, refuse).toSorted(),
 }
 
-/** What is signed begins so: nothing else is taken for a write. */
+/** Domain separator at the start of every write, so that no other signed message can be mistaken for one. */
 const domain = 'potluck record 1'
 const body = message(
   tuple(
@@ -62,11 +63,11 @@ const body = message(
   { refuse: invalid },
 )
 
-/** A write with its signature, and the hashes that lead from it to what was signed. */
+/** A write with its signature and its Merkle path to the signed root (see signatures.ts). */
 const signedWrite = message(
   tuple(
     'write',
-    bytes('write', limits.recordBodyBytesMax),
+    bytes('write', recordLimits.bodyBytesMax),
     bytes('signature', signatureBytesMax),
     bytes('signature', pathBytesMax),
   ),
@@ -74,10 +75,10 @@ const signedWrite = message(
 )
 export const decodeSignedWrite = signedWrite.decode
 
-/** What an author says. */
+/** The fields of a write before it is signed. */
 export type WriteParts = Omit<Write, 'author' | 'bytes'>
 
-/** Signs writes, at most `limits.recordsSignedTogether`, with one signature: key, value, causal context and id of each. */
+/** Signs up to `recordLimits.signedTogether` writes with one signature, which covers all fields of each. */
 export function signWrites(signer: Signer, several: readonly WriteParts[]): Write[] {
   const author = signer.self
   const bodies = several.map(({ key, value, id, context, atMs }) =>
@@ -97,12 +98,12 @@ export function decodeWrite(bytes: Uint8Array): Write {
   return { key, value: value ?? undefined, author, id, context: { seen, writes }, atMs, bytes }
 }
 
-const listOfDots = flat('list of dots', { store: storeId, count: count('count') }, limits.recordDotsMax)
+const listOfDots = flat('list of dots', { store: storeId, count: count('count') }, recordLimits.dotsMax)
 const dots: Shape<readonly Dot[]> = {
   pack: listOfDots.pack,
   read(packed, refuse) {
     const found = listOfDots.read(packed, refuse)
-    // In one order only: equal records must have equal bytes.
+    // Dots must be sorted, so that equal records have equal bytes.
     const isSorted = found.every((dot, index) => index === 0 || compareDots(found[index - 1]!, dot) < 0)
     if (found.length === 0 || !isSorted) throw refuse('a bad list of dots')
     return found
@@ -112,7 +113,7 @@ const dots: Shape<readonly Dot[]> = {
 const dotsAndWrite = tuple<readonly [readonly Dot[], Uint8Array]>(
   'sibling',
   dots,
-  bytes('write', limits.recordBodyBytesMax + 2 * signatureBytesMax + pathBytesMax),
+  bytes('write', recordLimits.bodyBytesMax + 2 * signatureBytesMax + pathBytesMax),
 )
 
 const siblingSet = message(
@@ -120,24 +121,24 @@ const siblingSet = message(
     'record',
     vector,
     list('list of siblings', dotsAndWrite, limits.recordSiblingsHeldMax),
-    flat('list of past writes', { rank: count('rank'), id: writeId }, limits.recordPastIdsMax),
+    flat('list of past writes', { rank: count('rank'), id: writeId }, recordLimits.pastIdsMax),
   ),
   { refuse: invalid },
 )
 
-/** Throws RECORD_INVALID for one that nobody could read or send: what members tell, taken together, may be too much. */
+/** Throws RECORD_INVALID for a set that peers could not decode or send. A merge of valid sets can exceed the limits. */
 export function encodeSet(set: SiblingSet): Uint8Array {
   requireConsistent(set.siblings[0]?.write.key, set)
   // Each write was checked when it was signed or decoded.
   const bytes = siblingSet.encode([set.seen, set.siblings.map(({ dots, write }) => [dots, write.bytes]), set.past])
-  if (bytes.byteLength > limits.recordSetBytesMax) throw invalid('more than one record can hold')
+  if (bytes.byteLength > recordLimits.setBytesMax) throw invalid('more than one record can hold')
   if (set.siblings[0]) remember(set.siblings[0].write.key, bytes, set)
   return bytes
 }
 
 /** A set of siblings of `key`; signatures are not checked here. Throws RECORD_INVALID. */
 export function decodeSet(key: string, bytes: Uint8Array): SiblingSet {
-  const known = lately.get(key)?.find((one) => sameBytes(one.bytes, bytes))
+  const known = decodedSets.get(key)?.find((one) => sameBytes(one.bytes, bytes))
   if (known) return known.set
   const [seen, siblings, past] = siblingSet.decode(bytes)
   const set = { seen, siblings: siblings.map(([dots, write]) => ({ dots, write: decodeWrite(write) })), past }
@@ -153,19 +154,25 @@ function requireConsistent(key: string | undefined, { seen, siblings }: SiblingS
   }
 }
 
-/** The last two values of a key: a write meets the old and the new bytes in several places, and decoding costs most of it. */
-const lately = new Lru<string, { bytes: Uint8Array; set: SiblingSet }[]>(limits.recordSetsRemembered)
+/**
+ * Caches the last two sets of each key. A write decodes the old and the new set in several places, which would
+ * otherwise take most of its time.
+ */
+const decodedSets = new Lru<string, { bytes: Uint8Array; set: SiblingSet }[]>(recordLimits.setsRemembered)
 
 function remember(key: string, bytes: Uint8Array, set: SiblingSet): void {
-  if (bytes.byteLength > limits.recordSetRememberedBytes) return
-  const before = lately.get(key)?.find((one) => !sameBytes(one.bytes, bytes))
-  lately.set(key, before ? [{ bytes, set }, before] : [{ bytes, set }])
+  if (bytes.byteLength > recordLimits.setRememberedBytes) return
+  const before = decodedSets.get(key)?.find((one) => !sameBytes(one.bytes, bytes))
+  decodedSets.set(key, before ? [{ bytes, set }, before] : [{ bytes, set }])
 }
 
 const versionShape = tuple<readonly [Vector, readonly string[]]>('version', vector, writeIds)
 const version = message(versionShape, { refuse: invalid })
 
-/** A version as text, for callers. It is checked when it comes back: a read must succeed even if the owners' answers exceed the limits together. */
+/**
+ * A version as text, for callers. Limits are checked only by `parseVersion`, because a read must succeed even if the
+ * owners' merged answers exceed them.
+ */
 export function versionText({ seen, writes }: Version): string {
   return seen.size === 0 ? 'none' : Buffer.from(encodeCbor(versionShape.pack([seen, writes]))).toString('base64url')
 }
@@ -177,7 +184,7 @@ export function parseVersion(text: string): Version {
     const [seen, writes] = version.decode(Buffer.from(text, 'base64url'))
     if (seen.size > 0) return { seen, writes }
   } catch {
-    // What it was instead of a version is of no use to anybody.
+    // The decoder's error would not help the user; the one below replaces it.
   }
   throw new RecordsError(
     'VERSION_INVALID',
@@ -189,7 +196,7 @@ export function parseVersion(text: string): Version {
 export function keyFault(key: string): string | undefined {
   if (key === '') return 'is empty'
   if (Buffer.byteLength(key) > limits.recordKeyBytesMax) return `has more than ${limits.recordKeyBytesMax} bytes`
-  // The table's keys are text and end with the record's: a zero or half of a surrogate pair would not come back the same.
+  // Table keys are text and end with the record's key. A NUL or a lone surrogate would not survive a round trip.
   if (/\p{Cc}/u.test(key)) return 'has control characters'
   return key.isWellFormed() ? undefined : 'is not well-formed text'
 }

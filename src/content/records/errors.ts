@@ -1,5 +1,5 @@
-// What can go wrong with records, as people hear it. QUORUM_UNAVAILABLE does not say that nothing was written: a copy that
-// was stored before the call failed stays, and spreads.
+// The errors of record operations. QUORUM_UNAVAILABLE does not mean that nothing was written: a copy that was stored
+// before the call failed remains, and spreads to the other owners.
 import { CodedError } from '../../base/errors.ts'
 
 export type RecordsErrorCode =
@@ -19,12 +19,12 @@ export type RecordsErrorCode =
 
 export class RecordsError extends CodedError<RecordsErrorCode> {}
 
-/** What was decoded and cannot be used. */
+/** The error for invalid data from a peer or from the disk. */
 export function invalid(what: string): RecordsError {
   return new RecordsError('RECORD_INVALID', `a peer or the disk gave ${what}`)
 }
 
-/** A key as people know it: without the kind of record before its first slash. */
+/** A key as shown to users: without the record kind that precedes its first slash. */
 export function shownKey(key: string): string {
   return key.slice(key.indexOf('/') + 1)
 }

@@ -1,6 +1,6 @@
-// Who follows what this replica keeps: they hear of every record that is here, again whenever it changes here, and with no
-// siblings when it goes to others. Unlike a watcher, a follower hears nothing of records that only others keep, and may be told
-// of one version twice.
+// Listeners on the local replica. A follower is called for every stored record under its prefix, again whenever one
+// changes, and with no siblings when one is handed off. Unlike a watcher, it is not notified of records that only other
+// members store, and may receive the same version twice.
 import type { Log } from '../../base/log.ts'
 import { PrefixListeners } from './prefix-listeners.ts'
 import type { Replica } from './replica.ts'
@@ -20,17 +20,17 @@ export class Followers {
   }
 
   add(prefix: string, listener: (found: Found) => void): () => void {
-    // A record that the listener cannot take must not keep the others from it.
+    // `PrefixListeners` catches errors, so a listener that throws on one record still receives the rest.
     const newcomer = new PrefixListeners(this.#log)
     newcomer.add(prefix, listener)
     for (const key of this.#replica.keys(prefix, undefined)) {
       const stored = this.#replica.read(key)
-      if (stored) newcomer.tell(foundOf(key, stored.set))
+      if (stored) newcomer.notify(foundOf(key, stored.set))
     }
     return this.#listeners.add(prefix, listener)
   }
 
-  tell(key: string, set: SiblingSet): void {
-    if (this.#listeners.wants(key)) this.#listeners.tell(foundOf(key, set))
+  notify(key: string, set: SiblingSet): void {
+    if (this.#listeners.wants(key)) this.#listeners.notify(foundOf(key, set))
   }
 }

@@ -1,32 +1,32 @@
-// News of writes to everybody who listens: the first at once, then after a pause that grows with the load, up to a second. A message has
-// whole records while they fit, and keys and versions beyond. So watchers anywhere hear of a write promptly in a quiet cluster, and
-// the load stays bounded however much is written. Nothing depends on it: what is lost here, anti-entropy finds.
+// Broadcasts new writes: the first at once, later ones after a pause that grows with the load, up to a second. A
+// message carries whole records while they fit, and only keys and versions for the rest. So watchers on any member are
+// notified promptly in a quiet cluster, and traffic stays bounded at any write rate. Correctness does not depend on
+// gossip: anti-entropy makes up for lost messages.
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
-import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Broadcast, Membership } from '../../core/ports.ts'
 import { bytes, list, message, nullable, text, tuple } from '../../core/shapes.ts'
-import { times } from '../../core/times.ts'
 import { key } from './encoding.ts'
 import { invalid } from './errors.ts'
+import { recordLimits, recordTimes } from './limits.ts'
 import type { Replica } from './replica.ts'
 import { contextOf } from './results.ts'
 
 const topic = 'potluck/records/1'
 
-/** A record, or, without the set, only that there is a new version of it. */
+/** Announces a new version of a key. `set` is null if the record did not fit into the message. */
 export type News = readonly [key: string, set: Uint8Array | null, version: string]
 
 const news = tuple<News>(
   'news',
   key,
-  nullable(bytes('record', limits.recordNewsBytes)),
-  text('version', limits.recordBodyBytesMax),
+  nullable(bytes('record', recordLimits.newsBytes)),
+  text('version', recordLimits.bodyBytesMax),
 )
-const messages = message(list('list of news', news, limits.recordsPerMessage), { refuse: invalid })
+const messages = message(list('list of news', news, recordLimits.perMessage), { refuse: invalid })
 
 export interface GossipDeps {
   replica: Pick<Replica, 'read'>
@@ -36,15 +36,18 @@ export interface GossipDeps {
   log: Log
 }
 
-/** Above 100 writes a second each pause is longer than the one before. Every member handles every message, so their number counts too. */
+/**
+ * The pause before the next message. Above 100 writes per second, each pause is longer than the previous one. It also
+ * grows with the number of members, because each of them processes every message.
+ */
 export function newsPauseMs(writes: number, members: number): number {
-  return Math.min(times.recordNewsEveryMs, Math.max(40, 10 * writes, 4 * members))
+  return Math.min(recordTimes.newsEveryMs, Math.max(40, 10 * writes, 4 * members))
 }
 
 export class Gossip implements Disposable {
   readonly #deps: GossipDeps
-  /** Keys alone: most of what a fast writer writes is never told, and the rest is told as it is then. */
-  readonly #waiting = new Lru<string, string>(limits.recordNewsWaiting)
+  /** Keys to announce. Records are read when the message is built, which skips most versions of a fast writer. */
+  readonly #waiting = new Lru<string, string>(recordLimits.newsWaiting)
   readonly #unsubscribe: () => void
   #cancel: (() => void) | undefined
   #isQuiet = true
@@ -63,9 +66,9 @@ export class Gossip implements Disposable {
     })
   }
 
-  /** Tells what is here of a key to everybody, now or with the next message. */
-  tell(key: string): void {
-    // When there are too many the oldest go unsaid: they have had their chance, and anti-entropy does not depend on this.
+  /** Broadcasts the local record of a key, now or with the next message. */
+  announce(key: string): void {
+    // A full queue drops its oldest keys. Anti-entropy still replicates their records.
     this.#waiting.set(key, key)
     this.#fresh++
     if (this.#isQuiet) this.#flush()
@@ -91,20 +94,20 @@ export class Gossip implements Disposable {
   }
 
   /**
-   * Takes as much as one message carries out of what waits: whole records while they fit, then keys and versions. The latest go
-   * first, so that a burst which takes long to tell does not hold up what is written after it.
+   * Dequeues as many keys as fit into one message. The newest come first, so that the backlog of a burst does not delay
+   * later writes.
    */
   #take(): News[] {
     const message: [key: string, set: Uint8Array, version: string][] = []
-    let left: number = limits.recordNewsBytes
+    let left: number = recordLimits.newsBytes
     for (const key of [...this.#waiting.values()].reverse()) {
       const stored = this.#deps.replica.read(key)
       const version = stored ? contextOf(stored.set) : ''
-      // The versions of all come first: a record goes whole only into what they leave.
+      // Keys and versions get space first. Whole records fill the remainder below.
       const sizeBytes = 3 * key.length + version.length + 16
-      if (left < sizeBytes || message.length >= limits.recordsPerMessage) break
+      if (left < sizeBytes || message.length >= recordLimits.perMessage) break
       this.#waiting.delete(key)
-      // It may have gone to others meanwhile.
+      // The record may have been handed off since it was queued.
       if (!stored) continue
       left -= sizeBytes
       message.push([key, stored.bytes, version])

@@ -1,5 +1,5 @@
-// A table whose writers share their trips to the disk: while one write is on its way, all that come after it wait together
-// and go as one. Each is still all or nothing, and resolves when it is durable; those that went together fail together.
+// A table with group commit: writes that arrive during a commit are combined into the next one. Each write is still
+// atomic and resolves when it is durable. Writes that share a commit fail together.
 import type { Table, TableOperation } from '../../core/ports.ts'
 
 export class GroupCommitTable implements Table {
@@ -30,7 +30,7 @@ export class GroupCommitTable implements Table {
 
   async #write(): Promise<void> {
     this.#isWriting = true
-    // What the rest of this turn brings goes with it.
+    // Yield once, so that other writes of this turn join the commit.
     await Promise.resolve()
     while (this.#next) {
       const { resolve, reject } = this.#next

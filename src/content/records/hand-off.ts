@@ -1,17 +1,16 @@
-// Hand-off: after the ring has changed, what this peer holds and others own now goes to all of them, partition by partition.
-// A partition is deleted here only when every one of its owners has confirmed that it keeps everything that was in it;
-// only a member that leaves does not wait for owners that are asleep. The same worker finds out when everybody has done so,
-// and the earlier ring may be forgotten.
+// Hand-off: after a ring change, sends each partition that this peer no longer owns to all its new owners. A partition
+// is deleted here only when every owner has confirmed that it stores all of its records, except that a leaving member
+// does not wait for offline sleepers. This worker also detects when the other members have finished their hand-off, so
+// that earlier rings can be forgotten.
 
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
-import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
-import { times } from '../../core/times.ts'
 import { counted } from '../../core/units.ts'
-import type { Peers } from './peers.ts'
+import { recordLimits, recordTimes } from './limits.ts'
+import type { RecordsClient } from './peers.ts'
 import type { Readiness } from './readiness.ts'
 import type { Replica } from './replica.ts'
 import type { Rings } from './rings.ts'
@@ -23,7 +22,7 @@ export interface HandOffDeps {
   membership: Membership
   rings: Rings
   replica: Replica
-  peers: Peers
+  peers: RecordsClient
   rules: Rules
   readiness: Readiness
   log: Log
@@ -53,28 +52,32 @@ export class HandOffWorker extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { rings, readiness } = this.#deps
     await rings.update()
-    // Before another owner joins: a peer that still counted as absent would not hand over its records.
+    // Clear `wasAway` before another owner joins. While it is set, this peer would not hand over its records.
     if (readiness.isLastOwner) await readiness.met(true)
     const { epoch } = rings
     let waiting = 0
     const partitions = this.toHandOver()
-    for (let at = 0; at < partitions.length && waiting < limits.handOffFailuresMax; at += limits.handOffInFlight) {
+    for (
+      let at = 0;
+      at < partitions.length && waiting < recordLimits.handOffFailuresMax;
+      at += recordLimits.handOffInFlight
+    ) {
       if (signal.aborted || rings.epoch !== epoch) return { next: 'now' }
-      const some = partitions.slice(at, at + limits.handOffInFlight)
+      const some = partitions.slice(at, at + recordLimits.handOffInFlight)
       const gone = await Promise.all(some.map((partition) => this.#handOver(partition, signal)))
       waiting += gone.filter((isGone) => !isGone).length
     }
     if (rings.earlier.length > 0) await rings.settle(await this.#done(signal), epoch)
-    // A member that is leaving waits for this, and may still write a record or take one as a stand-in.
+    // Poll often while leaving: the leave waits for the hand-off, and this peer may still get new records.
     const isLeaving = this.#deps.membership.member(this.#deps.membership.self)?.state === 'leaving'
     const isBusy = waiting > 0 || rings.earlier.length > 0 || isLeaving
-    return { next: 'later', delayMs: isBusy ? times.handOffRetryMs : times.handOffPollMs }
+    return { next: 'later', delayMs: isBusy ? recordTimes.handOffRetryMs : recordTimes.handOffPollMs }
   }
 
-  /** True if the partition is gone from here. */
+  /** Sends a partition to its owners. Returns true if it was then deleted here. */
   async #handOver(partition: number, signal: AbortSignal): Promise<boolean> {
     const { rings, replica, rules, log } = this.#deps
-    // Without any owner there is nobody to hold it instead.
+    // Keep a partition that has no owner to take it.
     const owners = rings.owners(partition)
     if (owners.length === 0) return false
     const awaited = rings.stays ? owners : owners.filter((peer) => !isAsleep(this.#deps.membership, peer))
@@ -92,7 +95,7 @@ export class HandOffWorker extends WakeableWorker {
     return await replica.giveUp(partition, hash)
   }
 
-  /** Members that hold nothing any more that others own. */
+  /** The members that have finished their hand-off. */
   async #done(signal: AbortSignal): Promise<Set<PeerId>> {
     const { membership, rings, peers } = this.#deps
     const done = new Set<PeerId>()

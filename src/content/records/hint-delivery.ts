@@ -1,17 +1,17 @@
-// The worker that delivers hints: once an owner is alive again it gets every record that it has missed, as it is now. A hint
-// goes only when the owner has said that it keeps the record; being delivered twice does no harm.
+// Delivers hints: once an owner is alive again, it is sent the current version of every record that it missed. A hint
+// is deleted only after the owner confirms that it stores the record. Delivering one twice is harmless.
 
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { partitionOf } from '../../core/keyspace.ts'
-import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { counted } from '../../core/units.ts'
+import { recordLimits, recordTimes } from './limits.ts'
 import type { Request } from './messages.ts'
-import type { Peers } from './peers.ts'
+import type { RecordsClient } from './peers.ts'
 import type { Replica } from './replica.ts'
 import type { Rings } from './rings.ts'
 import { isAsleep } from './strict/voting.ts'
@@ -21,7 +21,7 @@ export interface HintsDeps {
   membership: Membership
   rings: Rings
   replica: Replica
-  peers: Peers
+  peers: RecordsClient
   log: Log
 }
 
@@ -57,13 +57,13 @@ export class HintDelivery extends WakeableWorker {
       this.#delivering = undefined
     }
     if (hasMore && membership.members().length > 1) return { next: 'now' }
-    return { next: 'later', delayMs: times.hintsPollMs, idleMs: times.idlePollMs }
+    return { next: 'later', delayMs: recordTimes.hintsPollMs, idleMs: times.idlePollMs }
   }
 
-  /** One batch; true if there is more. */
+  /** Delivers one batch. Returns true if more hints may remain. */
   async #deliver(owner: PeerId, signal: AbortSignal): Promise<boolean> {
     const { replica, peers } = this.#deps
-    const keys = replica.hints.keysOf(owner, limits.recordsPerMessage)
+    const keys = replica.hints.keysOf(owner, recordLimits.perMessage)
     const owned = keys.filter((key) => this.#isTheirs(key, owner) && !this.#isPassedOver(owner))
     for (const key of keys) if (!owned.includes(key)) await this.#redirect(key, owner)
     for (const records of batches(owned, (key) => replica.bytesOf(key))) {
@@ -75,11 +75,11 @@ export class HintDelivery extends WakeableWorker {
         await replica.delivered(key, owner, set, news ?? undefined)
       }
     }
-    return keys.length === limits.recordsPerMessage
+    return keys.length === recordLimits.perMessage
   }
 
-  // Somebody else owns the key by now: they get it instead. If this peer is one of them, its copy is an owner's from now on;
-  // the other owners find it when they compare.
+  // Replaces a hint with hints for the key's current owners. If this peer is one of them, its copy becomes an owner's
+  // copy instead, and the others get it through anti-entropy.
   async #redirect(key: string, owner: PeerId): Promise<void> {
     const { replica, rings, membership } = this.#deps
     const bytes = replica.bytesOf(key)
@@ -94,7 +94,7 @@ export class HintDelivery extends WakeableWorker {
     return this.#deps.rings.isOwner(partitionOf(key), owner)
   }
 
-  /** A member that leaves gives its hints to the other owners instead of waiting for one that is asleep. */
+  /** True if this peer is leaving and `owner` is an offline sleeper. Its hints then go to the other owners. */
   #isPassedOver(owner: PeerId): boolean {
     return !this.#deps.rings.stays && isAsleep(this.#deps.membership, owner)
   }
@@ -102,7 +102,7 @@ export class HintDelivery extends WakeableWorker {
   #isAway(owner: PeerId): boolean {
     if (this.#isPassedOver(owner)) return false
     const member = this.#deps.membership.member(owner)
-    // Whoever was forgotten gets nothing any more; redirecting does not need them.
+    // A forgotten member is not waited for: its hints are redirected, which works without it.
     return member !== undefined && member.state === 'joined' && member.liveness === 'dead'
   }
 }

@@ -1,8 +1,10 @@
-// Which owners have missed which records: rows in the table, and the same in memory. A hint holds no copy; it points at the
-// record that this peer keeps, as an owner or as a stand-in. It goes when the owner has the record durably.
-import { limits } from '../../core/limits.ts'
+// Tracks which owners have missed which records, in table rows that are mirrored in memory. A hint holds no copy: it
+// refers to the record that this peer stores as an owner or stand-in. It is deleted once the owner has the record
+// durably.
+
 import type { PeerId } from '../../core/peer.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
+import { recordLimits } from './limits.ts'
 import { hintRow, hintRows, partsOfHintRow } from './rows.ts'
 
 const present = new Uint8Array(0)
@@ -24,7 +26,7 @@ export class Hints {
   }
 
   get isFull(): boolean {
-    return this.#size >= limits.recordHintsMax
+    return this.#size >= recordLimits.hintsMax
   }
 
   /** Owners that have missed something, sorted. */
@@ -41,13 +43,13 @@ export class Hints {
     return this.#ownersOf.get(key)
   }
 
-  /** The rows that are missing for these hints. */
+  /** The table operations that store these hints, omitting those that exist. */
   operations(key: string, owners: readonly PeerId[]): TableOperation[] {
     const known = this.#ownersOf.get(key)
     return owners.filter((owner) => !known?.has(owner)).map((owner) => ({ put: hintRow(owner, key), value: present }))
   }
 
-  /** Takes note of hints whose rows are durable. */
+  /** Adds hints to the in-memory index, once their rows are durable. */
   note(key: string, owners: readonly PeerId[]): void {
     for (const owner of owners) {
       const keys = this.#keysOf.get(owner) ?? new Set()
@@ -58,7 +60,7 @@ export class Hints {
     }
   }
 
-  /** Takes note that the row of a hint is gone. */
+  /** Removes a hint from the in-memory index, once its row is deleted. */
   forget(key: string, owner: PeerId): void {
     const keys = this.#keysOf.get(owner)
     if (!keys?.delete(key)) return

@@ -1,21 +1,22 @@
-// What a replica keeps of writes that were replaced, for `history`: the last ones, as many as fit. It is a courtesy to people,
-// kept by each replica for itself; nothing is decided by it and nothing is repaired in it.
-import { limits } from '../../core/limits.ts'
+// The most recently replaced writes of a key, limited in number and size, which `history` shows to users. Each replica
+// keeps its own list. It is informational only: no decision depends on it, and it is never repaired.
+
 import { bytes, list, message } from '../../core/shapes.ts'
 import { decodeWrite } from './encoding.ts'
 import { invalid } from './errors.ts'
+import { recordLimits } from './limits.ts'
 import type { PastWrite } from './types.ts'
 import type { Write } from './version.ts'
 
-const rows = message(list('history', bytes('past write', limits.recordPastBytesMax), limits.recordPastMax), {
+const rows = message(list('history', bytes('past write', recordLimits.pastBytesMax), recordLimits.pastMax), {
   refuse: invalid,
 })
 
-/** The row after some more writes were replaced. */
+/** Appends replaced writes to a history row, dropping the oldest ones beyond the limits. */
 export function addPast(row: Uint8Array | undefined, replaced: readonly Write[]): Uint8Array {
-  let kept = [...(row ? rows.decode(row) : []), ...replaced.map(({ bytes }) => bytes)].slice(-limits.recordPastMax)
+  let kept = [...(row ? rows.decode(row) : []), ...replaced.map(({ bytes }) => bytes)].slice(-recordLimits.pastMax)
   let size = kept.reduce((sum, { byteLength }) => sum + byteLength, 0)
-  while (size > limits.recordPastBytesMax) {
+  while (size > recordLimits.pastBytesMax) {
     size -= kept[0]!.byteLength
     kept = kept.slice(1)
   }

@@ -1,17 +1,17 @@
-// Listing keys by prefix. Every member that holds partitions knows its own part; their pages are merged, and the answer ends
-// where the first of them ended, so that nothing is skipped. What could not be asked is said.
+// Lists keys by prefix. Every member that holds partitions returns a page of its own keys. The merged page ends at the
+// lowest key at which any member's page was cut off, so that no key is skipped. Unreachable members are reported.
 import type { Abortable } from '../../base/abort.ts'
 import { compareByCodePoint } from '../../base/code-points.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
-import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import { decodeSet, decodeWrite } from './encoding.ts'
 import { invalid } from './errors.ts'
 import { shownPast } from './history.ts'
+import { recordLimits } from './limits.ts'
 import type { Carried, Request } from './messages.ts'
-import type { Peers } from './peers.ts'
+import type { RecordsClient } from './peers.ts'
 import type { Replica } from './replica.ts'
 import { foundOf } from './results.ts'
 import type { Rules } from './rules.ts'
@@ -23,7 +23,7 @@ import type { SiblingSet, Write } from './version.ts'
 export interface ListingDeps {
   membership: Membership
   replica: Replica
-  peers: Peers
+  peers: RecordsClient
   verifier: Verifier
   rules: Rules
   log: Log
@@ -35,15 +35,15 @@ interface Page {
   more: boolean
 }
 
-/** Removed keys are included, without a winner. Those for which `isHidden` holds are marked as stale. */
+/** Lists one page. Removed keys are included, without a winner. Keys for which `isHidden` is true are marked stale. */
 export async function listRecords(
   deps: ListingDeps,
   prefix: string,
   options: ListOptions,
   isHidden?: (key: string, set: SiblingSet) => boolean,
 ): Promise<Listed> {
-  const { after = '', limit = limits.recordsListed, signal } = options
-  const most = Math.min(Math.max(1, limit), limits.recordsListed)
+  const { after = '', limit = recordLimits.listed, signal } = options
+  const most = Math.min(Math.max(1, limit), recordLimits.listed)
   const request: Request = { type: 'list', prefix, after, limit: most }
   const { pages, unreached } = await askAll(deps, async (peer) => {
     const page = expect(await deps.peers.ask(peer, request, { signal }), 'records')
@@ -109,14 +109,14 @@ export async function historyOf(
   return past.map(shownPast)
 }
 
-/** Throws RECORD_INVALID: who answers with rubbish, or with what was not asked for, has not answered. */
+/** Throws RECORD_INVALID for invalid records or keys outside the request, so that the member counts as unreached. */
 function checkedPage(
   deps: ListingDeps,
   { records, more }: { records: readonly Carried[]; more: boolean },
   { prefix, after }: { prefix: string; after: string },
 ): Omit<Page, 'peer'> {
   const isAsked = ([key]: Carried) => key.startsWith(prefix) && compareByCodePoint(key, after) > 0
-  // A page without an end would be asked for again and again.
+  // An empty page that announces more would be requested forever.
   if (!records.every(isAsked) || (more && records.length === 0)) throw invalid('a page that nobody has asked for')
   return { records: records.map(([key, bytes]) => [key, checkedSet(deps, key, bytes)]), more }
 }

@@ -1,12 +1,12 @@
-// The records in this machine's table, for use while no peer runs or before the component is opened. They are only those that this
-// machine stores, which in a large cluster are not all.
+// The records in this machine's table, for use while no peer runs or before the component is opened. They are only
+// those that this machine stores, which in a large cluster are not all.
 import { partitionOf } from '../../core/keyspace.ts'
 import type { Table } from '../../core/ports.ts'
 import { decodeSet } from './encoding.ts'
 import { hintRows, indexRow, keyOfIndexRow, kinds, partsOfHintRow, rowOf } from './rows.ts'
 import type { Write } from './version.ts'
 
-/** `prefix` ends with a slash. */
+/** The local records whose keys begin with `prefix`, which must end with a slash. */
 export function localRecords(table: Table, prefix: string): { key: string; siblings: Write[] }[] {
   const rows = [...table.range({ from: indexRow(prefix), to: indexRow(`${prefix.slice(0, -1)}0`) })]
   return rows.map(([row]) => {
@@ -17,7 +17,7 @@ export function localRecords(table: Table, prefix: string): { key: string; sibli
   })
 }
 
-/** Leaves no tombstone: it is as if this machine had never had the record. */
+/** Deletes a record's rows without leaving a tombstone, as if this machine had never stored it. */
 export async function deleteLocalRecords(table: Table, key: string): Promise<void> {
   const hints = Array.from(table.range(hintRows), ([row]) => row).filter((row) => partsOfHintRow(row).key === key)
   const own = [kinds.owned, kinds.stoodIn, kinds.past].map((kind) => rowOf(kind, partitionOf(key), key))

@@ -1,5 +1,6 @@
-// What members ask each other about records, as DAG-CBOR. Every request carries the epoch of its sender's ring: who sees
-// another ring answers with its claims instead. Whatever arrives is checked field by field before anything is done with it.
+// The requests and answers of the records protocol, as DAG-CBOR. Every request carries the epoch of its sender's ring;
+// a receiver with a different ring answers with its membership claims instead. Incoming messages are validated field by
+// field before use.
 
 import { limits, partitionCount } from '../../core/limits.ts'
 import {
@@ -23,6 +24,7 @@ import type { Accepted, Ballot } from './ballot.ts'
 import { hashBytes } from './digests.ts'
 import { key, peer } from './encoding.ts'
 import { invalid } from './errors.ts'
+import { recordLimits } from './limits.ts'
 import {
   copies,
   type Layout,
@@ -33,26 +35,26 @@ import {
   voterId,
 } from './strict/layout.ts'
 
-/** How a key begins, or the last one seen. */
+/** A key prefix or a paging cursor. Unlike a key, it may be empty. */
 const partOfKey = text('key', limits.recordKeyBytesMax)
-const write = bytes('write', limits.recordBodyBytesMax)
+const write = bytes('write', recordLimits.bodyBytesMax)
 /** Siblings of a key, encoded. */
 const set = bytes('record', limits.callBytesMax)
 const partition = count('partition', partitionCount)
 const claims = list('list of claims', bytes('claim', limits.callBytesMax), limits.membersMax)
-/** Members that should have kept it and did not answer: whoever gets it keeps a hint for each. */
+/** Owners that could not be reached. The receiver stores a hint for each. */
 const missing = list('list of peers', peer, limits.membersMax)
 
-/** A record as it travels: the set of siblings is encoded. */
+/** A record on the wire: its key and its encoded sibling set. */
 const carried = tuple<readonly [key: string, set: Uint8Array]>('record', key, set)
 export type Carried = TypeOf<typeof carried>
-const records = list('list of records', carried, limits.recordsPerMessage)
+const records = list('list of records', carried, recordLimits.perMessage)
 
 const keyHash = tuple<readonly [key: string, hash: Uint8Array]>('key and hash', key, bytes('hash', hashBytes))
 export type KeyHash = TypeOf<typeof keyHash>
-const keyHashes = list('list of keys', keyHash, limits.recordHashesPerMessage)
+const keyHashes = list('list of keys', keyHash, recordLimits.hashesPerMessage)
 
-/** From the first to before the second. */
+/** A half-open range: `to` is excluded. */
 const range = tuple<readonly [from: number, to: number]>('range of partitions', partition, partition)
 export type PartitionRange = TypeOf<typeof range>
 
@@ -65,15 +67,21 @@ export const acceptedLayout = nullable(tuple<readonly [LayoutBallot, Layout]>('a
 const epoch = text('epoch', 128)
 const stamp = text('layout stamp', 64)
 
-/** Earlier releases refuse these. A request with a `stamp` is served only under exactly that layout. */
+/**
+ * The requests of strict operations, which versions without layouts refuse. A request with a `stamp` is served only
+ * under exactly that layout.
+ */
 const layoutRequests = {
   status: {},
   adopt: { layout },
   /** Promise a ballot for the next layout, or accept `next`. */
   elect: { stamp, ballot: layoutBallot, next: nullable(layout) },
-  /** Report a register, and promise the ballot if there is one. */
+  /** Return the key's register, which is this voter's consensus state, and promise `ballot` if it is given. */
   query: { stamp, key, ballot: nullable(layoutBallot) },
-  /** `decidesIn`: this vote completes a majority, so a voter whose ring has that epoch stores the value in its replica too. */
+  /**
+   * `decidesIn` is the sender's epoch, set if this vote completes a majority. An owner with that epoch then stores the
+   * value as an ordinary record as well as in its register.
+   */
   propose: { stamp, key, ballot: layoutBallot, set, isUnprepared: flag, decidesIn: maybe(epoch) },
   /** Copy the registers that the receiver takes over in this transition. */
   fill: { stamp },
@@ -88,28 +96,28 @@ export function isLayoutRequest(request: Request): request is LayoutRequest {
 }
 
 const request = maps('request', 'type', {
-  /** The record of a key; a strict one only from a store that lacks nothing. */
+  /** Return the record of a key. An incomplete store refuses a `strict` request. */
   get: { key, strict: flag, isSearch: maybe(flag) },
-  /** Give a signed write its dot and keep it. */
+  /** Give a signed write its dot and store it. */
   issue: { write, missing },
   /**
-   * Keep these. `tells`: answer with what is here afterwards, where that is more. `known`: only records that the other knows:
-   * the sender was away so long that the rest may have been removed.
+   * Store these records. `tells`: answer with the merged set where it differs from the one sent. `known`: store only
+   * keys that the receiver already has, because the sender was away so long that its other keys may have been removed.
    */
   put: { records, missing, tells: flag, known: flag },
   /** Promise to accept nothing for this key below the ballot. */
   prepare: { key, ballot },
   accept: { key, ballot, write },
-  list: { prefix: partOfKey, after: partOfKey, limit: count('limit', limits.recordsListed) },
+  list: { prefix: partOfKey, after: partOfKey, limit: count('limit', recordLimits.listed) },
   past: { key },
-  /** A hash over each range of partitions, of which those count that both own. */
-  hashes: { ranges: list('list of partitions', range, limits.recordRangesMax) },
+  /** Return one hash per range, over the partitions in it that both members own. */
+  hashes: { ranges: list('list of partitions', range, recordLimits.rangesMax) },
   /** Hashes of the records in one partition after a key. */
   keys: { partition: count('partition', partitionCount - 1), after: partOfKey },
-  fetch: { keys: list('list of keys', key, limits.recordsPerMessage) },
-  /** Delete these removed records if they are here in this version. */
+  fetch: { keys: list('list of keys', key, recordLimits.perMessage) },
+  /** Delete these tombstones if the stored records still have these hashes. */
   drop: { keys: keyHashes },
-  /** Whether all that others own has been handed over. */
+  /** Report whether the receiver has finished its hand-off. */
   settled: {},
   ...layoutRequests,
 })
@@ -120,16 +128,16 @@ const answer = maps('answer', 'type', {
   refused: { code: text('code', 64), sentence: sentence('sentence', 4_096), hasLayouts: flag },
   /** `isPartial`: the sender has not received all of the key's partition. */
   record: { set: nullable(set), isOwner: flag, isPartial: flag },
-  /** `news`: what is here afterwards, null where it is what was sent or nothing was asked. */
-  kept: { news: list('answer', nullable(set), limits.recordsPerMessage), isOwner: flag },
+  /** `news`: for each record the merged set, or null if it equals the one sent or `tells` was false. */
+  kept: { news: list('answer', nullable(set), recordLimits.perMessage), isOwner: flag },
   promised: { set: nullable(set), accepted },
   outbid: { ballot },
   records: { records, more: flag },
-  past: { writes: list('history', bytes('write', limits.recordPastBytesMax), limits.recordPastMax) },
+  past: { writes: list('history', bytes('write', recordLimits.pastBytesMax), recordLimits.pastMax) },
   hashes: {
-    hashes: list('list of hashes', bytes('hash', hashBytes), limits.recordRangesMax),
+    hashes: list('list of hashes', bytes('hash', hashBytes), recordLimits.rangesMax),
     copies: maybe(copies),
-    /** Of all records there, since its start. */
+    /** A counter of the changes to the sender's records since it started. */
     changes: maybe(count('number of changes')),
   },
   keys: { keys: keyHashes, more: flag },
@@ -146,7 +154,7 @@ const answer = maps('answer', 'type', {
     entries: list(
       'list of registers',
       tuple<readonly [string, AcceptedSet]>('register', key, acceptedSet),
-      limits.recordsPerMessage,
+      recordLimits.perMessage,
     ),
     more: flag,
   },
@@ -157,8 +165,8 @@ const sender = map('request', { stamp: maybe(stamp), copies: maybe(copies) })
 const plainEnvelope = row('request', { epoch, claims, request })
 
 /**
- * A request on its way: who sends it sees the ring so, and knows these claims. Its layout and `copies` travel inside the request,
- * where earlier releases ignore them; the first release refuses a longer envelope.
+ * A request with its sender's epoch and claims. The sender's layout stamp and `copies` are packed inside the request,
+ * where older versions of potluck ignore them; the first version refuses a longer envelope.
  */
 const envelope: Shape<TypeOf<typeof plainEnvelope> & TypeOf<typeof sender>> = {
   pack(value) {
@@ -173,6 +181,6 @@ const envelope: Shape<TypeOf<typeof plainEnvelope> & TypeOf<typeof sender>> = {
 }
 
 export const bounds = { bytesMax: limits.callBytesMax, refuse: invalid }
-/** Reading throws RECORD_INVALID. */
+/** Decoding throws RECORD_INVALID. */
 export const requests = message(envelope, bounds)
 export const answers = message(answer, bounds)

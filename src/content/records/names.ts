@@ -1,6 +1,6 @@
-// Names for people: a name is a key, its value is text, most often a CID. Values written at the same time by peers that did
-// not see each other are all kept and all shown, the same one first at everybody, until somebody chooses. This file says
-// what a name may look like and how records are told to people; keeping them is the records' affair.
+// Names: records that users set, whose value is text, usually a CID. Concurrent values are all kept and shown, in the
+// same order on every peer, until a user resolves the conflict. This file validates names and converts records for
+// display; records.ts stores them.
 import type { NameInfo, NamePolicy, PastValue } from '../../api/names.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -130,7 +130,7 @@ export function requireValue({ value, name }: Pick<NameInfo, 'value' | 'name'>):
   return value
 }
 
-/** True for what can be a name; `CID/a/b` and paths of a file system cannot. */
+/** True if the text is a valid name. */
 export function isName(name: string): boolean {
   try {
     requireName(name)
@@ -140,7 +140,7 @@ export function isName(name: string): boolean {
   }
 }
 
-/** Throws KEY_INVALID with what is wrong. */
+/** Throws KEY_INVALID, with the reason, unless the name is valid. */
 export function requireName(name: string): void {
   keyOf(name)
 }
@@ -157,7 +157,7 @@ function keyOf(name: string): string {
       ? 'it is empty'
       : Buffer.byteLength(name) > limits.nameKeyBytesMax
         ? `it has more than ${limits.nameKeyBytesMax} bytes`
-        : steering.test(name) || !name.isWellFormed()
+        : controlCharacters.test(name) || !name.isWellFormed()
           ? 'it has control characters'
           : parts.some((part) => part === '.' || part === '..')
             ? "it has '.' or '..' in it"
@@ -165,11 +165,11 @@ function keyOf(name: string): string {
               ? "it begins or ends with '/', or has two in a row"
               : undefined
   if (wrong) throw new RecordsError('KEY_INVALID', `${shown(name)} cannot be a name: ${wrong}`)
-  // The same letters may be written in two ways, and people cannot see which.
+  // Unicode can encode the same letter in several ways that users cannot distinguish.
   return prefix + name.normalize('NFC')
 }
 
-const steering = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u
+const controlCharacters = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u
 
 function shown(name: string): string {
   return JSON.stringify(name.length > 80 ? `${name.slice(0, 80)}…` : name)
@@ -186,7 +186,7 @@ function infoOf(found: Found & { acks: number; wanted: number; older?: string[] 
     name: key.slice(prefix.length),
     value: winner ? shownValue(winner) : null,
     version: context,
-    // Removals at the same time are a conflict only with a value.
+    // Concurrent removals conflict only with a value, not with each other.
     conflicts: winner ? others.map(shownValue) : [],
     acks,
     wanted,
@@ -217,7 +217,7 @@ function timeOf(atMs: number): string {
   return Number.isNaN(date.getTime()) ? 'unknown' : date.toISOString()
 }
 
-/** `one`, `quorum`, `all` or a number, as people write it. Throws LEVEL_INVALID. */
+/** Parses `one`, `quorum`, `all` or a number. Throws LEVEL_INVALID. */
 export function parseLevel(text: string): Level {
   if (text === 'one' || text === 'quorum' || text === 'all') return text
   const count = /^\d{1,3}$/.test(text) ? Number(text) : 0

@@ -1,5 +1,6 @@
-// Asking other members. A request is encoded once, however many it goes to; a member that sees another ring is brought to
-// agree first. When it is this peer that was behind, RING_CHANGED is thrown: whoever asked must plan anew.
+// Sends requests to other members. A request is encoded once for all its recipients. If a member has a different ring,
+// the two exchange claims first. If that changes this peer's ring, RING_CHANGED is thrown and the caller must plan
+// again.
 
 import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -21,10 +22,10 @@ export interface PeersDeps {
 
 type AskOptions = Abortable & { timeoutMs?: number }
 
-/** Sorts above every stamp, so the receiver does not answer with its layout. */
+/** A layout stamp that sorts above all real ones, so that the receiver does not answer with its own layout. */
 const anyLayout = '~'
 
-export class Peers {
+export class RecordsClient {
   readonly #deps: PeersDeps
   readonly #encoded = new WeakMap<Request, { epoch: string; stamp: string; bytes: Uint8Array }>()
 
@@ -32,13 +33,13 @@ export class Peers {
     this.#deps = deps
   }
 
-  /** Throws RING_CHANGED, what the other refused, and what calls throw. */
+  /** Throws RING_CHANGED, the member's refusal, or a transport error. */
   async ask(peer: PeerId, request: Request, options: AskOptions = {}): Promise<Answer> {
     const { membership, layouts, local } = this.#deps
     if (peer === membership.self) return await local(request)
     const answer = await this.#call(peer, request, layouts.stamp, options)
     if (answer.type !== 'layout') return answer
-    // A full disk must not keep this peer from plain reads.
+    // Adopting writes to disk. A full disk must not make plain reads fail.
     if (answer.layout)
       await layouts.adopt(answer.layout).catch((error: unknown) => {
         if (isLayoutRequest(request)) throw error
@@ -62,7 +63,7 @@ export class Peers {
     membership.learn([...answer.claims])
     await rings.update()
     if (rings.epoch !== epoch) throw ringChanged()
-    // The other is behind: it learns what is known here together with the request.
+    // The other member's ring is outdated: repeat the request with this peer's claims.
     const bytes = requests.encode({ epoch, claims: membership.claims(), request, stamp, copies })
     const second = accepted(answers.decode(await calls.call(peer, bytes, options)))
     if (second.type === 'epoch') throw ringChanged()
@@ -78,7 +79,7 @@ export class Peers {
   }
 }
 
-/** The sets of a `kept` answer or the set of a `record` one; anything else is not an answer to what was asked. */
+/** The encoded sets in a `kept` or `record` answer. Empty for other types. */
 export function setsOf(answer: Answer): readonly Uint8Array[] {
   if (answer.type === 'record') return answer.set ? [answer.set] : []
   return answer.type === 'kept' ? answer.news.filter((set) => set !== null) : []

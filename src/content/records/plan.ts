@@ -1,4 +1,5 @@
-// Whom a read or write of one key asks, and how many answers it needs from which owners.
+// Plans a read or write of one key: which members to ask, and how many must answer. A *group* here is a set of owners
+// that needs its own quorum; during a hand-off there is one for each ring.
 import { partitionOf } from '../../core/keyspace.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
@@ -18,10 +19,12 @@ export interface PlanDeps {
 }
 
 export interface Asked {
-  /** Undefined: as much as can be had. */
+  /** Undefined means best effort. */
   level: Level | undefined
   isStrict: boolean
-  /** Replaces the level where some members have no vote: a majority of the key's voters, or every owner that is awake. */
+  /**
+   * Replaces the level where some members have no vote: a majority of the key's voters, or every owner that is awake.
+   */
   among?: 'voters' | 'awake'
   signal?: AbortSignal | undefined
 }
@@ -45,7 +48,7 @@ export function planOf(
   const [present = [], ...earlier] = groups
   if (present.length === 0) throw tooFewOwners(level ?? 'quorum', 0)
   const standIns = rings.standIns(partition).filter((peer) => livenessOf(peer) === 'alive')
-  // The last resort is this peer itself, whatever it holds otherwise; but who leaves takes nothing with it.
+  // This peer is the stand-in of last resort, unless it is leaving and the write would be lost with it.
   const isLone = !present.includes(membership.self) && !standIns.includes(membership.self) && rings.stays
   const narrowed =
     among && hasNonVoters(rings.view)
@@ -63,13 +66,13 @@ export function planOf(
   }
 }
 
-/** By the layout, which may still include members that have since said that they sleep. */
+/** A partition's voters according to the layout, which may still list members that have since become sleepers. */
 function votersOfKey({ layouts, rings }: PlanDeps, partition: number): readonly PeerId[] {
   const layout = layouts.current
   return layout ? ownersOf(layout.voters, partition) : ringOf(electorateOf(rings.view)).owners(partition, rings.copies)
 }
 
-/** The first group is all owners, so that a write goes to each of them. */
+/** The groups for `Asked.among`. The first has all owners, so that a write goes to each of them. */
 function groupsAmong(
   among: NonNullable<Asked['among']>,
   owners: readonly PeerId[],

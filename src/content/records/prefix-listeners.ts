@@ -1,4 +1,4 @@
-// Listeners to the records whose keys begin with a prefix of their own. What they are told, and when, is up to the caller.
+// A registry of listeners, each for the records under one key prefix. The caller decides when to notify them.
 import { Listeners } from '../../base/listeners.ts'
 import type { Log } from '../../base/log.ts'
 import type { Found } from './types.ts'
@@ -26,7 +26,7 @@ export class PrefixListeners {
     return this.#byPrefix.keys().some((prefix) => key.startsWith(prefix))
   }
 
-  tell(found: Found): void {
-    for (const [prefix, listeners] of [...this.#byPrefix]) if (found.key.startsWith(prefix)) listeners.tell(found)
+  notify(found: Found): void {
+    for (const [prefix, listeners] of [...this.#byPrefix]) if (found.key.startsWith(prefix)) listeners.emit(found)
   }
 }

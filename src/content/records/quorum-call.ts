@@ -1,15 +1,15 @@
-// One call to the members that a plan names: asks them, takes their answers in, and ends as soon as the tally says so. What
-// is still on its way then goes on in the background, because a write should reach all owners; who never answered is told at
-// the very end. One timer serves all calls.
+// Runs one quorum call: asks the members of a plan, collects their answers, and returns as soon as quorum.ts decides
+// the outcome. Outstanding requests continue in the background, because a write should reach all owners; `drained`
+// waits for them. All calls share one timer.
 import { abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { times } from '../../core/times.ts'
 import { RecordsError } from './errors.ts'
+import { recordTimes } from './limits.ts'
 import type { Answer } from './messages.ts'
 import { decide, isEnough, type Plan } from './quorum.ts'
 
-/** Calls back now and then while anything waits. */
+/** A shared periodic timer that runs only while it has callbacks. */
 export class Ticker {
   readonly #clock: Clock
   readonly #waiting = new Set<() => void>()
@@ -19,15 +19,15 @@ export class Ticker {
     this.#clock = clock
   }
 
-  /** Calls `tick` every `times.recordTickMs`; the returned function stops that. */
+  /** Calls `tick` every `recordTimes.tickMs`; the returned function stops that. */
   add(tick: () => void): () => void {
     this.#waiting.add(tick)
-    this.#cancel ??= this.#clock.timer(times.recordTickMs, () => this.#tick())
+    this.#cancel ??= this.#clock.timer(recordTimes.tickMs, () => this.#tick())
     return () => this.#waiting.delete(tick)
   }
 
   #tick(): void {
-    this.#cancel = this.#waiting.size === 0 ? undefined : this.#clock.timer(times.recordTickMs, () => this.#tick())
+    this.#cancel = this.#waiting.size === 0 ? undefined : this.#clock.timer(recordTimes.tickMs, () => this.#tick())
     for (const tick of [...this.#waiting]) tick()
   }
 }
@@ -40,11 +40,11 @@ export interface QuorumCallDeps {
 
 export interface QuorumCallOptions {
   plan: Plan
-  /** Answers that are in already. */
+  /** Answers that were obtained before the call. */
   known?: ReadonlyMap<PeerId, Answer>
-  /** When to stop waiting for those who are silent, if anything at all has come. */
+  /** Time after which the call ends if at least one member has answered. */
   settleForMs: number
-  /** When to stop altogether. */
+  /** Time after which the call ends in any case. */
   limitMs: number
   signal?: AbortSignal | undefined
 }
@@ -70,7 +70,7 @@ export class QuorumCall {
     this.#begunMs = deps.clock.monotonicMs()
   }
 
-  /** True when every group has what it needs. Throws RING_CHANGED and TOO_MANY_SIBLINGS as they come, and the signal's reason. */
+  /** Returns true if the plan's quorums were met. Throws RING_CHANGED if a request does, and the signal's reason. */
   async run(): Promise<boolean> {
     const stop = this.#deps.ticker.add(() => this.#tick())
     try {
@@ -82,12 +82,12 @@ export class QuorumCall {
     }
   }
 
-  /** Resolves when everybody who was asked has answered or failed. */
+  /** Resolves when every request has been answered or has failed. */
   async drained(): Promise<void> {
     if (this.#inFlight > 0) await this.#drained.promise
   }
 
-  /** Waits for further answers, until there are so many, nobody else can answer, or the time is over. */
+  /** Waits until there are `count` answers, no request is outstanding, or `mostMs` has passed. */
   async untilAnswers(count: number, mostMs: number): Promise<void> {
     if (this.answers.size >= count || this.#inFlight === 0) return
     const { promise, resolve } = Promise.withResolvers<void>()
@@ -101,16 +101,16 @@ export class QuorumCall {
     return this.#deps.clock.monotonicMs() - this.#begunMs
   }
 
-  // Until somebody is late, answers and failures alone decide.
+  // Before the hedging delay has passed, only answers and failures advance the call.
   #tick(): void {
-    if (this.#elapsedMs >= times.recordHedgeMs) this.#step()
+    if (this.#elapsedMs >= recordTimes.hedgeMs) this.#step()
   }
 
   #step(): void {
     if (this.#hasEnded) return
     const { plan, settleForMs, limitMs } = this.#options
     const elapsedMs = this.#elapsedMs
-    const isLate = elapsedMs >= times.recordHedgeMs
+    const isLate = elapsedMs >= recordTimes.hedgeMs
     const { answers: answered } = this
     const { state, ask } = decide(plan, { asked: this.#asked, answered, failed: this.#failed, isLate })
     for (const peer of ask) void this.#ask(peer)
@@ -136,7 +136,7 @@ export class QuorumCall {
       if (error instanceof RecordsError && error.code === 'RING_CHANGED' && !this.#hasEnded) this.#end.reject(error)
     }
     this.#inFlight--
-    // An answer asks for nobody more while others are on their way.
+    // While other requests are outstanding, a successful answer never requires a new one, so only check the quorum.
     if (!isHeard || this.#inFlight === 0) this.#step()
     else if (!this.#hasEnded && isEnough(this.#options.plan, this.answers)) this.#finish(true)
     if (this.#inFlight === 0) this.#drained.resolve()

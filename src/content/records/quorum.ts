@@ -1,5 +1,5 @@
-// The tally of a call: who has answered, whether that is enough, and whom to ask next. Pure: it is given what has happened
-// and says what to do. While a hand-off runs there are several groups of owners, and every one of them must be satisfied.
+// Decides from the answers so far whether a call has its quorum and which members to ask next. Pure. During a hand-off
+// the owners under each ring form a separate *group*, and each group must give enough answers.
 import type { Liveness } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Level } from './types.ts'
@@ -13,7 +13,7 @@ export interface Group {
 export interface Plan {
   /** Owners by the present ring first, then those of rings whose hand-off has not ended. */
   readonly groups: readonly Group[]
-  /** Who may answer in place of owners that do not, in the order of the ring; none in a strict call. */
+  /** Members that may answer in place of unreachable owners, in ring order. Empty in a strict call. */
   readonly standIns: readonly PeerId[]
   /** A write asks all owners; a read no more than it needs. */
   readonly asksAll: boolean
@@ -29,17 +29,17 @@ export interface Tally {
   readonly asked: ReadonlySet<PeerId>
   readonly answered: Peers
   readonly failed: Peers
-  /** True once the call has taken so long that those who are silent are not counted on. */
+  /** True once the call has taken so long that outstanding answers are no longer expected. */
   readonly isLate: boolean
 }
 
 export interface Decision {
-  /** `exhausted`: not enough, nobody left to ask, and nobody left to wait for. */
+  /** `exhausted`: too few answers, and no member is left to ask or wait for. */
   readonly state: 'done' | 'waiting' | 'exhausted'
   readonly ask: readonly PeerId[]
 }
 
-/** How many of `owners` a level means; undefined if there are not as many. */
+/** The number of answers that a level requires; undefined if there are too few owners. */
 export function needOf(level: Level, owners: number): number | undefined {
   if (level === 'quorum') return majorityOf(owners)
   const need = level === 'one' ? 1 : level === 'all' ? owners : level
@@ -56,14 +56,14 @@ export function countOf(group: Group, plan: Plan, answered: Peers): number {
   return owners + Math.min(countIn(plan.standIns, answered), group.owners.length - owners)
 }
 
-// A plain loop: every answer of every call is counted.
+// A plain loop for speed: this runs for every answer of every call.
 function countIn(peers: readonly PeerId[], answered: Peers): number {
   let count = 0
   for (const peer of peers) if (answered.has(peer)) count++
   return count
 }
 
-/** True when every group has what it needs. */
+/** True if every group has given enough answers. */
 export function isEnough(plan: Plan, answered: Peers): boolean {
   return plan.groups.every((group) => countOf(group, plan, answered) >= group.need)
 }
@@ -86,7 +86,7 @@ function toWrite(group: Group, plan: Plan, tally: Tally): PeerId[] {
   return [...owners, ...plan.standIns.filter((peer) => !tally.failed.has(peer)).slice(0, missing)]
 }
 
-/** Candidates, the best first, until the group can have what it needs from those who answered and those who still may. */
+/** Picks candidates, best first, until the received and expected answers together meet the group's quorum. */
 function toReach(group: Group, plan: Plan, tally: Tally): PeerId[] {
   const chosen: PeerId[] = []
   let expected = countOf(group, plan, tally.answered)

@@ -1,7 +1,8 @@
-// Whether this peer may speak for the records that it owns. A new store, after a wiped disk too, has first to compare with
-// everybody who may hold what it lacks. And a peer may have been away so long that others have deleted tombstones which it never
-// heard of: what it still owns is safe, because nothing is deleted without its word; what others own by now is not, and could
-// come back with what it has. Wall time decides that, so a clock that is wrong makes it careful, not forgetful.
+// Tracks whether this peer's records can be trusted. A new or wiped store must first compare with every member that may
+// hold records that it lacks. A peer may also have been away so long that others have deleted tombstones that it never
+// received. Keys that it still owns are safe, because deleting a tombstone needs every owner's confirmation, but its
+// copies of other keys could resurrect removed values. Absence is measured in wall time; a wrong clock makes the peer
+// cautious, but does not make it forget records.
 import type { Clock } from '../../base/clock.ts'
 import type { ActivityDeps } from '../../core/activities.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -24,7 +25,7 @@ export class Readiness {
   readonly #isInvited: boolean
   #lastMs: number | undefined
   #wasAway = false
-  /** Members that a new store has compared with; undefined once it has met all. */
+  /** Members that a new store has compared with; undefined once it has compared with all. */
   #met: Set<PeerId> | undefined
 
   constructor(deps: ReadinessDeps, { isInvited }: { isInvited: boolean }) {
@@ -36,13 +37,13 @@ export class Readiness {
     this.#lastMs = row ? wallTime.decode(row) : undefined
   }
 
-  /** True from a long absence until this peer has met another owner and holds nothing that others own alone. */
+  /** True after a long absence, until this peer has compared with another owner and has finished its hand-off. */
   get wasAway(): boolean {
     this.#wasAway ||= this.#lastMs !== undefined && this.#deps.clock.nowMs() - this.#lastMs > times.absenceMs
     return this.#wasAway
   }
 
-  /** True if the other owners have gone. There is none to meet, so any member will do, or none if it is the last. */
+  /** True if no other owner remains to compare with, and this peer has reached another member or is the only one. */
   get isLastOwner(): boolean {
     const { membership } = this.#deps
     const others = membership.members().filter(({ peer, state }) => peer !== membership.self && state !== 'left')
@@ -50,7 +51,7 @@ export class Readiness {
     return others.length === 0 || others.some(({ peer }) => membership.proven(peer))
   }
 
-  /** True for a peer that was invited and has heard of nobody yet: nobody would hear that it leaves either. */
+  /** True for an invited peer that knows no other member yet. If it left now, no member would learn of it. */
   get hasMetNobody(): boolean {
     return this.#isInvited && this.isIncomplete && this.#deps.membership.claims().length < 2
   }
@@ -60,11 +61,11 @@ export class Readiness {
     return this.#met !== undefined
   }
 
-  /** All is the same as at `peer` now; undefined if there is nobody to compare with. */
+  /** Records a completed comparison with `peer`, which is undefined if there was no member to compare with. */
   async compared(peer: PeerId | undefined): Promise<void> {
     const { membership, table } = this.#deps
     if (!this.#met) return
-    // Whoever was invited is never alone: it has not heard of the others yet, or a crash has made it forget them.
+    // An invited peer is never the only member: it has not learned of the others yet, or lost them in a crash.
     if (this.hasMetNobody) return
     if (peer) this.#met.add(peer)
     const isOpen = (other: PeerId) => other !== membership.self && !this.#met?.has(other)
@@ -73,7 +74,7 @@ export class Readiness {
     this.#met = undefined
   }
 
-  /** This peer is in touch with other owners; `isClear`: and holds nothing that they own alone. */
+  /** Records contact with other owners. `isClear`: this peer has no partition left to hand off. */
   async met(isClear: boolean): Promise<void> {
     if (this.wasAway && !isClear) return
     this.#wasAway = false

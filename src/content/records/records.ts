@@ -1,5 +1,5 @@
-// Records: keys with versioned values, kept by as many owners as the cluster's copies say, readable and writable through
-// any member. This file puts the parts together and is the only one that others open.
+// Records: keys with versioned values, each stored by `copies` owners, and readable and writable through any member.
+// This file is the component's entry point and assembles its parts.
 
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { copyOf } from '../../base/bytes.ts'
@@ -13,8 +13,8 @@ import { Acceptor } from './acceptor.ts'
 import { AntiEntropyWorker } from './anti-entropy.ts'
 import { BatchSigner } from './batch-signer.ts'
 import { BatchedPuts } from './batched-puts.ts'
-import { type Asked, Coordinator, type Outcome } from './coordinator.ts'
-import { CatchUpWorker, Coverage } from './coverage.ts'
+import { type Asked, type Outcome, QuorumCoordinator } from './coordinator.ts'
+import { CatchUpWorker, PartitionCoverage } from './coverage.ts'
 import { Dots } from './dots.ts'
 import { decodeSet, keyFault, parseVersion } from './encoding.ts'
 import { RecordsError } from './errors.ts'
@@ -24,7 +24,7 @@ import { GroupCommitTable } from './group-commit.ts'
 import { HandOffWorker } from './hand-off.ts'
 import { HintDelivery } from './hint-delivery.ts'
 import { historyOf, listRecords } from './listing.ts'
-import { Peers } from './peers.ts'
+import { RecordsClient } from './peers.ts'
 import { Ticker } from './quorum-call.ts'
 import { Readiness } from './readiness.ts'
 import { Replica } from './replica.ts'
@@ -88,7 +88,7 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   )
   opening.defer(() => layouts.close())
   await readiness.compared(undefined)
-  const coverage = new Coverage({ membership, clusterTable, rings, layouts })
+  const coverage = new PartitionCoverage({ membership, clusterTable, rings, layouts })
   if (layouts.isUpgrade && rings.earlier.length === 0) await coverage.markCurrent()
   const registers = new Registers({ membership, table, layouts, replica, rings, coverage, verifier })
   const watchers = new Watchers({ log, rules })
@@ -98,15 +98,15 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   replica.onChange = (key, set) => {
     deps.activity?.note()
     acceptor.noticed(key, set)
-    for (const listeners of [watchers, followers]) listeners.tell(key, set)
+    for (const listeners of [watchers, followers]) listeners.notify(key, set)
   }
-  replica.onGone = (key) => followers.tell(key, emptySet)
+  replica.onGone = (key) => followers.notify(key, emptySet)
   const stores = { table, clusterTable, rings, dots, replica, acceptor, readiness, layouts, coverage, registers }
   const listingHooks: ServeDeps['listingHooks'] = new Map()
   return { ...deps, ...stores, listingHooks, rules, verifier, watchers, followers, labels: new MachineLabels() }
 }
 
-/** Opens this peer's part of the records. Its workers run only when something runs them. Closing leaves the table as it is. */
+/** Opens this peer's part of the records. The caller must run the `workers`. Closing keeps the table's data. */
 export async function openRecords(deps: RecordsDeps, options: RecordsOptions): Promise<Records> {
   await using opening = new Scope()
   const storage = await openStorage(opening, deps, options)
@@ -118,10 +118,10 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
     ...storage,
     fill: async (stamp) => (await transfer?.fill(stamp)) ?? false,
     isDrained: () => handOff?.toHandOver().length === 0,
-    onIssued: (key) => gossip?.tell(key),
+    onIssued: (key) => gossip?.announce(key),
   }
   const calls = opening.use(await deps.openCalls({ protocol, answer: answerCalls(serving) }))
-  const peers = new Peers({
+  const peers = new RecordsClient({
     membership,
     rings,
     layouts,
@@ -136,10 +136,10 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
     ticker: new Ticker(clock),
   }
   const issuing = { ...serving, onIssued: () => {} }
-  const coordinator = new Coordinator({
+  const coordinator = new QuorumCoordinator({
     ...components,
     issueHere: (write, onDecided) => issueHere(issuing, write, [], onDecided),
-    announce: (key) => gossip?.tell(key),
+    announce: (key) => gossip?.announce(key),
   })
   const hints = new HintDelivery(components)
   const antiEntropy = new AntiEntropyWorker(components)
@@ -149,7 +149,7 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
   const reconfigurer = new Reconfigurer({ ...components, coordinator })
   const layoutWorker = new LayoutWorker({ ...components, coordinator, reconfigurer })
   layouts.onChange = () => layoutWorker.wake({ view: false })
-  gossip = opening.use(new Gossip(components, (news) => void hear(components, coordinator, news)))
+  gossip = opening.use(new Gossip(components, (news) => void handleGossip(components, coordinator, news)))
   opening.defer(
     membership.onChange(({ view }) => {
       if (view) void rings.update().catch((error) => log.warn(`the ring was not kept: ${sentenceOf(error)}`))
@@ -157,7 +157,7 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
       hints.wake()
       catchUp.wake()
       layoutWorker.wake({ view })
-      storage.watchers.gaps.tell('likely')
+      storage.watchers.gaps.emit('likely')
     }),
   )
   const all = { ...components, coordinator, handOff, catchUp, reconfigurer, layoutWorker }
@@ -168,21 +168,25 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
 
 type Components = Awaited<ReturnType<typeof openStorage>> & {
   batchSigner: BatchSigner
-  peers: Peers
+  peers: RecordsClient
   batchedPuts: BatchedPuts
   ticker: Ticker
 }
 
-/** Takes in what somebody has told everybody. */
-async function hear(components: Components, coordinator: Coordinator, [key, set, version]: News): Promise<void> {
+/** Handles a gossiped write: an owner merges it, and other members pass it to their watchers. */
+async function handleGossip(
+  components: Components,
+  coordinator: QuorumCoordinator,
+  [key, set, version]: News,
+): Promise<void> {
   const { rings, replica, watchers, verifier, log } = components
   try {
     if (set && rings.isOwner(partitionOf(key))) await replica.merge(key, set)
     else if (watchers.wants(key) && !watchers.knows(key, version)) {
-      if (!set) return watchers.tell(key, (await coordinator.read(key, { level: undefined, isStrict: false })).set)
-      const heard = decodeSet(key, set)
-      for (const { write } of heard.siblings) verifier.check(write)
-      watchers.tell(key, heard)
+      if (!set) return watchers.notify(key, (await coordinator.read(key, { level: undefined, isStrict: false })).set)
+      const received = decodeSet(key, set)
+      for (const { write } of received.siblings) verifier.check(write)
+      watchers.notify(key, received)
     }
   } catch (error) {
     log.debug(`news of '${key}' were of no use: ${sentenceOf(error)}`)
@@ -190,7 +194,7 @@ async function hear(components: Components, coordinator: Coordinator, [key, set,
 }
 
 type OpenComponents = Components & {
-  coordinator: Coordinator
+  coordinator: QuorumCoordinator
   handOff: HandOffWorker
   catchUp: CatchUpWorker
   reconfigurer: Reconfigurer
@@ -200,7 +204,7 @@ type OpenComponents = Components & {
 }
 
 export class Records implements AsyncDisposable {
-  /** Hints, anti-entropy and hand-off. They run only when something runs them. */
+  /** Background work such as hint delivery, anti-entropy and hand-off. The caller must run these. */
   readonly workers: Worker[]
   readonly votes: Votes
   readonly #components: OpenComponents
@@ -272,18 +276,25 @@ export class Records implements AsyncDisposable {
     return this.#components.layouts.current?.policies ?? []
   }
 
-  /** Returns the members that have not heard of it yet. Throws KEY_INVALID, MEMBERS_OUTDATED, QUORUM_UNAVAILABLE. */
+  /**
+   * Makes a prefix strict or not. Returns the members that lack the new policy. Throws KEY_INVALID, MEMBERS_OUTDATED,
+   * QUORUM_UNAVAILABLE.
+   */
   async setPolicy(prefix: string, isStrict: boolean, { signal }: Abortable = {}): Promise<PeerId[]> {
     requireKey(prefix)
     return await this.#components.strict.setPolicy(prefix, isStrict, signal)
   }
 
-  /** Reports whether a majority is lost; with `acceptLoss` the remaining members take over. Throws QUORUM_UNAVAILABLE. */
+  /**
+   * Reports whether a majority is lost; with `acceptLoss` the remaining members take over. Throws QUORUM_UNAVAILABLE.
+   */
   recover({ acceptLoss, votedKeys = async () => [], signal }: RecoverOptions): Promise<Recovery> {
     return abortable(this.#components.reconfigurer.recover(acceptLoss === true, votedKeys), signal)
   }
 
-  /** Calls back with every new version of keys that begin with `prefix`, once each; the returned function stops that. */
+  /**
+   * Calls back with every new version of keys that begin with `prefix`, once each; the returned function stops that.
+   */
   watch(prefix: string, listener: (found: Found) => void): () => void {
     return this.#components.watchers.add(prefix, listener)
   }
@@ -293,7 +304,10 @@ export class Records implements AsyncDisposable {
     return this.#components.watchers.gaps.add(listener)
   }
 
-  /** A page of what the replicas have, with removals and without a vote. Plain writes under a strict policy are marked as stale. */
+  /**
+   * Lists one page from the replicas, including removed keys and without strict reads. Plain writes under a strict
+   * policy are marked as stale.
+   */
   async listVersions(prefix: string, options: ListOptions): Promise<ListedVersions> {
     const { membership, watchers, rings } = this.#components
     const page = await listRecords(this.#components, prefix, options, watchers.isHidden)
@@ -304,7 +318,7 @@ export class Records implements AsyncDisposable {
     }
   }
 
-  /** What this replica has of a key, without asking anybody. */
+  /** Reads a key from the local replica only. */
   peek(key: string): Found {
     return foundOf(key, this.#components.replica.read(key)?.set ?? emptySet)
   }
@@ -313,7 +327,10 @@ export class Records implements AsyncDisposable {
     return this.#components.rings.isOwner(partitionOf(key))
   }
 
-  /** This member answers a listing of such keys only after `prepare`, which must be quick. The returned function stops that. */
+  /**
+   * Runs `prepare`, which must be quick, before this member answers a listing that overlaps `prefix`. The returned
+   * function removes the hook.
+   */
   beforeListing(prefix: string, prepare: () => Promise<unknown> | undefined): () => void {
     const { listingHooks } = this.#components
     listingHooks.set(prepare, prefix)
@@ -321,14 +338,14 @@ export class Records implements AsyncDisposable {
   }
 
   /**
-   * Calls back with every key of this replica that begins with `prefix`, now, and again with each change of one here; with no
-   * siblings when it goes to others. What only others keep is not followed. The returned function stops that.
+   * Calls `listener` for every local record under `prefix`: now, on each change, and with no siblings when the record
+   * is handed off. Records that only other members store are not reported. The returned function unsubscribes.
    */
   follow(prefix: string, listener: (found: Found) => void): () => void {
     return this.#components.followers.add(prefix, listener)
   }
 
-  /** Everything that this replica has, without asking anybody. */
+  /** All records of the local replica. */
   *local(): Iterable<LocalRecord> {
     const { replica } = this.#components
     for (const key of replica.keys('', undefined)) {
@@ -344,7 +361,7 @@ export class Records implements AsyncDisposable {
     return this.#components.replica.hints.size
   }
 
-  /** True when this peer holds nothing that others should: a member that leaves waits for this. */
+  /** True when this peer has nothing left to hand over. A leaving member waits for this. */
   drained(): boolean {
     const { handOff, replica, rings, readiness, layoutWorker } = this.#components
     if (!rings.stays && !layoutWorker.isReleased()) return false
@@ -352,16 +369,16 @@ export class Records implements AsyncDisposable {
     return replica.changing().every((key) => rings.isOwner(partitionOf(key)))
   }
 
-  /** False while this peer may lack records that a member which is here has, or has some that such a member waits for. */
+  /** False while this peer may still have records to receive from a live member, or to deliver to one. */
   isInformed(): boolean {
     const { membership, replica, rings, handOff, catchUp } = this.#components
     const away = membership.members().filter(({ state, liveness }) => state !== 'left' && liveness === 'dead')
     const isHandingOver = away.length === 0 && rings.earlier.length > 0 && handOff.toHandOver().length > 0
     const hasHints = replica.hints.owners().some((peer) => membership.member(peer)?.liveness === 'alive')
-    return catchUp.hasHeardAll && !isHandingOver && !hasHints
+    return catchUp.hasComparedWithLiveMembers && !isHandingOver && !hasHints
   }
 
-  /** Each key has so many owners from now on. */
+  /** Changes the number of owners per key. */
   change({ copies }: Pick<RecordsOptions, 'copies'>): void {
     const { rings, handOff, catchUp, layoutWorker } = this.#components
     rings.copies = copies
@@ -408,7 +425,10 @@ export class Records implements AsyncDisposable {
     return putResult(key, await (isStrict || request.expected ? strictly() : this.#byPolicy(key, plainly, strictly)))
   }
 
-  /** A member that has missed a policy learns it from the first owner that answers, and then repeats the operation strictly. */
+  /**
+   * Runs an operation strictly if the key has a strict policy, and plainly otherwise. A member that has missed the
+   * policy learns it from the first owner that answers, and then repeats the operation strictly.
+   */
   async #byPolicy(key: string, plainly: () => Promise<Outcome>, strictly: () => Promise<Outcome>): Promise<Outcome> {
     const { layouts } = this.#components
     try {
@@ -424,7 +444,7 @@ export class Records implements AsyncDisposable {
     const { random, clock, batchSigner } = this.#components
     const id = Buffer.from(random.bytes(writeIdBytes)).toString('base64url')
     const atMs = Math.max(0, Math.round(clock.nowMs()))
-    // The write is remembered as it is, and the caller may use its bytes for something else.
+    // Copy the value: the write is cached, and the caller may reuse its buffer.
     const value = given && copyOf(given)
     return batchSigner.sign({ key, value, id, context, atMs })
   }

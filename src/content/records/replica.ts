@@ -1,6 +1,6 @@
-// What this peer keeps of the records: as an owner, and as a stand-in for owners that could not be reached. Changes of one key
-// happen one after another, each on top of the last, and whoever is told that a change happened may rely on it: it is
-// durable. What comes from elsewhere has its signatures checked here before anything is stored.
+// The records that this peer stores, as an owner or as a stand-in for unreachable owners. Changes to one key are
+// serialized, and each is durable before it is acknowledged. Writes from other peers have their signatures checked here
+// before they are stored.
 import { decode, encode } from '@ipld/dag-cbor'
 import { sameBytes } from '../../base/bytes.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -16,6 +16,7 @@ import { decodeSet, encodeSet } from './encoding.ts'
 import { RecordsError, shownKey } from './errors.ts'
 import { Hints } from './hints.ts'
 import { addPast, pastWrites } from './history.ts'
+import { recordLimits } from './limits.ts'
 import type { Rings } from './rings.ts'
 import { hintRow, indexEnd, indexRow, keyOfIndexRow, kinds, partsOfRow, rowOf, rowsOf } from './rows.ts'
 import type { Rules } from './rules.ts'
@@ -31,7 +32,7 @@ export interface ReplicaDeps {
   clock: Clock
 }
 
-/** A record as it is here, durable. */
+/** A durably stored record, both decoded and encoded. */
 export interface Stored {
   readonly set: SiblingSet
   readonly bytes: Uint8Array
@@ -56,9 +57,9 @@ export class Replica {
   readonly #deps: ReplicaDeps
   readonly #turns = new TurnsByKey<string>()
   readonly #stoodIn = new Set<string>()
-  /** Hears of every change, once it is durable. */
+  /** Called for every change, once it is durable. */
   onChange: (key: string, set: SiblingSet) => void = () => {}
-  /** Hears of every key of which nothing is here any more, since it is others' to keep. */
+  /** Called when the last local copy of a key is deleted because its owners have it. */
   onGone: (key: string) => void = () => {}
 
   constructor(deps: ReplicaDeps) {
@@ -75,25 +76,25 @@ export class Replica {
     return this.#stoodIn.size
   }
 
-  /** What is here of a key, in whatever role. */
+  /** The local record of a key, whether it is stored as an owner or as a stand-in. */
   read(key: string): Stored | undefined {
     const bytes = this.bytesOf(key)
     return bytes && { set: decodeSet(key, bytes), bytes }
   }
 
-  /** The same, encoded. */
+  /** Like `read`, but returns only the encoded set. */
   bytesOf(key: string): Uint8Array | undefined {
     const { owned, stoodIn } = this.#rows(partitionOf(key), key)
     if (!owned || !stoodIn) return owned ?? stoodIn
     return encodeSet(this.#deps.rules.merge(decodeSet(key, owned), decodeSet(key, stoodIn)))
   }
 
-  /** What is here of a key as an owner, encoded. */
+  /** The encoded record that this peer stores as an owner. Ignores a stand-in's copy. */
   ownedBytesOf(key: string): Uint8Array | undefined {
     return this.#deps.table.get(rowOf(kinds.owned, partitionOf(key), key))
   }
 
-  /** Keys whose record is about to change here. */
+  /** Keys with a change that is running or queued. */
   changing(): IteratorObject<string> {
     return this.#turns.keys()
   }
@@ -103,8 +104,8 @@ export class Replica {
   }
 
   /**
-   * Gives a write its dot and keeps it. Throws TOO_MANY_SIBLINGS. A write that is here already keeps the dot that it has.
-   * `onDecided` hears what will be stored, and may tell others at once: dots.ts says what happens if it is lost here.
+   * Gives a write its dot and stores it; a known write keeps its dot. Throws TOO_MANY_SIBLINGS. `onDecided` receives
+   * the new set before it is durable and may send it to other peers at once. dots.ts explains why a crash is then safe.
    */
   async issue(
     write: Write,
@@ -123,12 +124,12 @@ export class Replica {
     return await this.#change(write.key, missing, change, { onDecided, onLost: () => dots.lost() })
   }
 
-  /** Takes in a set from elsewhere, and hints for owners that have missed it. Throws RECORD_INVALID. */
+  /** Merges a set into the local record, and stores hints for the `missing` owners. Throws RECORD_INVALID. */
   merge(key: string, bytes: Uint8Array, missing: readonly PeerId[] = []): Promise<Stored> {
     return this.#change(key, missing, (set) => {
       const other = decodeSet(key, bytes)
       const news = other.siblings.filter(({ write }) => !knows(set, write.id))
-      // An error would keep all keys after this one from being compared.
+      // Ignore a set with a forbidden write. Throwing would keep anti-entropy from comparing the remaining keys.
       if (!news.every(({ write }) => this.#deps.verifier.permits(write))) return set
       for (const { write } of news) this.#deps.verifier.check(write)
       return this.#deps.rules.merge(set, other)
@@ -141,8 +142,8 @@ export class Replica {
   }
 
   /**
-   * An owner has this version of a record, and maybe more (`news`): its hint goes, and the copy if it was kept for that
-   * alone. Nothing happens if the record has changed here meanwhile.
+   * Called when `owner` has stored `version`; `news` is its merged set, if that differs. Deletes the hint, and the
+   * stand-in's copy if it is no longer needed. Both are kept if the local record has changed in the meantime.
    */
   async delivered(key: string, owner: PeerId, version: Uint8Array, news: Uint8Array | undefined): Promise<void> {
     const merged = news ? (await this.merge(key, news)).bytes : version
@@ -151,7 +152,7 @@ export class Replica {
       if (now && !sameBytes(now, merged)) return
       const operations: TableOperation[] = [{ delete: hintRow(owner, key) }]
       const others = [...(this.hints.ownersOf(key) ?? [])].filter((other) => other !== owner)
-      const isDropped = others.length === 0 && this.#isIdle(key)
+      const isDropped = others.length === 0 && this.#mayDropStandIn(key)
       if (isDropped) operations.push(...this.#dropping(key))
       await this.#deps.table.write(operations)
       this.hints.forget(key, owner)
@@ -160,12 +161,12 @@ export class Replica {
     })
   }
 
-  /** Deletes a partition that is others' now. The caller has made sure that they hold it as it is; false if it has changed. */
+  /** Deletes a partition whose owners have confirmed the state `hash`. Returns false if it has changed since. */
   async giveUp(partition: number, hash: Uint8Array): Promise<boolean> {
     if (!sameBytes(this.digests.of(partition), hash)) return false
     const records = [...rowsOf(this.#deps.table, kinds.owned, partition)]
     const promises = [...rowsOf(this.#deps.table, kinds.promise, partition)].map(([row]) => ({ delete: row }))
-    // First of all: whatever happens next, this store does not issue again under the id whose dots it is about to forget.
+    // Advance the generation first, so that even after a crash this store does not reuse the ID of the deleted dots.
     const generation = this.#deps.dots.nextGeneration(partition)
     await this.#deps.table.write([generation.row, ...promises])
     generation.apply()
@@ -191,7 +192,7 @@ export class Replica {
     })
   }
 
-  /** Deletes a removed record that every owner has in this very version; false if it has changed. */
+  /** Deletes a tombstone that every owner has in this exact version. Returns false if the record has changed. */
   async drop(key: string, hash: (bytes: Uint8Array) => boolean): Promise<boolean> {
     return await this.exclusively(key, async () => {
       const partition = partitionOf(key)
@@ -205,7 +206,7 @@ export class Replica {
     })
   }
 
-  /** Records, as an owner, that have been removed for long: since before a wall time. */
+  /** The owned records that have been tombstones since the wall time `beforeMs` or earlier. */
   *removedBefore(beforeMs: number): Iterable<{ partition: number; key: string; bytes: Uint8Array }> {
     for (const [row, since] of rowsOf(this.#deps.table, kinds.removed)) {
       const { partition, key } = partsOfRow(row)
@@ -220,7 +221,7 @@ export class Replica {
     return row ? pastWrites(row) : []
   }
 
-  /** Keys here that begin with `prefix`, in order, from `after` on. */
+  /** The local keys that begin with `prefix` and sort after `after`, in order. */
   *keys(prefix: string, after: string | undefined): Iterable<string> {
     const first = after === undefined || compareByCodePoint(after, prefix) < 0 ? prefix : `${after}\0`
     for (const [row] of this.#deps.table.range({ from: indexRow(first), to: indexEnd })) {
@@ -240,7 +241,7 @@ export class Replica {
     }
   }
 
-  /** Runs `work` after everything that was begun for this key before. */
+  /** Runs `work` after all earlier work on this key has finished. */
   exclusively<T>(key: string, work: () => Promise<T>): Promise<T> {
     return this.#turns.run(key, work)
   }
@@ -255,8 +256,9 @@ export class Replica {
     const wasOwner = this.#deps.rings.isOwner(partition)
     return this.exclusively(key, async () => {
       const rows = this.#rows(partition, key)
-      // What comes to an owner is an owner's even if the ring changes before its turn, and so is what is kept for nobody in
-      // particular: it will be handed over. A stand-in's copy without a hint would stay.
+      // Store an owner's copy if this peer was an owner when the change was queued, even if the ring has changed since,
+      // or if there is no hint to store. Hand-off moves such a copy, but a stand-in's copy without a hint stays
+      // forever.
       const isOwner = wasOwner || (missing.length === 0 && !rows.stoodIn)
       const before = this.#setOf(key, rows)
       const set = await decide(before, partition)
@@ -275,7 +277,7 @@ export class Replica {
       if (operations.length === 0) return { set, bytes }
       const writing = this.#deps.table.write(operations)
       onDecided?.(bytes)
-      // Before the next change of this key begins.
+      // Report a failed commit before the next change of this key takes a dot.
       await writing.catch((error) => {
         onLost?.()
         throw error
@@ -305,7 +307,7 @@ export class Replica {
     return owned && stoodIn ? this.#deps.rules.merge(set, decodeSet(key, stoodIn)) : set
   }
 
-  /** Rows beside the record: what was replaced, and since when it has been gone. */
+  /** Updates a record's auxiliary rows: its history, and the time of its removal. */
   #sideRows(partition: number, key: string, before: SiblingSet, now: SiblingSet, isOwner: boolean): TableOperation[] {
     if (!isOwner) return []
     const operations: TableOperation[] = []
@@ -323,7 +325,7 @@ export class Replica {
   }
 
   #requireStandInRoom(): void {
-    if (this.#stoodIn.size < limits.recordHintsMax && !this.hints.isFull) return
+    if (this.#stoodIn.size < recordLimits.hintsMax && !this.hints.isFull) return
     throw new RecordsError(
       'QUORUM_UNAVAILABLE',
       `this peer keeps ${this.#stoodIn.size} records for members that are away, and takes no more until one is back`,
@@ -331,8 +333,9 @@ export class Replica {
     )
   }
 
-  // A copy whose current value was issued here stays: another write of this store must replace or show it, not hide it.
-  #isIdle(key: string): boolean {
+  // True if the stand-in's copy can be deleted. It must stay while a current sibling was issued here: otherwise this
+  // store's next dot would cover that sibling and silently drop it.
+  #mayDropStandIn(key: string): boolean {
     if (!this.#stoodIn.has(key)) return false
     const set = this.read(key)?.set ?? emptySet
     return !set.siblings.some(({ dots }) => dots.some((dot) => this.#deps.dots.isOwn(dot)))
@@ -349,7 +352,7 @@ export class Replica {
 export function tooManySiblings(key: string, { siblings }: SiblingSet): RecordsError | undefined {
   const sizeBytes = siblings.reduce((sum, { write }) => sum + write.bytes.byteLength, 0)
   if (siblings.length < 2) return undefined
-  if (siblings.length <= limits.recordSiblingsMax && sizeBytes <= limits.recordSiblingsBytesMax) return undefined
+  if (siblings.length <= limits.recordSiblingsMax && sizeBytes <= recordLimits.siblingsBytesMax) return undefined
   return new RecordsError(
     'TOO_MANY_SIBLINGS',
     `'${shownKey(key)}' has ${siblings.length - 1} concurrent values already; read them, merge them into one and write that with the version read`,

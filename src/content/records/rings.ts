@@ -1,6 +1,6 @@
-// The rings that matter now: the present one, and those before it whose hand-off has not ended. Until it has, calls need a
-// quorum of the owners by each of them. Earlier rings survive a restart; when one may be forgotten is decided by who has
-// said that it holds nothing any more that others own.
+// The current ring, and the earlier rings whose hand-off has not ended. Until it ends, calls need a quorum of the
+// owners in each of these rings. Earlier rings survive a restart, and are forgotten once enough of their members report
+// that they have finished their hand-off.
 
 import { bisect } from '../../base/bisect.ts'
 import { limits, partitionCount } from '../../core/limits.ts'
@@ -11,6 +11,7 @@ import { count, list, message, row, type Shape, text } from '../../core/shapes.t
 import { viewOf } from '../placement/ring.ts'
 import { peer } from './encoding.ts'
 import { invalid } from './errors.ts'
+import { recordLimits } from './limits.ts'
 import { majorityOf } from './quorum.ts'
 import { ringsRow } from './rows.ts'
 import type { Rules } from './rules.ts'
@@ -32,7 +33,7 @@ const ringMember: Shape<RingMember> = {
   }),
 }
 export const ring = list('ring', ringMember, limits.membersMax)
-const kept = message(list('list of rings', ring, limits.recordRingsMax + 1), { refuse: invalid })
+const kept = message(list('list of rings', ring, recordLimits.ringsMax + 1), { refuse: invalid })
 
 export class Rings {
   readonly #deps: RingsDeps
@@ -41,7 +42,7 @@ export class Rings {
   #earlier: View[]
   #shared: { epoch: string; byPeer: Map<string, number[]> } = { epoch: '', byPeer: new Map() }
 
-  /** Of the present ring, those that were asked for. */
+  /** Cached owners in the current ring, by partition. */
   #owners: { epoch: string; lists: Map<number, readonly PeerId[]> } = { epoch: '', lists: new Map() }
 
   private constructor(deps: RingsDeps, copies: number, earlier: View[]) {
@@ -54,7 +55,7 @@ export class Rings {
   static async open(deps: RingsDeps, { copies }: { copies: number }): Promise<Rings> {
     const row = deps.table.get(ringsRow)
     const view = deps.membership.view()
-    // Whoever joins knows no ring before this one: it takes the one without itself, whose owners have what it is to get.
+    // A new member has no stored ring. It assumes an earlier ring without itself, whose owners hold its partitions.
     const others = view.members.filter(({ peer }) => peer !== deps.membership.self)
     const known = row ? kept.decode(row).map(viewOf) : others.length > 0 ? [viewOf(others)] : []
     const rings = new Rings(deps, copies, known)
@@ -63,7 +64,7 @@ export class Rings {
     return rings
   }
 
-  /** Owners of each key from now on. What that moves goes its way as after a start with another figure. */
+  /** Changes the number of owners per key. Records then move as they would after a restart with the new setting. */
   set copies(copies: number) {
     this.#copies = copies
     this.#owners = { epoch: '', lists: new Map() }
@@ -86,12 +87,12 @@ export class Rings {
     return this.#earlier
   }
 
-  /** Takes in the present view; true if it has changed. Durable when it resolves. */
+  /** Adopts the current membership view and stores it durably. Returns true if the ring has changed. */
   async update(): Promise<boolean> {
     const view = this.#deps.membership.view()
     if (view.epoch === this.#present.epoch) return false
     const earlier = [...this.#earlier, this.#present].filter(({ epoch }) => epoch !== view.epoch)
-    this.#earlier = earlier.slice(-limits.recordRingsMax)
+    this.#earlier = earlier.slice(-recordLimits.ringsMax)
     this.#present = view
     await this.#save()
     return true
@@ -107,7 +108,7 @@ export class Rings {
     return owners
   }
 
-  /** False while this peer leaves, and after: what it took for others now would go with it. */
+  /** False once this peer is leaving or has left. Records that it accepted as a stand-in would then be lost. */
   get stays(): boolean {
     const { membership } = this.#deps
     return membership.member(membership.self)?.state === 'joined'
@@ -117,12 +118,12 @@ export class Rings {
     return this.owners(partition).includes(peer)
   }
 
-  /** True if this peer is an owner for a member whose `copies` setting is higher. */
+  /** True if `copies`, another member's setting, is higher than the local one and would make this peer an owner. */
   isOwnerWith(partition: number, copies: number): boolean {
     return copies > this.#copies && recordOwners(this.#present, partition, copies).includes(this.#deps.membership.self)
   }
 
-  /** Whose quorums a call needs, the present owners first. */
+  /** The groups of owners in each of which a call needs a quorum, the current owners first. */
   groups(partition: number): readonly (readonly PeerId[])[] {
     const present = this.owners(partition)
     if (this.#earlier.length === 0) return [present]
@@ -136,7 +137,7 @@ export class Rings {
   /** Members that come after the owners on the ring, and may stand in for them. */
   standIns(partition: number): readonly PeerId[] {
     const owners = this.owners(partition)
-    const more = recordOwners(this.#present, partition, this.#copies + limits.recordStandInsMax)
+    const more = recordOwners(this.#present, partition, this.#copies + recordLimits.standInsMax)
     return more.filter((peer) => !owners.includes(peer))
   }
 
@@ -157,15 +158,18 @@ export class Rings {
     return shared
   }
 
-  /** Those of them in a range. */
+  /** The partitions of `sharedWith` that are in a range. */
   sharedWithin(peer: PeerId, [from, to]: readonly [from: number, to: number], theirCopies?: number): readonly number[] {
     const shared = this.sharedWith(peer, theirCopies)
-    // The whole list itself, by which its hash is remembered.
+    // Return the same array, because `PartitionDigests` caches hashes by array identity.
     if (from === 0 && to === partitionCount) return shared
     return shared.slice(firstAtLeast(shared, from), firstAtLeast(shared, to))
   }
 
-  /** Forgets the earlier rings from which everything has reached the owners by the ring of this epoch, if it is still present. */
+  /**
+   * Forgets the earlier rings whose hand-off is complete, given the members that are `done` with theirs. Does nothing
+   * if the ring has changed since `epoch`.
+   */
   async settle(done: ReadonlySet<PeerId>, epoch: string): Promise<void> {
     if (epoch !== this.#present.epoch) return
     const open = this.#earlier.filter((view) => !this.#isSettled(view, done))
@@ -174,7 +178,8 @@ export class Rings {
     await this.#save()
   }
 
-  // A quorum of the owners by a ring has what any quorum of them ever acknowledged: once these have handed over, all has moved.
+  // True if the hand-off from an earlier ring is complete. Any quorum of a partition's earlier owners has every write
+  // that a quorum acknowledged, so it is enough that one quorum has finished its hand-off.
   #isSettled(view: View, done: ReadonlySet<PeerId>): boolean {
     const known = new Set(this.#known(view.members.map(({ peer }) => peer)))
     if (known.isSubsetOf(done)) return true
@@ -195,7 +200,7 @@ export class Rings {
     return true
   }
 
-  /** Whoever was forgotten or has left answers no more. */
+  /** Omits members that were forgotten or have left, since they no longer answer. */
   #known(owners: readonly PeerId[]): PeerId[] {
     return owners.filter((peer) => {
       const state = this.#deps.membership.member(peer)?.state

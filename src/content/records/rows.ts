@@ -1,8 +1,9 @@
-// The rows of this component in its table. The first letter says what a row is; partitions are four hex digits, so that rows of
-// one partition lie together. Keys of records come last, because they may contain anything but control characters.
+// The keys of this component's table rows. The first letter is the kind of row. Partitions are four hex digits, so that
+// the rows of a partition are adjacent. The record's key comes last, because it may contain anything but control
+// characters.
 import type { Table } from '../../core/ports.ts'
 
-/** What kinds of rows belong to a key in a partition. */
+/** The kinds of rows that a record can have. */
 export const kinds = {
   /** A record that this peer keeps as an owner. */
   owned: 'k',
@@ -10,7 +11,7 @@ export const kinds = {
   stoodIn: 's',
   /** Writes that were replaced. */
   past: 'v',
-  /** Records whose siblings are all tombstones: since when. */
+  /** The time of removal, for a record whose siblings are all tombstones. */
   removed: 't',
   /** What was promised and accepted for compare-and-set. */
   promise: 'a',
@@ -25,7 +26,7 @@ export const countRow = 'm/count'
 export const ringsRow = 'm/rings'
 export const lastMetRow = 'm/presence'
 export const completeRow = 'm/filled'
-/** These two are in the table that is cleared when the peer joins another cluster. */
+/** `layoutRow` and `coverageRow` are in the table that is cleared when the peer joins another cluster. */
 export const layoutRow = 'records/layout'
 export const coverageRow = 'records/coverage'
 
@@ -33,19 +34,19 @@ export function rowOf(kind: RowKind, partition: number, key: string): string {
   return `${kind}/${hex(partition)}/${key}`
 }
 
-/** Which record a row of any kind above is about. */
+/** The inverse of `rowOf`. */
 export function partsOfRow(row: string): { partition: number; key: string } {
   return { partition: Number.parseInt(row.slice(2, 6), 16), key: row.slice(7) }
 }
 
 /** All rows of a kind, or those of one partition. */
 export function rowsOf(table: Table, kind: RowKind, partition?: number): Iterable<[string, Uint8Array]> {
-  // '0' follows '/': the end of everything that begins with it.
+  // '0' is the character after '/', so it is the upper bound for the prefix.
   if (partition === undefined) return table.range({ from: `${kind}/`, to: `${kind}0` })
   return table.range({ from: `${kind}/${hex(partition)}/`, to: `${kind}/${hex(partition)}0` })
 }
 
-/** The index of keys, in their own order. */
+/** The index that lists records in key order, across partitions. */
 export const indexRow = (key: string) => `n/${key}`
 export const indexEnd = 'n0'
 export const keyOfIndexRow = (row: string) => row.slice(2)
@@ -55,7 +56,7 @@ export const generationRow = (partition: number) => `g/${hex(partition)}`
 export const generationRows = { from: 'g/', to: 'g0' }
 export const partitionOfGenerationRow = (row: string) => Number.parseInt(row.slice(2), 16)
 
-/** That an owner has missed a record. */
+/** A hint: `owner` has missed a write of `key`. */
 export const hintRow = (owner: string, key: string) => `h/${owner}/${key}`
 export const hintRows = { from: 'h/', to: 'h0' }
 export const partsOfHintRow = (row: string) => {

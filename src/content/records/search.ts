@@ -1,5 +1,5 @@
-// Looks for a key beyond its owners when too few of them have received its partition. Stand-ins and new owners answer a read,
-// but their answers do not show that the key is absent.
+// Looks for a key beyond its owners when too few of them have received its partition. Stand-ins and new owners answer a
+// read, but their answers do not show that the key is absent.
 import { partitionOf } from '../../core/keyspace.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
@@ -27,7 +27,10 @@ export function isConclusive(group: Group, answers: ReadonlyMap<PeerId, Answer>)
   return completeOwners(group, answers) >= Math.min(group.need, majorityOf(group.owners.length))
 }
 
-/** `isExhaustive`: a write that a quorum acknowledged is among the answers, if any member still has it. */
+/**
+ * Asks the members that may have the key. `isExhaustive`: a write that a quorum acknowledged is among the answers, if
+ * any member still has it.
+ */
 export async function search(
   { membership, layouts }: SearchDeps,
   key: string,

@@ -1,17 +1,18 @@
-// Answering other members, and this peer itself: each request is one small act on the replica. Only peers that have proven
-// that they are members get anything, and only those that see the same ring get more than the claims to see it.
+// Serves record requests from other members and from this peer itself. Only peers that have proven their membership are
+// served. If a request depends on the ring and its sender has a different one, the answer is this peer's claims, from
+// which the sender can update its ring.
 
 import { sameBytes } from '../../base/bytes.ts'
 import { CodedError } from '../../base/errors.ts'
 import { partitionOf } from '../../core/keyspace.ts'
-import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { AnswerCall, Membership } from '../../core/ports.ts'
 import type { Acceptor } from './acceptor.ts'
-import type { Coverage } from './coverage.ts'
+import type { PartitionCoverage } from './coverage.ts'
 import { hashOfRecord } from './digests.ts'
 import { decodeWrite } from './encoding.ts'
 import { RecordsError } from './errors.ts'
+import { recordLimits } from './limits.ts'
 import {
   type Answer,
   answers,
@@ -37,18 +38,18 @@ export interface ServeDeps {
   readiness: Readiness
   layouts: LayoutStore
   registers: Registers
-  coverage: Coverage
+  coverage: PartitionCoverage
   /** Copies the registers that this member takes over; true when it has them all. */
   fill: (stamp: string) => Promise<boolean>
   /** The work that precedes a listing, with the prefix of the keys that it may write. */
   listingHooks: Map<() => Promise<unknown> | undefined, string>
-  /** True when this peer holds nothing that others own. */
+  /** True when this peer has no partition left to hand off. */
   isDrained: () => boolean
   /** Called when a write was issued here for the first time. */
   onIssued: (key: string) => void
 }
 
-/** Answers requests of others; never throws. */
+/** The handler for other peers' requests. It turns a `CodedError` into a `refused` answer. */
 export function answerCalls(deps: ServeDeps): AnswerCall {
   return async (bytes, from) => {
     try {
@@ -115,13 +116,16 @@ function requireNoPolicy({ layouts }: ServeDeps, key: string): void {
   if (layouts.policyOf(key)) throw new RecordsError('QUORUM_UNAVAILABLE', `'${key}' has a strict policy`)
 }
 
-/** The ballots of earlier releases would bypass the registers, so they are served only while such a member is present. */
+/**
+ * Refuses the ballots of compare-and-set.ts under a strict policy, or once there is a layout and all members support
+ * it. They would bypass the registers (strict/registers.ts).
+ */
 function requireOlderMembers(deps: ServeDeps, key: string): void {
   requireNoPolicy(deps, key)
   if (deps.layouts.current && deps.layouts.older().length === 0) throw layoutChanged()
 }
 
-/** Does what a request asks. Throws RECORD_INVALID, TOO_MANY_SIBLINGS and what the table throws. */
+/** Executes a request. Throws RECORD_INVALID, TOO_MANY_SIBLINGS and the table's errors. */
 export async function act(
   deps: ServeDeps,
   request: Request,
@@ -135,8 +139,8 @@ export async function act(
       if (request.strict) requireComplete(deps.readiness)
       const partition = partitionOf(request.key)
       const isOwner = rings.isOwner(partition)
-      // What others own alone may have been removed while this peer was away.
-      // So may a stand-in's copy that was delivered long ago, which a search would bring back.
+      // Hide copies that could resurrect a removed key: after a long absence, those that this peer no longer owns, and
+      // in a search, a stand-in's copy that has already been delivered.
       const isLeftover = request.isSearch && !replica.ownedBytesOf(request.key) && !replica.hints.ownersOf(request.key)
       const isHidden = !isOwner && (deps.readiness.wasAway || isLeftover)
       return {
@@ -180,7 +184,7 @@ export async function act(
   }
 }
 
-// A store that was wiped has forgotten what it acknowledged: until it has met all who may know, it cannot vouch for anything.
+// A wiped store has lost writes that it acknowledged, so it cannot vote until it has compared with all other members.
 function requireComplete({ isIncomplete }: Readiness): void {
   if (!isIncomplete) return
   throw new RecordsError('QUORUM_UNAVAILABLE', 'this store is new and has not met all other members yet', {
@@ -188,7 +192,7 @@ function requireComplete({ isIncomplete }: Readiness): void {
   })
 }
 
-// Whoever was asked to stand in while it still stayed may begin to leave before its turn comes.
+// Throws if this peer is leaving, which may have begun after it was chosen as a stand-in.
 function requireStay({ rings }: ServeDeps): void {
   if (rings.stays) return
   throw new RecordsError('RING_CHANGED', 'this peer leaves the cluster and keeps nothing more for others', {
@@ -196,7 +200,7 @@ function requireStay({ rings }: ServeDeps): void {
   })
 }
 
-/** Issues a write as this peer; `onDecided` hears what is on its way to the disk. Throws like `act`. */
+/** Issues a write on this peer. `onDecided` receives the new set before it is durable. Throws like `act`. */
 export async function issueHere(
   deps: ServeDeps,
   write: Write,
@@ -213,8 +217,8 @@ export async function issueHere(
   return { type: 'record', set: stored.bytes, isOwner, isPartial: false }
 }
 
-// Who owned a partition before and still has it keeps nothing new: that it was asked tells it that the ring has changed, and
-// the present owners keep what is new.
+// Stores the records that this peer owns or stands in for. A former owner stores nothing new, even if it still holds
+// the partition: the request only ensures that it knows of the ring change.
 async function putHere(
   deps: ServeDeps,
   { records, missing, tells, known }: Request & { type: 'put' },
@@ -255,7 +259,7 @@ async function listHere(
 function carry(
   keys: Iterable<string>,
   bytesOf: (key: string) => Uint8Array | undefined,
-  most: number = limits.recordsPerMessage,
+  most: number = recordLimits.perMessage,
 ): Answer {
   const records: Carried[] = []
   let sizeBytes = 0
@@ -265,7 +269,7 @@ function carry(
     sizeBytes += bytes.byteLength + key.length
     if (
       records.length > 0 &&
-      (records.length >= Math.min(most, limits.recordsPerMessage) || sizeBytes > limits.recordBytesPerMessage)
+      (records.length >= Math.min(most, recordLimits.perMessage) || sizeBytes > recordLimits.bytesPerMessage)
     )
       return { type: 'records', records, more: true }
     records.push([key, bytes])
@@ -276,7 +280,7 @@ function carry(
 function keysHere(replica: Replica, { partition, after }: Request & { type: 'keys' }): Answer {
   const keys: KeyHash[] = []
   for (const hash of replica.hashesIn(partition, after)) {
-    if (keys.length === limits.recordHashesPerMessage) return { type: 'keys', keys, more: true }
+    if (keys.length === recordLimits.hashesPerMessage) return { type: 'keys', keys, more: true }
     keys.push(hash)
   }
   return { type: 'keys', keys, more: false }

@@ -1,33 +1,33 @@
-// One signature for several writes: it is over the root of a Merkle tree whose leaves are the writes, and each write carries
-// the hashes that lead from it to the root. A signature costs fifty times as much as a hash to make and a hundred times as much
-// to check, so that many small writes at a time are paid for once. A write alone is a tree of one leaf, and carries no hashes.
+// One signature for several writes. It covers the root of a Merkle tree whose leaves are the writes, and each write
+// carries its path to the root. Signing costs 50 times as much as hashing and verifying 100 times, so a batch of small
+// writes pays that only once. A single write is a tree of one leaf with an empty path.
 //
-// Leaves and inner nodes are hashed apart, after RFC 6962, so that no node passes for a write. The two below a node are hashed
-// in the order of their bytes: a path then proves that a write is among those that were signed, which is all that is asked.
+// Leaves and inner nodes are hashed with different prefixes, as in RFC 6962, so that a node cannot pass for a write. A
+// node's two children are hashed in byte order: a path only has to prove that a write is in the tree, not where.
 
 import { bytesOfText, newBytes, textOf } from '../../base/bytes.ts'
 import { sha256Text } from '../../core/block.ts'
 import { encodeCbor } from '../../core/cbor.ts'
-import { limits } from '../../core/limits.ts'
 import type { Signer } from '../../core/ports.ts'
+import { recordLimits } from './limits.ts'
 
-/** What the signature is about: no other message of this peer begins like this. */
+/** Domain separator: no other message that this peer signs begins with it. */
 const domain = 'potluck records 1'
 const hashBytes = 32
 
 /** The longest path, in bytes. */
-export const pathBytesMax = hashBytes * Math.ceil(Math.log2(limits.recordsSignedTogether))
+export const pathBytesMax = hashBytes * Math.ceil(Math.log2(recordLimits.signedTogether))
 
-/** A character for each byte. */
+/** A hash as a string with one character per byte. */
 type Hash = string
 
 export interface Signed {
   signature: Uint8Array
-  /** Hashes from beside the leaf to below the root, one after the other. */
+  /** The concatenated sibling hashes on the way from the leaf to the root. */
   path: Uint8Array
 }
 
-/** Signs some messages, at most `limits.recordsSignedTogether`, at once; what belongs to each, in their order. */
+/** Signs up to `recordLimits.signedTogether` messages at once. Returns the signature and path of each, in order. */
 export function signTogether(signer: Signer, messages: readonly Uint8Array[]): Signed[] {
   const paths = messages.map(() => '')
   let nodes = messages.map((message, index) => ({ hash: leafHash(message), leaves: [index] }))
@@ -37,7 +37,7 @@ export function signTogether(signer: Signer, messages: readonly Uint8Array[]): S
       const [left, right] = [nodes[index]!, nodes[index + 1]]
       for (const leaf of right ? left.leaves : []) paths[leaf] += right!.hash
       for (const leaf of right?.leaves ?? []) paths[leaf] += left.hash
-      // One that is left over goes up as it is.
+      // An unpaired node moves up a level unchanged.
       above.push(right ? { hash: nodeHash(left.hash, right.hash), leaves: [...left.leaves, ...right.leaves] } : left)
     }
     nodes = above
@@ -48,7 +48,7 @@ export function signTogether(signer: Signer, messages: readonly Uint8Array[]): S
   return paths.map((path) => ({ signature, path: bytesOfText(path) }))
 }
 
-/** The root that the author of a message signed, if the path is right. Whatever the path is, only messages of the tree lead to it. */
+/** Computes the root from a message and its path. No path leads to the signed root from a message outside the tree. */
 export function rootOf(message: Uint8Array, path: Uint8Array): Hash {
   const hashes = textOf(path)
   let hash = leafHash(message)
@@ -56,7 +56,7 @@ export function rootOf(message: Uint8Array, path: Uint8Array): Hash {
   return hash
 }
 
-/** What is signed for a tree. */
+/** The bytes to sign for a tree with this root. */
 export function signedBytes(root: Hash): Uint8Array {
   return encodeCbor([domain, bytesOfText(root)])
 }

@@ -1,20 +1,22 @@
-// Bringing a partition to agree with another peer's, key by key: what the other lacks is sent, what it has is fetched, and
-// everything is merged on both sides. Only keys whose hashes differ travel. A hand-over uses the sending half alone.
+// Synchronizes a partition with another peer: sends the records that it lacks, fetches those that this peer lacks, and
+// merges on both sides. Only records whose hashes differ are transferred. A hand-off uses only the sending half.
+
 import type { Abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
-import { limits } from '../../core/limits.ts'
+import { compareByCodePoint } from '../../base/code-points.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { invalid } from './errors.ts'
+import { recordLimits } from './limits.ts'
 import type { Answer, Carried, Request } from './messages.ts'
-import type { Peers } from './peers.ts'
+import type { RecordsClient } from './peers.ts'
 import type { Replica } from './replica.ts'
 
 export interface SyncDeps {
-  peers: Peers
+  peers: RecordsClient
   replica: Replica
 }
 
-/** Hashes of all records that a peer has of a partition. Throws RECORD_INVALID if there is no end to them. */
+/** Fetches the hashes of a peer's records in a partition. Throws RECORD_INVALID if it lists too many. */
 export async function hashesAt(
   { peers }: SyncDeps,
   peer: PeerId,
@@ -25,14 +27,17 @@ export async function hashesAt(
   for (let after = ''; ; ) {
     const answer = expect(await peers.ask(peer, { type: 'keys', partition, after }, options), 'keys')
     for (const [key, hash] of answer.keys) hashes.set(key, hash)
-    if (hashes.size > limits.recordsInPartitionMax) throw invalid('more records of one partition than there can be')
+    if (hashes.size > recordLimits.inPartitionMax) throw invalid('more records of one partition than there can be')
     const last = answer.keys.at(-1)?.[0]
-    if (!answer.more || last === undefined || last <= after) return hashes
+    if (!answer.more || last === undefined || compareByCodePoint(last, after) <= 0) return hashes
     after = last
   }
 }
 
-/** Sends all records of a partition that the peer has not, or not so; resolves when it has them durably. */
+/**
+ * Sends the records that the peer lacks or has in another version. Resolves, with the peer's previous hashes, once it
+ * has stored them durably.
+ */
 export async function sendPartition(
   deps: SyncDeps,
   peer: PeerId,
@@ -45,7 +50,7 @@ export async function sendPartition(
     const other = theirs.get(key)
     if (!other || !sameBytes(other, hash)) differing.push(key)
   }
-  // A hint says that nobody else may have the record yet, so it is not one that others have removed.
+  // A record with a hint may not have reached the owners yet, so its absence there does not mean that it was removed.
   const isNew = (key: string) => !known || deps.replica.hints.ownersOf(key) !== undefined
   const bytesOf = (key: string) => deps.replica.ownedBytesOf(key)
   const fresh = [...batches(differing.filter(isNew), bytesOf)].map((records) => ({ records, known: false }))
@@ -59,14 +64,14 @@ export async function sendPartition(
     const { records } = part
     const request: Request = { type: 'put', missing: [], tells: true, ...part }
     const answer = expect(await deps.peers.ask(peer, request, options), 'kept')
-    // A peer that is no owner keeps nothing: the ring has changed, and the next step plans anew.
+    // A peer that is not an owner stores nothing. The ring has changed, and the worker's next step plans again.
     if (!answer.isOwner) throw invalid('an answer of somebody who does not own the partition')
     await takeNews(deps, records, answer.news)
   }
   return theirs
 }
 
-/** Sends and fetches until both have what either had. */
+/** Sends and fetches records until both peers have the merged partition. */
 export async function syncPartition(
   deps: SyncDeps,
   peer: PeerId,
@@ -77,12 +82,12 @@ export async function syncPartition(
   for (const [key] of deps.replica.hashesIn(partition, '')) theirs.delete(key)
   const wanted = [...theirs.keys()]
   while (wanted.length > 0) {
-    const keys = wanted.slice(0, limits.recordsPerMessage)
+    const keys = wanted.slice(0, recordLimits.perMessage)
     const answer = expect(await deps.peers.ask(peer, { type: 'fetch', keys }, options), 'records')
     const asked = new Set(keys)
     const records = answer.records.filter(([key]) => asked.has(key))
     await Promise.all(records.map(([key, set]) => deps.replica.merge(key, set)))
-    // What did not come is gone there; what did not fit is asked for again.
+    // Request again the keys that did not fit into the answer. Other omitted keys no longer exist on the peer.
     const last = records.at(-1)?.[0]
     const done = answer.more && last !== undefined ? keys.indexOf(last) + 1 : keys.length
     wanted.splice(0, done)
@@ -98,7 +103,7 @@ async function takeNews(deps: SyncDeps, sent: readonly Carried[], news: readonly
   )
 }
 
-/** Records in messages that are not too large. */
+/** Reads the records of these keys, in batches that each fit into one message. */
 export function* batches(
   keys: Iterable<string>,
   bytesOf: (key: string) => Uint8Array | undefined,
@@ -112,14 +117,14 @@ export function* batches(
   yield* inMessages(records(), (record) => record)
 }
 
-/** Groups things so that the records that belong to each group fit into one message. */
+/** Groups items so that the records of each group fit into one message. */
 export function* inMessages<T>(items: Iterable<T>, recordOf: (item: T) => Carried): Generator<T[]> {
   let group: T[] = []
   let sizeBytes = 0
   for (const item of items) {
     const [key, bytes] = recordOf(item)
     const isFull =
-      group.length === limits.recordsPerMessage || sizeBytes + bytes.byteLength > limits.recordBytesPerMessage
+      group.length === recordLimits.perMessage || sizeBytes + bytes.byteLength > recordLimits.bytesPerMessage
     if (group.length > 0 && isFull) {
       yield group
       group = []
@@ -131,7 +136,7 @@ export function* inMessages<T>(items: Iterable<T>, recordOf: (item: T) => Carrie
   if (group.length > 0) yield group
 }
 
-/** The answer if it is of this kind; throws RECORD_INVALID. */
+/** Narrows an answer to the expected type, or throws RECORD_INVALID. */
 export function expect<T extends Answer['type']>(answer: Answer, type: T): Answer & { type: T } {
   if (answer.type !== type) throw invalid(`an answer of another kind than '${type}'`)
   return answer as Answer & { type: T }

@@ -1,20 +1,21 @@
-// Removed keys take room until everybody has forgotten what was removed. A removal is deleted once it is thirty days old and
-// every owner has said that it has it in this very version; the primary owner asks, and then tells all to delete it. An owner
-// that was not there keeps it from happening, so nothing that one of them still holds comes back.
+// Reclaims the space of removed keys. A tombstone is deleted once it is 30 days old and every owner has confirmed that
+// it has exactly this version. The primary owner collects the confirmations and then asks all owners to delete it. An
+// unreachable owner blocks the deletion, so that its older value cannot be resurrected. Tombstones of keys that were
+// written strictly are kept.
 
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
-import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { counted } from '../../core/units.ts'
 import { hashOfRecord } from './digests.ts'
 import { decodeSet } from './encoding.ts'
+import { recordLimits, recordTimes } from './limits.ts'
 import type { Carried, KeyHash, Request } from './messages.ts'
-import type { Peers } from './peers.ts'
+import type { RecordsClient } from './peers.ts'
 import type { Replica } from './replica.ts'
 import type { Rings } from './rings.ts'
 import { isStrictStore } from './strict/change.ts'
@@ -26,7 +27,7 @@ export interface TombstoneDeps {
   rings: Rings
   replica: Replica
   registers: Registers
-  peers: Peers
+  peers: RecordsClient
   clock: Clock
   log: Log
 }
@@ -46,8 +47,8 @@ export class TombstoneCollector implements Worker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { rings, replica, clock } = this.#deps
-    const later: StepResult = whileActive(times.removalsEveryMs)
-    // While a hand-off runs there are more who may have an older version.
+    const later: StepResult = whileActive(recordTimes.removalsEveryMs)
+    // During a hand-off, former owners may still have an older version.
     if (rings.earlier.length > 0) return later
     const beforeMs = clock.nowMs() - times.removalsKeptMs
     const byPartition = new Map<number, Carried[]>()
@@ -57,7 +58,7 @@ export class TombstoneCollector implements Worker {
       // A register may still hold the value that the tombstone removed.
       if (this.#deps.registers.hasValue(key) || decodeSet(key, bytes).seen.keys().some(isStrictStore)) continue
       byPartition.set(partition, [...(byPartition.get(partition) ?? []), [key, bytes]])
-      if (++count === limits.recordsPerMessage) break
+      if (++count === recordLimits.perMessage) break
     }
     for (const [partition, records] of byPartition) {
       if (signal.aborted) break

@@ -1,5 +1,5 @@
-// What a caller of records says and hears: how many answers to wait for, which version was seen, what was found and who
-// said so. Shapes only; nothing here decides or does anything.
+// The option and result types of the records component: consistency levels, versions, values, and the members that
+// answered. This file contains no logic.
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -9,7 +9,7 @@ import type { PeerId } from '../../core/peer.ts'
 import type { AnswerCall, Broadcast, Calls, Membership, Signer, Table } from '../../core/ports.ts'
 import type { Rules } from './rules.ts'
 
-/** Whether the author of a write had the right to it. A removal has no value. */
+/** Whether the author was allowed to make a write. `value` is undefined for a removal. */
 export type Permits = (write: { key: string; value: Uint8Array | undefined; author: PeerId; atMs: number }) => boolean
 
 export interface RecordsDeps extends ActivityDeps {
@@ -25,16 +25,16 @@ export interface RecordsDeps extends ActivityDeps {
   random: Random
   log: Log
   openCalls(options: { protocol: string; answer: AnswerCall }): Promise<Calls>
-  /** The rules that decide what is kept. Only a test of the tests replaces one. */
+  /** The replication rules. Only tests that verify the checkers replace them. */
   rules?: Rules
 }
 
 export interface RecordsOptions {
-  /** N: owners of each key, or as many as hold anything. */
+  /** The number of owners per key (N). Capped by the number of members with capacity. */
   copies: number
-  /** True if this peer was invited by others: until it has heard of them it does not know who owns what. */
+  /** True if this peer was invited. It then does not know any key's owners until it learns of the other members. */
   isInvited: boolean
-  /** Nobody uses strict operations, so no voters are elected. */
+  /** True if this instance uses no strict operations, so that no voters are elected. */
   isAvailableOnly?: boolean
 }
 
@@ -42,9 +42,9 @@ export interface RecordsOptions {
 export type Level = 'one' | 'quorum' | 'all' | number
 
 export interface GetOptions extends Abortable {
-  /** Waits for this many or throws QUORUM_UNAVAILABLE. Without it: a quorum of what can be reached. */
+  /** The answers required, or QUORUM_UNAVAILABLE is thrown. Default: aim at a quorum, but accept fewer. */
   r?: Level
-  /** A linearizable read. Without a majority: what there is, marked `stale`. */
+  /** A linearizable read. Without a majority, it returns the available value, marked `stale`. */
   strict?: boolean
   /** A plain read that counts no stand-ins and needs no layout. With too few owners it is marked `stale`. */
   ownersOnly?: boolean
@@ -57,7 +57,7 @@ export interface RemoveOptions extends Abortable {
   w?: Level
   /** A linearizable write, which needs a majority of the owners. */
   strict?: boolean
-  /** The version that this write replaces, as `get` or `put` gave it. Without it: what a read finds now. */
+  /** The version that this write replaces, as returned by `get` or `put`. Default: the current version. */
   context?: string
   /** Compare and set: write only if this is the present version (`none`: only if there is no value). Strict. */
   ifVersion?: string
@@ -65,7 +65,9 @@ export interface RemoveOptions extends Abortable {
   mustExist?: boolean
   /** May be called when a strict write can no longer be undone, while it is still being copied to the replicas. */
   onChosen?: (() => void) | undefined
-  /** For a key that is read strictly: with three or more voters, the write returns before it is copied to the replicas. */
+  /**
+   * For a key that is read strictly: with three or more voters, the write returns before it is copied to the replicas.
+   */
   mayReturnChosen?: boolean | undefined
   /** Called before a refusal if a minority of the voters may still have this write as their vote. */
   onOutvoted?: (() => void) | undefined
@@ -84,13 +86,13 @@ export interface ShownSibling {
   /** Undefined: this write removed the key. */
   value: Uint8Array | undefined
   author: PeerId
-  /** Names the write; random. */
+  /** The write's random ID. */
   writeId: string
-  /** Wall time of the author. For people; decides nothing that is kept. */
+  /** The author's wall time. It is for display and does not affect which writes are kept. */
   atMs: number
 }
 
-/** Who answered: owners of the key, and members that stood in for owners. */
+/** The members that answered: owners of the key, and stand-ins. */
 export interface Sources {
   owners: PeerId[]
   standIns: PeerId[]
@@ -100,7 +102,7 @@ export interface Found {
   key: string
   /** Concurrent values and tombstones, the winner first; empty when nothing is known of the key. */
   siblings: ShownSibling[]
-  /** The sibling to show: the same at everyone who has the same siblings. Undefined when there is no value. */
+  /** The sibling to show. All peers with the same siblings pick the same one. Undefined when there is no value. */
   winner?: ShownSibling | undefined
   /** The version, opaque: for `context` and `ifVersion`. `none` when nothing is known of the key. */
   context: string
@@ -113,7 +115,9 @@ export interface GetResult extends Found {
   acks: number
   wanted: number
   from: Sources
-  /** Members of earlier releases, because of which a strict operation is safe only while the membership does not change. */
+  /**
+   * Members that run versions without layouts. With them, a strict operation is safe only while membership is stable.
+   */
   older?: PeerId[]
   /** For a strict read that is `stale`: which machines are missing, and what to do. */
   refusal?: string
@@ -145,42 +149,52 @@ export interface Recovery {
 }
 
 export interface Voting {
-  /** `waiting`: some or all strict operations and commits fail until absent voters are back. `lost`: until a recovery. */
+  /**
+   * `waiting`: some or all strict operations and commits fail until absent voters are back. `lost`: until a recovery.
+   */
   state: 'available' | 'waiting' | 'lost'
   voters: PeerId[]
   /** Voters that are away, or are no longer members. */
   absent: PeerId[]
   /** False if this member knows that nobody has used strict operations or commits. */
   isInUse: boolean
-  /** Unless available: the machines and commands that end it. */
+  /** Unless `available`: the machines to start, or the commands to run, to restore the majority. */
   advice?: string
 }
 
-/** The voters of strict operations, as this member knows them. Only `followPresence` asks anybody. */
+/** The voters of strict operations, as this member knows them. Only the asynchronous methods contact other members. */
 export interface Votes {
   status(): Voting
   /** The voters, if some members have no vote because they sleep. */
   restrictedTo(): readonly PeerId[] | undefined
   /** False if a strict operation on this key would probably fail. */
   hasMajority(key: string): boolean
-  /** This replica's record. `hasAllAcknowledged`: it is one of two voters, and lacks no acknowledged strict write. */
+  /**
+   * The local record. `hasAllAcknowledged`: this member is one of two voters and has every acknowledged strict write.
+   */
   readAlone(key: string): Found & { hasAllAcknowledged: boolean }
-  /** This replica's record with this member's last vote, as a recovery on it alone would find it. */
+  /** The local record merged with this member's last vote, as a recovery with no other survivor would find it. */
   readVoted(key: string): Found
-  /** Replaces the votes for writes that have lost, so that no recovery applies one. Throws QUORUM_UNAVAILABLE unless all owners answer. */
+  /**
+   * Replaces the votes for writes that have lost, so that no recovery applies one. Throws QUORUM_UNAVAILABLE unless all
+   * owners answer.
+   */
   eraseOutvoted(key: string, options: Abortable): Promise<void>
-  /** Moves the vote after a change of presence. Returns the members that this waits for, perhaps none; undefined when it is over. */
+  /**
+   * Updates the voters after a change of presence. Returns the members that the update waits for (possibly none), or
+   * undefined if the caller need not wait.
+   */
   followPresence(options: Abortable): Promise<PeerId[] | undefined>
   /** Names these absent machines, and the commands that end the wait for them. */
   advise(absent: readonly PeerId[]): string
-  /** Refusals call machines by these names from now on. */
+  /** Sets the machine names that error messages use. */
   useNames(names: ReadonlyMap<PeerId, string>): void
 }
 
 export interface ListOptions extends StaleOptions {
   /** Keys after this one. */
   after?: string
-  /** Entries in the answer, at most `limits.recordsListed`. */
+  /** Entries in the answer, at most `recordLimits.listed`. */
   limit?: number
   /** Also report which members have sent each key. */
   withCopies?: boolean
@@ -188,7 +202,7 @@ export interface ListOptions extends StaleOptions {
 
 export interface RecordCopy {
   peer: PeerId
-  /** It has every write of the merged version. */
+  /** True if this member's copy has every write of the merged version. */
   isCurrent: boolean
 }
 
@@ -197,7 +211,7 @@ export interface Listed {
   copies?: Map<string, RecordCopy[]>
   /** In key order; keys without a value (removed ones) are left out. */
   entries: Found[]
-  /** Give this as `after` for more; undefined at the end. */
+  /** Pass this as `after` to get the next page; undefined on the last page. */
   next?: string | undefined
   /** Members that hold partitions and did not answer: entries may be missing. */
   unreached: PeerId[]
@@ -205,7 +219,7 @@ export interface Listed {
 
 /** A version that has been replaced. */
 export interface PastWrite {
-  /** Undefined for a removal, and for a value too large to keep. */
+  /** Undefined for a removal. */
   value: Uint8Array | undefined
   removed: boolean
   author: PeerId
@@ -213,7 +227,7 @@ export interface PastWrite {
   atMs: number
 }
 
-/** What this replica has of a key, for checkers. */
+/** A record of the local replica, for consistency checkers. */
 export interface LocalRecord {
   key: string
   /** True if this peer keeps it for others, as a stand-in. */
@@ -223,7 +237,7 @@ export interface LocalRecord {
 }
 
 export interface RecordsStatus {
-  /** Id of this store: new when its table was empty. */
+  /** This store's ID, generated when it is opened with an empty table. */
   store: string
   /** Keys that this peer holds as an owner, and as a stand-in. */
   keys: number
@@ -233,13 +247,13 @@ export interface RecordsStatus {
   partitionsToHandOver: number
   /** Rings whose hand-off has not ended yet. */
   ringsUnsettled: number
-  /** This peer was invited, and has not heard of any other member yet. */
+  /** True if this peer was invited and does not know any other member yet. */
   hasMetNobody: boolean
 }
 
 export interface ListedVersions extends Listed {
-  /** A key that is not listed does not exist. */
+  /** True if a key that is not listed is known not to exist. */
   isComplete: boolean
-  /** A member that seems to be here did not answer. */
+  /** True if a member that is believed to be alive did not answer. */
   isWorthRepeating: boolean
 }

@@ -1,12 +1,12 @@
-// Checks that writes were signed by their authors, and remembers the verdict on the last ones: a write passes here again with
-// every set that it is in. Of a write no more is kept than its hash.
+// Verifies that writes were signed by their authors. The hashes of recently verified writes are cached, because a write
+// is checked again with every set that contains it.
 import { textOf } from '../../base/bytes.ts'
 import { Lru } from '../../base/lru.ts'
 import { sha256Text } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
 import type { Signer } from '../../core/ports.ts'
 import { decodeSignedWrite } from './encoding.ts'
 import { invalid } from './errors.ts'
+import { recordLimits } from './limits.ts'
 import { rootOf, signedBytes } from './signatures.ts'
 import type { Permits } from './types.ts'
 import type { Write } from './version.ts'
@@ -14,16 +14,16 @@ import type { Write } from './version.ts'
 export class Verifier {
   readonly permits: Permits
   readonly #signer: Signer
-  readonly #verified = new Lru<string, true>(limits.recordVerdictsMax)
-  /** Signatures that are good for what they are about, by author: of writes that were signed together the first is checked. */
-  readonly #signatures = new Lru<string, string>(limits.recordVerdictsMax)
+  readonly #verified = new Lru<string, true>(recordLimits.verdictsMax)
+  /** Verified Merkle roots by author and signature, so that writes signed together need only one signature check. */
+  readonly #signatures = new Lru<string, string>(recordLimits.verdictsMax)
 
   constructor(signer: Signer, permits: Permits = () => true) {
     this.#signer = signer
     this.permits = permits
   }
 
-  /** Throws RECORD_INVALID unless the author signed this write, and had the right to. */
+  /** Throws RECORD_INVALID unless the author signed this write and was allowed to make it. */
   check(write: Write): void {
     if (!this.permits(write)) throw invalid('a write that the role of its author does not allow')
     const hash = sha256Text(write.bytes)
@@ -39,7 +39,7 @@ export class Verifier {
     this.#verified.set(hash, true)
   }
 
-  /** Takes a write that this peer has just signed. */
+  /** Marks a write that this peer has just signed as verified. */
   trust(write: Write): void {
     this.#verified.set(sha256Text(write.bytes), true)
   }

@@ -1,17 +1,18 @@
-// Versions: which writes of a key are still current, and what replaced what, without asking any clock. The state of a key is
-// a set of concurrent writes (siblings), each marked with the dot under which a store issued it, and the vector of all dots
-// seen. Merging is commutative, associative and idempotent, so replicas may exchange sets in any order and as often as
-// they like. After "Dotted Version Vectors: Efficient Causality Tracking for Distributed Key-Value Stores" (Preguica,
-// Baquero, Almeida, Fonte, Goncalves, 2012), in the form of version vector sets.
+// Versions: which writes of a key are still current, and what replaced what, without asking any clock. The state of a
+// key is a set of concurrent writes (siblings), each marked with the dot under which a store issued it, and the vector
+// of all dots seen. Merging is commutative, associative and idempotent, so replicas may exchange sets in any order and
+// as often as they like. After "Dotted Version Vectors: Efficient Causality Tracking for Distributed Key-Value Stores"
+// (Preguica, Baquero, Almeida, Fonte, Goncalves, 2012), in the form of version vector sets.
 //
-// What it relies on: whoever has seen a dot of a store has seen, or seen replaced, every earlier dot of that store for the
-// key. So a dot leaves its store only together with the store's whole set, after that set is durable, and a store that gave
-// a set up issues under another id.
-import { limits } from '../../core/limits.ts'
+// Invariant: a replica that has seen a dot of a store has also seen, as current or replaced, every earlier dot of that
+// store for the key. So a store sends a dot only together with its whole set, and issues under a new ID once it has
+// given up or may have lost a set (see dots.ts).
+
 import type { PeerId } from '../../core/peer.ts'
+import { recordLimits } from './limits.ts'
 
 export type StoreId = string
-/** Names a write: random, given by its author. The same write issued twice has two dots and one id. */
+/** A random ID that the author gives a write. A write that is issued twice has two dots and one ID. */
 export type WriteId = string
 
 export interface Dot {
@@ -23,7 +24,7 @@ export interface Dot {
 /** For each store, the highest count seen. */
 export type Vector = ReadonlyMap<StoreId, number>
 
-/** What somebody has seen of a key: the causal context of a write. */
+/** The state of a key that a reader has seen: the causal context of its next write. */
 export interface Version {
   readonly seen: Vector
   /** The siblings that were current, sorted. */
@@ -45,29 +46,29 @@ export interface Write {
 }
 
 export interface Sibling {
-  /** All dots under which the write was issued, as far as they have met; sorted. More than one only after a retry. */
+  /** The known dots under which the write was issued, sorted. There are several only after a retry. */
   readonly dots: readonly Dot[]
   readonly write: Write
 }
 
-/** A write that was replaced: kept so that a second dot of it, come late, is known for what it is. */
+/** A replaced write. It is remembered so that a late duplicate under another dot is recognized. */
 export interface PastWriteId {
-  /** The sum of what its successor had seen: grows along every chain of writes. */
+  /** The sum of the counts in the replacing write's context. It grows along every chain of writes. */
   readonly rank: number
   readonly id: WriteId
 }
 
 export interface SiblingSet {
   readonly seen: Vector
-  /** Sorted by write id, one for each. */
+  /** Sorted by write ID, without duplicates. */
   readonly siblings: readonly Sibling[]
-  /** The highest ranks, sorted by rank and id. */
+  /** The replaced writes with the highest ranks, sorted by rank and ID. */
   readonly past: readonly PastWriteId[]
 }
 
 export const emptySet: SiblingSet = { seen: new Map(), siblings: [], past: [] }
 
-/** Bytes of memory that a set takes, more or less: each write is there as bytes, and its value as part of what they mean. */
+/** Estimates a set's memory in bytes. Each write counts twice, because it is held both encoded and decoded. */
 export function weightOf({ siblings }: SiblingSet): number {
   return siblings.reduce((sum, { write }) => sum + 2 * write.bytes.byteLength, 1_024)
 }
@@ -76,7 +77,7 @@ export function versionOf(set: SiblingSet): Version {
   return { seen: set.seen, writes: set.siblings.map(({ write }) => write.id) }
 }
 
-/** Two versions are the same when the same writes were current: ids never come back once they are replaced. */
+/** Two versions are equal if they have the same current writes, since a replaced write never becomes current again. */
 export function sameVersion(a: Version, b: Version): boolean {
   return a.writes.length === b.writes.length && a.writes.every((id, index) => id === b.writes[index])
 }
@@ -91,11 +92,11 @@ export function knows(set: SiblingSet, id: WriteId): boolean {
   return set.siblings.some(({ write }) => write.id === id) || set.past.some((past) => past.id === id)
 }
 
-/** What both together know. */
+/** Merges two sets, keeping the siblings that neither has seen replaced. */
 export function merge(a: SiblingSet, b: SiblingSet): SiblingSet {
   if (a === b || isNothing(b)) return a
   if (isNothing(a)) return b
-  // They are kept in mind, so that a second dot of such a write, come late, does not bring it back.
+  // Remember the replaced writes, so that a late duplicate under another dot does not resurrect one.
   const replaced = [...replacedIn(a, b), ...replacedIn(b, a)].map((id) => ({ rank: 0, id }))
   const past = joinedPast(joinedPast(a.past, b.past), replaced)
   const gone = new Set([...past, ...replaced].map(({ id }) => id))
@@ -108,7 +109,7 @@ export function merge(a: SiblingSet, b: SiblingSet): SiblingSet {
   return { seen: joined(a.seen, b.seen), siblings: sortedById(siblings.values()), past }
 }
 
-// Writes that `b` shows and `a` saw replaced: it has seen one of their dots, and does not show the write under it.
+// The siblings of `b` that were replaced in `a`: it has seen one of their dots, but has no sibling under that dot.
 function replacedIn(a: SiblingSet, b: SiblingSet): WriteId[] {
   const isReplaced = ({ dots, write }: Sibling) => {
     const own = a.siblings.find((sibling) => sibling.write.id === write.id)?.dots ?? []
@@ -117,11 +118,11 @@ function replacedIn(a: SiblingSet, b: SiblingSet): WriteId[] {
   return b.siblings.filter(isReplaced).map(({ write }) => write.id)
 }
 
-/** The set after a new write under a new dot: it replaces what its author had seen. A write that is known changes nothing. */
+/** Adds a write under a new dot, replacing the siblings that its author had seen. A known write changes nothing. */
 export function issue(set: SiblingSet, write: Write, dot: Dot): SiblingSet {
   if (knows(set, write.id)) return set
   const { seen, writes } = write.context
-  // The author may claim to have seen any count.
+  // Clamp the sum, because the author can claim arbitrary counts.
   const rank = Math.min(
     [...seen.values()].reduce((sum, count) => sum + count, 0),
     Number.MAX_SAFE_INTEGER,
@@ -140,14 +141,14 @@ export function issue(set: SiblingSet, write: Write, dot: Dot): SiblingSet {
   }
 }
 
-/** True if merging `b` into `a` would change neither what `a` shows nor what it has seen. */
+/** True if merging `b` into `a` would change neither the siblings nor the version vector of `a`. */
 export function includes(a: SiblingSet, b: SiblingSet): boolean {
   const shown = new Set(a.siblings.map(({ write }) => write.id))
   const hasSeenAll = [...b.seen].every(([store, count]) => (a.seen.get(store) ?? 0) >= count)
   return hasSeenAll && replacedIn(b, a).length === 0 && replacedIn(a, b).every((id) => !shown.has(id))
 }
 
-/** Siblings in the order in which they are shown: the same everywhere, values before tombstones, then the latest by its author's clock. */
+/** Siblings in display order, the same on every peer: values before tombstones, then newest by the author's clock. */
 export function shownOrder(set: SiblingSet): Sibling[] {
   return set.siblings.toSorted(({ write: a }, { write: b }) => {
     if ((a.value === undefined) !== (b.value === undefined)) return a.value === undefined ? 1 : -1
@@ -155,7 +156,7 @@ export function shownOrder(set: SiblingSet): Sibling[] {
   })
 }
 
-/** True if the set says that the key is gone. */
+/** True if the set has no value: it is empty or has only tombstones. */
 export function isRemoved(set: SiblingSet): boolean {
   return set.siblings.every(({ write }) => write.value === undefined)
 }
@@ -189,7 +190,7 @@ function joinedPast(a: readonly PastWriteId[], b: readonly PastWriteId[]): reado
   const past: PastWriteId[] = []
   for (const one of b.concat(a).sort((x, y) => y.rank - x.rank || compareTexts(x.id, y.id))) {
     if (ids.add(one.id).size > past.length) past.push(one)
-    if (past.length === limits.recordPastIdsMax) break
+    if (past.length === recordLimits.pastIdsMax) break
   }
   return past
 }

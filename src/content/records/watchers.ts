@@ -1,23 +1,25 @@
-// Who wants to hear of new versions, and what they have heard: each version is told once, in whatever way this peer learns of
-// it, and never an older one after a newer. What was told is remembered for some keys; past that a version may be told twice.
+// Notifies listeners of new versions. Each version is reported once, however this peer learns of it, and never after a
+// newer one. The last reported versions are kept in a bounded cache; once evicted, a version may be reported again.
 import { Listeners } from '../../base/listeners.ts'
 import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
-import { limits } from '../../core/limits.ts'
+import { recordLimits } from './limits.ts'
 import { PrefixListeners } from './prefix-listeners.ts'
 import { contextOf, foundOf } from './results.ts'
 import type { Rules } from './rules.ts'
 import type { Found } from './types.ts'
 import { type SiblingSet, sameVersion, versionOf, weightOf } from './version.ts'
 
-/** Versions may have gone unreported: `likely` when members come or go, `possible` when any record changes elsewhere. */
+/**
+ * Versions may have gone unreported: `likely` when members come or go, `possible` when any record changes elsewhere.
+ */
 export type Gap = 'likely' | 'possible'
 
 export class Watchers {
   readonly gaps: Listeners<Gap>
   readonly #rules: Rules
   readonly #listeners: PrefixListeners
-  readonly #told = new Lru<string, SiblingSet>(limits.recordsToldBytes, weightOf)
+  readonly #reported = new Lru<string, SiblingSet>(recordLimits.reportedCacheBytes, weightOf)
   /** True for a version that watchers must not see. */
   isHidden: (key: string, set: SiblingSet) => boolean = () => false
 
@@ -35,20 +37,20 @@ export class Watchers {
     return this.#listeners.wants(key)
   }
 
-  /** True if this version, as text, is the last that was told. */
+  /** True if `version` is the last one that was reported for the key. */
   knows(key: string, version: string): boolean {
-    const told = this.#told.get(key)
-    return told !== undefined && contextOf(told) === version
+    const reported = this.#reported.get(key)
+    return reported !== undefined && contextOf(reported) === version
   }
 
-  /** Tells a set of siblings to those who want it, if it says anything new. */
-  tell(key: string, set: SiblingSet): void {
+  /** Notifies the key's listeners if `set` changes the version that they last received. */
+  notify(key: string, set: SiblingSet): void {
     if (!this.wants(key)) return
-    const told = this.#told.get(key)
-    const now = told ? this.#rules.merge(told, set) : set
-    this.#told.set(key, now)
-    if (told && sameVersion(versionOf(told), versionOf(now))) return
+    const reported = this.#reported.get(key)
+    const now = reported ? this.#rules.merge(reported, set) : set
+    this.#reported.set(key, now)
+    if (reported && sameVersion(versionOf(reported), versionOf(now))) return
     if (this.isHidden(key, now)) return
-    this.#listeners.tell(foundOf(key, now))
+    this.#listeners.notify(foundOf(key, now))
   }
 }

@@ -5,7 +5,7 @@ import { registerHooks } from 'node:module'
 registerHooks({
   load(url, context, next) {
     const loaded = next(url, context)
-    if (!url.endsWith('/src/records/rules.ts')) return loaded
+    if (!url.endsWith('/src/content/records/rules.ts')) return loaded
     const source = `${loaded.source}`.replace('Math.floor(voters / 2) + 1', '1')
     assert.notEqual(source, `${loaded.source}`)
     return { ...loaded, source }

@@ -1,8 +1,8 @@
 // What holders keep because of locks, and when the space comes back.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Block, codecs } from '../../../src/core/block.ts'
 import { lockLimits } from '../../../src/content/pins/locks/limits.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
 import { dayMs, lockWorld, name } from './world.ts'
 
 const enable = (machine, defaultRetention?) =>

@@ -1,4 +1,5 @@
-// restic backs up into a locked bucket of three processes. Its key and an admin's machine then destroy all that they can.
+// restic backs up into a locked bucket of three processes. Its key and an admin's machine then destroy all that they
+// can.
 import assert from 'node:assert/strict'
 import { createHash, randomBytes } from 'node:crypto'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'

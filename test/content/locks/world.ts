@@ -1,13 +1,13 @@
 // Whole peers under a script, in virtual time, with one folder that gets locks.
 import assert from 'node:assert/strict'
 import { silentLog } from '../../../src/base/log.ts'
-import { Block, codecs } from '../../../src/core/block.ts'
 import { resolvePath } from '../../../src/content/files/read/resolve.ts'
-import { lockedContent, lockedFolders, lockedHere } from '../../../src/peer/operations/folders/locked.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
 import { onBucket } from '../../../src/lab/sim/buckets/client.ts'
 import { Cluster } from '../../../src/lab/sim/cluster.ts'
 import { name } from '../../../src/lab/sim/locks/workload.ts'
 import { PeerProgram, streamOf } from '../../../src/lab/sim/peer/program.ts'
+import { lockedContent, lockedFolders, lockedHere } from '../../../src/peer/operations/folders/locked.ts'
 
 export { name }
 export const dayMs = 86_400_000

@@ -1,4 +1,4 @@
-// Every copy that is counted is proven again and again, whoever drives the pin and whoever holds it.
+// Every counted copy is audited regularly, whichever members coordinate and hold the pin.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { times } from '../../../src/core/times.ts'
@@ -18,13 +18,13 @@ async function givenAway(world: World, { count, copies }: { count: number; copie
   for (const dag of pins) {
     await world.pin('A', dag, { copies, offload: true })
     await world.run(world.peer('A').pins.wait(dag.root, copies))
-    assert.equal(await world.run(world.peer('A').pins.letGo(dag.root)), true)
+    assert.equal(await world.run(world.peer('A').pins.releaseOwnCopy(dag.root)), true)
   }
   await world.run(world.peer('A').store.gc())
   return pins
 }
 
-test('a holder that lost its files is found out by a driver that has none of the content, and gets them again', async () => {
+test('a coordinator without the content detects that a holder lost its files, and the holder fetches them again', async () => {
   await using world = await World.of(['A', 'B', 'C', 'D'])
   const pins = await givenAway(world, { count: 5, copies: 2 })
   const robbed = world.named(pins[0]!)[0]!
@@ -37,7 +37,7 @@ test('a holder that lost its files is found out by a driver that has none of the
   assert.equal(world.peer('A').store.stats().blocks, 0, 'what it asked with was not kept')
 })
 
-test('where one block has rotted a holder looks at all that it holds', async () => {
+test('one corrupt block makes a holder check all its replicas', async () => {
   await using world = await World.of(['A', 'B', 'C'])
   const pins = Array.from({ length: 60 }, () => world.dag(2, 100))
   for (const dag of pins) await world.pin('A', dag)
@@ -48,7 +48,7 @@ test('where one block has rotted a holder looks at all that it holds', async () 
   for (const dag of pins) assert.ok((await world.holders(dag)).includes('B'))
 })
 
-test('a holder that lies is found out by a driver that has none of the content, and is replaced', async () => {
+test('a coordinator without the content detects and replaces a holder that falsely claims a copy', async () => {
   await using world = await World.of(['A', 'B', 'C', 'D'])
   const [dag] = (await givenAway(world, { count: 1, copies: 2 })) as [Dag]
   const liar = world.named(dag)[0]!
@@ -59,7 +59,7 @@ test('a holder that lies is found out by a driver that has none of the content, 
   assert.equal((await world.holders(dag)).filter((name) => name !== liar).length, 2)
 })
 
-test('whoever drives a pin asks itself too whether it still holds it', async () => {
+test('a coordinator audits its own copy too', async () => {
   await using world = await World.of(['A', 'B', 'C'])
   let dag = world.dag()
   while (world.walk(dag)[0] !== 'B') dag = world.dag()
@@ -84,7 +84,7 @@ test('a copy that nobody can check counts for half a day and no longer', async (
   assert.match(status?.why ?? '', /has not proven it/)
 })
 
-test('a driver that wakes from a long sleep replaces nobody', async () => {
+test('a coordinator that wakes from a long sleep replaces nobody', async () => {
   await using world = await World.of(['A', 'B', 'C', 'D', 'E'])
   const pins = await givenAway(world, { count: 30, copies: 2 })
   await world.rest(hourMs)
@@ -99,7 +99,7 @@ test('a driver that wakes from a long sleep replaces nobody', async () => {
   assert.equal(world.records.writes, writes)
 })
 
-test('who says for ever that it fetches is replaced', async () => {
+test('a holder whose fetch never progresses is replaced', async () => {
   await using world = await World.of(['A', 'B', 'C', 'D'])
   let dag = world.dag()
   while (world.walk(dag)[1] !== 'D') dag = world.dag()

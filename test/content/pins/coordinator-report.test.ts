@@ -1,12 +1,12 @@
-// What a driver tells of a pin: how each holder is, and why there are fewer copies than wanted: in a sentence for people, and
-// as a cause and a count for `doctor` and `pin ls`.
+// A coordinator's report on a pin: each holder's state, and why copies are missing. The reason comes as a sentence for
+// users, and as a cause and a count for `doctor` and `pin ls`.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { PeerId } from '../../../src/core/peer.ts'
 import { type ReportDeps, reportOn } from '../../../src/content/pins/coordinator/reports.ts'
 import { noteAnswer, track } from '../../../src/content/pins/coordinator/tracked-pin.ts'
 import type { HolderProgress } from '../../../src/content/pins/messages.ts'
 import type { Pin } from '../../../src/content/pins/pin.ts'
+import type { PeerId } from '../../../src/core/peer.ts'
 import { dagOf } from '../../network/exchange/dags.ts'
 
 const cid = dagOf({ leaves: 1 }).root.toString()
@@ -30,18 +30,18 @@ interface Scene {
   possible?: number
   target?: PeerId[]
   largestRoom?: number
-  seesMost?: boolean
+  seesMajority?: boolean
   isDriver?: boolean
 }
 
 function reported(scene: Scene) {
   const { copies = 2, named = [], answers = [], away = new Map(), unproven = [], possible = 3 } = scene
-  const { target = named, largestRoom = 1e9, seesMost = true, isDriver = true, open } = scene
-  const wish = { id: 'w', by: anna, copies, expiresMs: undefined, offload: false }
+  const { target = named, largestRoom = 1e9, seesMajority = true, isDriver = true, open } = scene
+  const pinRequest = { id: 'w', by: anna, copies, expiresMs: undefined, offload: false }
   const pin: Pin = {
     cid,
     sizeBytes: 100,
-    wishes: [wish],
+    pinRequests: [pinRequest],
     ended: [],
     holders: named,
     proven: scene.proven ?? named.filter((peer) => !answers.some(([other]) => other === peer)),
@@ -71,7 +71,7 @@ function reported(scene: Scene) {
     counted: { joined: 5, seen: 2 },
     votes: { joined: 5, seen: 2 },
     sleeps: () => false,
-    seesMost,
+    seesMajority,
   }
   return reportOn({ coordinator, presence } as unknown as Pick<ReportDeps, 'coordinator' | 'presence'>, 'pin/one')
 }
@@ -80,7 +80,7 @@ const why = (scene: Scene) => reported(scene)?.why
 const counted = (scene: Scene) => `${reported(scene)?.cause} ${reported(scene)?.copiesWithAway}`
 const states = (scene: Scene) => reported(scene)?.holders.map(({ peer, state }) => `${peer} ${state}`)
 
-test('of a pin that is held by all that shall there is nothing to say, and of one that another drives nothing is known', () => {
+test('a fully replicated pin has no reason, and a pin that another member coordinates has no report', () => {
   const held: Scene = {
     named: [anna, ben],
     answers: [
@@ -97,7 +97,7 @@ test('of a pin that is held by all that shall there is nothing to say, and of on
   assert.equal(reported({ ...held, named: [anna], target: [anna, ben] })?.enough, false)
 })
 
-test('who has all of it and is not named, or is away and never was, is left out', () => {
+test('a member that is not a recorded holder is left out, whether it has a copy or is offline', () => {
   const scene: Scene = { named: [anna], target: [anna], copies: 1, away: new Map([[cara, 5 * minuteMs]]) }
   assert.deepEqual(
     states({
@@ -112,7 +112,7 @@ test('who has all of it and is not named, or is away and never was, is left out'
   )
 })
 
-test('a copy that is claimed and not proven is none', () => {
+test('a claimed but unproven copy does not count', () => {
   const scene: Scene = {
     named: [anna, ben],
     answers: [
@@ -125,7 +125,7 @@ test('a copy that is claimed and not proven is none', () => {
   assert.equal(why(scene), 'ben: it says that it holds everything, but has not proven it recently')
 })
 
-test('one that sleeps has what it had, and it says for how long it is waited for', () => {
+test('a sleeping holder keeps its copy, and the report says how long it is waited for', () => {
   const scene = (leftMs: number | undefined): Scene => ({
     named: [anna, ben],
     answers: [[anna, 'held']],
@@ -157,7 +157,7 @@ test('one that sleeps has what it had, and it says for how long it is waited for
   assert.equal(counted({ ...folder, away: new Map([ben, cara].map((peer) => [peer, 90_000])) }), 'away 2')
 })
 
-test('one that went away before it had everything has no copy, and neither has anybody if none is here', () => {
+test('a holder that went offline while fetching has no copy, and no copy counts if all holders are offline', () => {
   const away = new Map([[ben, 90_000]])
   const left = counted({
     named: [anna, ben],
@@ -172,7 +172,13 @@ test('one that went away before it had everything has no copy, and neither has a
 })
 
 test('a folder that two machines have open, and nobody else could keep, lacks nothing while one of them sleeps', () => {
-  const scene: Scene = { copies: 1, open: [anna, ben], possible: 0, away: new Map([[ben, 90_000]]), seesMost: false }
+  const scene: Scene = {
+    copies: 1,
+    open: [anna, ben],
+    possible: 0,
+    away: new Map([[ben, 90_000]]),
+    seesMajority: false,
+  }
   assert.equal(reported(scene)?.cause, 'members')
 })
 
@@ -201,7 +207,7 @@ test('when there are no more members, that is the reason', () => {
   assert.equal(counted({ named: [anna], answers: [[anna, 'held']], possible: 1 }), 'members 1')
 })
 
-test('too little room, on all or on one, is said with what helps', () => {
+test('a lack of space on one or all members is reported with a remedy', () => {
   const scene: Scene = {
     named: [anna],
     answers: [
@@ -214,19 +220,19 @@ test('too little room, on all or on one, is said with what helps', () => {
   for (const one of [scene, { ...scene, largestRoom: 50 }]) assert.equal(counted(one), 'room 1')
 })
 
-test('who sees too few machines says that before all else', () => {
+test('a coordinator without a majority gives that as the first reason', () => {
   const scene = (leftMs: number): Scene => ({
     named: [anna, ben],
     answers: [[anna, 'held']],
     away: new Map([[ben, leftMs]]),
-    seesMost: false,
+    seesMajority: false,
   })
   assert.equal(why(scene(0)), 'only 2 of 5 machines are here, and others get copies only while more than half are')
   assert.equal(counted(scene(0)), 'away 1')
   assert.equal(counted(scene(90_000)), 'away 2')
 })
 
-test('a holder that is about to be named is on its way, and no reason to say that all possible copies exist', () => {
+test('a holder that is not recorded yet counts as fetching, so the report does not claim all possible copies', () => {
   const answers = [
     [anna, 'held'],
     [ben, 'held'],

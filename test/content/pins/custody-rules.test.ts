@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { seededRandom } from '../../../src/base/random.ts'
-import { Block, codecs } from '../../../src/core/block.ts'
-import { equalRights } from '../../../src/core/rights.ts'
 import { Custody } from '../../../src/content/pins/custody/custody.ts'
 import { lowestRank } from '../../../src/content/pins/custody/formats.ts'
-import { Journal } from '../../../src/content/pins/custody/journal.ts'
+import { SnapshotJournal } from '../../../src/content/pins/custody/journal.ts'
 import { custodyLimits } from '../../../src/content/pins/custody/limits.ts'
 import { isReleased, isSafeMove, observe } from '../../../src/content/pins/custody/rules.ts'
 import { buildManifest, entryOf, noContents } from '../../../src/content/pins/groups/manifest.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
+import { equalRights } from '../../../src/core/rights.ts'
 
 const hourMs = 3_600_000
 const key = 'group/set/one'
@@ -34,12 +34,12 @@ function tableOf() {
 }
 
 const pinOf = (ids: string[], copies = 1) =>
-  ({ cid: '', wishes: ids.map((id) => ({ id, copies })), ended: [], holders: [] }) as never
+  ({ cid: '', pinRequests: ids.map((id) => ({ id, copies })), ended: [], holders: [] }) as never
 
 test('a flood of later states never changes the snapshot of a full hour, and stays bounded', async () => {
   for (let seed = 1; seed <= 5; seed++) {
     const [random, table] = [seededRandom(seed), tableOf()]
-    const journal = new Journal(table as never)
+    const journal = new SnapshotJournal(table as never)
     const current = new Map<number, string>()
     let nowMs = hourMs
     for (let count = 0; count < 3_000; count++) {
@@ -87,23 +87,23 @@ test('removing the same blocks again and again adds few entries, and keeps every
   assert.equal(new Set([...roots.values()].flatMap((kept) => listed.get(String(kept)))).size, leaves.length)
 })
 
-test('no later value makes a holder forget a wish or a number of copies', () => {
+test('no later value makes a holder forget a pin request or a number of copies', () => {
   for (let seed = 1; seed <= 50; seed++) {
     const random = seededRandom(seed)
-    const junk = Array.from({ length: 3 * custodyLimits.wishesMax }, (_, at) => `junk${at}`)
+    const junk = Array.from({ length: 3 * custodyLimits.requestsMax }, (_, at) => `junk${at}`)
     const ids = junk.toSpliced(Math.floor(random.unit() * junk.length), 0, 'honest')
     let observed = observe(undefined, 'pin/x', pinOf([]), 0)
     for (const id of ids) observed = observe(observed, 'pin/x', pinOf([id], id === 'honest' ? 3 : 1), 0)
-    const release = { atMs: 0, notBeforeMs: 0, rank: lowestRank, root: undefined, wishes: junk, pin: 'pin/x' }
+    const release = { atMs: 0, notBeforeMs: 0, rank: lowestRank, root: undefined, pinRequests: junk, pin: 'pin/x' }
     assert.equal(observed.copies, 3)
-    assert.ok(observed.wishes.length <= custodyLimits.wishesMax + 1)
+    assert.ok(observed.pinRequests.length <= custodyLimits.requestsMax + 1)
     assert.equal(isReleased(release, { rank: lowestRank }, observed, 0), false)
   }
 })
 
 test('the release of one pin does not cover the groups of another', () => {
-  const observed = observe(undefined, 'pin/x', pinOf(['wish']), 0)
-  const release = { atMs: 0, notBeforeMs: 0, rank: lowestRank, root: undefined, wishes: ['wish'] }
+  const observed = observe(undefined, 'pin/x', pinOf(['request']), 0)
+  const release = { atMs: 0, notBeforeMs: 0, rank: lowestRank, root: undefined, pinRequests: ['request'] }
   const covers = (pin) => isReleased({ ...release, pin }, { rank: lowestRank }, observed, 0)
   assert.deepEqual([covers('pin/x'), covers('pin/y'), covers(undefined)], [true, false, false])
 })

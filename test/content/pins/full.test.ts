@@ -1,4 +1,4 @@
-// Disks that fill up, whatever their members give: copies go where there is room, and what is there already counts.
+// Disks that fill up before the member's capacity is reached: new copies go elsewhere, and existing ones still count.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { StoreError } from '../../../src/content/store/errors.ts'
@@ -28,7 +28,7 @@ test('a member whose disk is full is passed over, also by pins that nobody else 
   assert.ok(pins.some((dag) => world.named(dag).includes('B')))
 })
 
-test('a disk that takes no notes says so of what is new, and what it holds counts', async () => {
+test('a member whose disk refuses writes reports that for new pins, and its existing copies count', async () => {
   await using world = await World.of(['A', 'B', 'C'])
   const old = world.dag()
   await world.pin('A', old)
@@ -50,7 +50,7 @@ test('a disk that takes no notes says so of what is new, and what it holds count
   )
 })
 
-test('what a full disk could not let go of goes soon after there is room', async () => {
+test('a release that failed on a full disk is completed soon after there is space', async () => {
   await using world = await World.of(['A', 'B', 'C'])
   const dag = world.dag()
   await world.pin('A', dag)

@@ -3,19 +3,19 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encode } from '@ipld/dag-cbor'
 import fc from 'fast-check'
-import { Block, codecs } from '../../../src/core/block.ts'
-import { protectionOf, RootsView } from '../../../src/core/roots.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
-import { rootsOf } from '../../../src/peer/node/roots.ts'
 import { Holdings } from '../../../src/content/pins/holder/holdings.ts'
 import { encodePin, pinKey } from '../../../src/content/pins/pin.ts'
 import { protectCopies } from '../../../src/content/pins/protection.ts'
 import { openMemoryStore } from '../../../src/content/store/memory.ts'
 import { MemoryDisk } from '../../../src/content/store/memory-disk.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
+import { protectionOf, RootsView } from '../../../src/core/roots.ts'
+import { rootsOf } from '../../../src/peer/node/roots.ts'
 
 const [root, other] = [1, 2].map((byte) => Block.of(codecs.raw, Uint8Array.of(byte)).cid)
 const key = pinKey(root)
-const pin = { cid: `${root}`, sizeBytes: 5, wishes: [], ended: [], holders: [] }
+const pin = { cid: `${root}`, sizeBytes: 5, pinRequests: [], ended: [], holders: [] }
 const pending = { key, id: 'one', before: undefined, hadRoot: false }
 const kinds = 'proven grouped ended expired released withdrawn superseded unfinished cache damaged leftover'.split(' ')
 
@@ -69,11 +69,11 @@ test('a held replica keeps its size, whatever a record says later', async () => 
   const { disk, holdings } = await machine()
   const replica = await holdings.take(key, pin)
   await holdings.complete(replica)
-  await holdings.heard(replica, { ...pin, sizeBytes: Number.MAX_SAFE_INTEGER })
+  await holdings.noteRecord(replica, { ...pin, sizeBytes: Number.MAX_SAFE_INTEGER })
   for (const each of [holdings, (await machine(disk)).holdings]) assert.equal(each.heldBytes, 5)
 })
 
-test('a doubt about the replicas outlives the process', async () => {
+test('a pending check of the replicas survives a restart', async () => {
   const { disk, holdings } = await machine()
   for (const isRechecking of [true, false]) {
     await holdings.noteRecheck(isRechecking)
@@ -94,7 +94,7 @@ test('a lock goes only when it has expired, was released or is superseded, in th
   }
 })
 
-test('guards see every root that goes or keeps less', async () => {
+test('guards see every root that is released or reduced', async () => {
   const { store } = await machine()
   const seen = []
   store.pins.guard((name, going) => void seen.push(`${name} ${going}`))

@@ -4,10 +4,6 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { systemClock } from '../../../src/base/clock.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import { Block, codecs } from '../../../src/core/block.ts'
-import { BlockIndex } from '../../../src/core/block-index.ts'
-import { encodeCbor } from '../../../src/core/cbor.ts'
-import { walkBlocks } from '../../../src/core/walk.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
 import { chooseHolders } from '../../../src/content/pins/choose.ts'
 import { groupLimits } from '../../../src/content/pins/groups/limits.ts'
@@ -24,6 +20,10 @@ import { groupBytesOf, initialPlaces, walkOfGroup } from '../../../src/content/p
 import { decodePinOf, encodePin, mergePins } from '../../../src/content/pins/pin.ts'
 import { isDown, summarize } from '../../../src/content/pins/safety/verdict.ts'
 import { viewOf } from '../../../src/content/placement/ring.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
+import { BlockIndex } from '../../../src/core/block-index.ts'
+import { encodeCbor } from '../../../src/core/cbor.ts'
+import { walkBlocks } from '../../../src/core/walk.ts'
 
 const holds = (arbitrary, check, numRuns = 50) => fc.assert(fc.asyncProperty(arbitrary, check), { seed: 1, numRuns })
 const leaf = (number) => Block.of(codecs.raw, Buffer.from(`block ${number}`))
@@ -171,7 +171,7 @@ const groupOf = (more = {}) => ({
   placement,
   ...more,
 })
-const wish = { id: 'w', by: 'A', copies: 2, expiresMs: undefined, offload: false }
+const pinRequest = { id: 'w', by: 'A', copies: 2, expiresMs: undefined, offload: false }
 
 test('records of a group merge alike in any order, an append beats rewrites, and proofs stay with their manifest', () => {
   const record = fc
@@ -188,7 +188,7 @@ test('records of a group merge alike in any order, an append beats rewrites, and
       const pin = {
         cid: `${leaf(number).cid}`,
         sizeBytes: number,
-        wishes: [wish],
+        pinRequests: [pinRequest],
         ended: [],
         holders: ['A', 'B'],
         proven,
@@ -209,7 +209,7 @@ test('records of a group merge alike in any order, an append beats rewrites, and
 })
 
 test('a group under the key of a pin is refused, and a pin under the key of a group', () => {
-  const pin = { cid: `${leaf(0).cid}`, sizeBytes: 1, wishes: [wish], ended: [], holders: [] }
+  const pin = { cid: `${leaf(0).cid}`, sizeBytes: 1, pinRequests: [pinRequest], ended: [], holders: [] }
   assert.throws(() => decodePinOf(`pin/${pin.cid}`, encodePin({ ...pin, group: groupOf() })), { code: 'PIN_INVALID' })
   assert.throws(() => decodePinOf('group/set/0', encodePin(pin)), { code: 'PIN_INVALID' })
 })
@@ -312,7 +312,7 @@ test('content that fits goes to members that have it already, then to the emptie
 
 const stateOf = (holders, { possible = 3, proven = [], ...report } = {}) => ({
   key: 'group/set/0',
-  pin: { wishes: [wish], proven, group: groupOf() },
+  pin: { pinRequests: [pinRequest], proven, group: groupOf() },
   report: { possible, holders: Object.entries(holders).map(([peer, state]) => ({ peer, state })), ...report },
 })
 

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { systemClock } from '../../../src/base/clock.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import { hasAllBlocks } from '../../../src/core/walk.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
 import { isSettled } from '../../../src/content/pins/groups/maintenance.ts'
+import { hasAllBlocks } from '../../../src/core/walk.ts'
 import { ContentMaker } from '../../../src/lab/sim/pins/content.ts'
 
 const group = (...states) => ({ report: { possible: 2, holders: states.map((state, peer) => ({ peer, state })) } })

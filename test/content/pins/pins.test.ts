@@ -1,12 +1,11 @@
-// Pins on a cluster in memory: copies come, move and go as members do; and what others do wrong costs no copy.
+// Pins on an in-memory cluster: copies follow membership changes, and faulty members cause no loss of a copy.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { sleep } from '../../../src/base/clock.ts'
-import { limits } from '../../../src/core/limits.ts'
-import type { PeerId } from '../../../src/core/peer.ts'
-import { times } from '../../../src/core/times.ts'
+import { pinLimits, pinTimes } from '../../../src/content/pins/limits.ts'
 import { encodePin, pinKey } from '../../../src/content/pins/pin.ts'
 import { RecordsError } from '../../../src/content/records/errors.ts'
+import type { PeerId } from '../../../src/core/peer.ts'
 import { type Dag, leafOf, nodeOf } from '../../network/exchange/dags.ts'
 import { failureOf } from '../../network/exchange/world.ts'
 import { World } from './world.ts'
@@ -23,7 +22,7 @@ async function held(world: World, by = 'A', copies = 3) {
   return { dag, holders: world.named(dag) }
 }
 
-test('a pin is held by as many members as it says, and says so', async () => {
+test('a pin gets the requested number of holders, and its status shows them', async () => {
   await using world = await World.of(names)
   const dag = world.dag()
   await world.pin('A', dag, { copies: 3 })
@@ -48,7 +47,7 @@ test('copies are spread over zones', async () => {
   }
 })
 
-test('more copies than members are made as far as possible, and that is said; another member gets one', async () => {
+test('a pin that wants more copies than there are members reports that, and a new member gets one', async () => {
   await using world = await World.of(['A', 'B'])
   const dag = world.dag()
   await world.pin('A', dag, { copies: 3 })
@@ -93,7 +92,7 @@ test('a member that is away for a night is waited for; one that stays away is re
   assert.deepEqual(having.filter((name) => name !== 'A').sort(), holders.filter((name) => name !== 'A').sort())
 })
 
-test('what is pinned while a member is away does not wait for it; it gets its copy when it is back', async () => {
+test('a new pin does not wait for an offline member, which gets its copy when it returns', async () => {
   for (const place of [0, 1, 2]) {
     await using world = await World.of(names)
     const dag = world.dag()
@@ -102,7 +101,7 @@ test('what is pinned while a member is away does not wait for it; it gets its co
     const others = walk.filter((name) => name !== away)
     world.away(away)
     await world.pin(others[0]!, dag)
-    await world.rest(times.pinsUnresponsiveMs / 2)
+    await world.rest(pinTimes.unresponsiveMs / 2)
     assert.deepEqual(world.named(dag), others.slice(0, 2).sort(), 'it may just be starting again')
     await world.rest()
     assert.equal((await world.status(dag))?.held, 3)
@@ -114,7 +113,7 @@ test('what is pinned while a member is away does not wait for it; it gets its co
   }
 })
 
-test('who is cut off from most of the members names nobody', async () => {
+test('a coordinator that is cut off from the majority adds no holders', async () => {
   await using world = await World.of(names)
   const { dag, holders } = await held(world)
   const writes = world.records.writes
@@ -151,12 +150,12 @@ test('a member that does not answer when it is taken off a pin leaves soon after
   assert.ok(!world.named(dag).includes(leaver))
   assert.equal(pins.drained(), false)
   network.machine.refuses = false
-  await world.rest(2 * times.proofRetryMs)
+  await world.rest(2 * pinTimes.proofRetryMs)
   assert.ok(pins.drained())
   assert.equal((await world.status(dag))?.held, 3)
 })
 
-test('who pinned something does not leave before others have it', async () => {
+test('a member does not leave before others hold what it pinned', async () => {
   await using world = new World()
   await world.join('A', { capacity: 0, bytesPerSecond: 5_000 })
   for (const name of ['B', 'C', 'D']) await world.join(name)
@@ -173,7 +172,7 @@ test('who pinned something does not leave before others have it', async () => {
   assert.equal(pins.bytesToHandOver(), 0)
 })
 
-test('what others had when a member began to leave is proven again before it goes', async () => {
+test('the other copies are proven again just before a member leaves', async () => {
   await using world = new World()
   for (const name of ['A', 'B', 'C']) await world.join(name)
   const dag = world.dag(4, 1_000)
@@ -191,7 +190,7 @@ test('what others had when a member began to leave is proven again before it goe
   assert.equal(await world.clock.until(pins.proveDrained()), true, 'it has been fetched from here')
 })
 
-test('a member leaves though a content is lost, but not with a block of it that others lack', async () => {
+test('a member can leave although content is lost, but not with a block of it that others lack', async () => {
   await using world = await World.of(names)
   const dag = world.dag()
   const [lost, late] = [leafOf(1_000), leafOf(1_001)]
@@ -223,7 +222,7 @@ test('a member leaves though a content is lost, but not with a block of it that 
   }
 })
 
-test('a member that joins takes over what it shall hold, and nobody drops before it has', async () => {
+test('a new member takes over its share, and no holder drops a copy before it has', async () => {
   await using world = await World.of(names)
   const pins = []
   for (let index = 0; index < 8; index++) pins.push(await held(world))
@@ -267,7 +266,7 @@ test('a member without room does not make a pin seem less than held whenever it 
   await world.pin('A', dag)
   // The time after which a member that was full is asked again, and a little more.
   await world.rest(605_000)
-  assert.equal(await world.run(world.peer('A').pins.letGo(dag.root)), true)
+  assert.equal(await world.run(world.peer('A').pins.releaseOwnCopy(dag.root)), true)
   assert.deepEqual(await world.holders(dag), ['B', 'C'])
 })
 
@@ -305,7 +304,7 @@ test('two pins that come at once never count on the same room', async () => {
   assert.equal(world.peer('B').pins.summary().heldBytes, dags[0]!.bytes)
 })
 
-test('unpinning frees the space everywhere; who was away drops it when it is back', async () => {
+test('unpinning frees the space everywhere, also on an offline member when it returns', async () => {
   await using world = await World.of(names)
   const { dag, holders } = await held(world, 'B')
   const away = holders.find((name) => name !== 'A')!
@@ -323,7 +322,7 @@ test('unpinning frees the space everywhere; who was away drops it when it is bac
   assert.equal(await world.run(world.peer('A').pins.unpin(dag.root)), false)
 })
 
-test('a driver that writes while somebody unpins does not bring the pin back', async () => {
+test('a coordinator that writes while somebody unpins does not bring the pin back', async () => {
   await using world = await World.of(names)
   const { dag } = await held(world)
   const key = pinKey(dag.root)
@@ -336,7 +335,7 @@ test('a driver that writes while somebody unpins does not bring the pin back', a
   assert.deepEqual(await world.holders(dag), [])
 })
 
-test('whoever pins what is pinned already hears who holds it, and for what is new nobody is blamed', async () => {
+test('pinning existing content reports its holders, and a new pin reports no problem', async () => {
   await using world = await World.of(names)
   const fresh = await world.pin('B', world.dag(4))
   assert.deepEqual([fresh.held, fresh.state, fresh.why], [0, 'copying', undefined])
@@ -350,7 +349,7 @@ test('whoever pins what is pinned already hears who holds it, and for what is ne
   assert.deepEqual([more.copies, more.state], [4, 'copying'])
 })
 
-test('who could give its copy to nobody and pins it again may hold it', async () => {
+test('a member that could not offload a pin may hold it after pinning it again', async () => {
   await using world = new World()
   await world.join('A')
   for (const name of ['B', 'C']) await world.join(name, { capacity: 0 })
@@ -363,7 +362,7 @@ test('who could give its copy to nobody and pins it again may hold it', async ()
   assert.deepEqual([(await world.status(dag))?.held, await world.holders(dag)], [1, ['A']])
 })
 
-test('a pin that comes after an unpin stands', async () => {
+test('pinning again after an unpin takes effect', async () => {
   await using world = await World.of(names)
   const { dag } = await held(world)
   assert.ok(await world.run(world.peer('A').pins.unpin(dag.root)))
@@ -372,7 +371,7 @@ test('a pin that comes after an unpin stands', async () => {
   assert.equal((await world.status(dag))?.held, 2)
 })
 
-test('unpinned while it is being copied, it stops there', async () => {
+test('unpinning stops a copy that is in progress', async () => {
   await using world = new World()
   await world.join('A', { bytesPerSecond: 500 })
   for (const name of ['B', 'C', 'D']) await world.join(name)
@@ -394,13 +393,13 @@ test('a pin ends when its time is over, whatever one clock says', async () => {
   assert.equal((await world.status(dag))?.held, 3)
   await world.rest(endsMs - world.clock.nowMs() - 1)
   assert.equal((await world.status(dag))?.held, 3)
-  await world.rest(2 * times.pinsPollMs)
+  await world.rest(2 * pinTimes.pollMs)
   assert.equal(await world.status(dag), undefined)
   await world.rest(5 * 60_000)
   assert.deepEqual(await world.holders(dag), [])
 })
 
-test('who is cut off from most of the members ends no pin until it sees them again', async () => {
+test('a coordinator that is cut off from the majority expires no pin until it reconnects', async () => {
   await using world = await World.of(names)
   const dag = world.dag()
   await world.pin('A', dag, { expiresMs: world.clock.nowMs() + hourMs })
@@ -408,14 +407,14 @@ test('who is cut off from most of the members ends no pin until it sees them aga
   const away = ['C', 'D', 'E']
   for (const name of away) world.away(name)
   await world.rest(2 * hourMs)
-  assert.equal(world.records.pins()[0]?.wishes.length, 1)
+  assert.equal(world.records.pins()[0]?.pinRequests.length, 1)
   for (const name of away) world.back(name)
   await world.rest(hourMs)
   assert.equal(await world.status(dag), undefined)
   assert.deepEqual(await world.holders(dag), [])
 })
 
-test('a pin ends when the others say so, if the clock of whoever pinned it is wrong', async () => {
+test('a pin expires by cluster time if the member that pinned it has a wrong clock', async () => {
   await using world = new World()
   const skewMs = 24 * hourMs
   await world.join('A', { skewMs })
@@ -430,7 +429,7 @@ test('a pin ends when the others say so, if the clock of whoever pinned it is wr
   assert.equal(await world.status(dag), undefined)
 })
 
-test('a pin ends in time though the clock of its driver was wrong while nobody answered it', async () => {
+test('a pin ends in time though the clock of its coordinator was wrong while nobody answered it', async () => {
   await using world = await World.of(names)
   const dag = world.dag()
   const coordinator = world.walk(dag)[0]!
@@ -444,7 +443,7 @@ test('a pin ends in time though the clock of its driver was wrong while nobody a
   for (const name of others) world.peer(name).network.machine.refuses = false
   await world.rest(endsMs - world.clock.nowMs() - 1)
   assert.equal((await world.status(dag))?.held, 3)
-  await world.rest(2 * times.pinsPollMs)
+  await world.rest(2 * pinTimes.pollMs)
   assert.equal(await world.status(dag), undefined)
 })
 
@@ -462,14 +461,14 @@ for (const how of [true, 'garbage', 'silence'] as const)
     assert.equal((await world.status(dag))?.held, 3)
   })
 
-test('of a holder that deletes what it accepted everything is found out, not the first few', async () => {
+test('all copies that a holder has deleted are detected, not only the first few', async () => {
   await using world = await World.of(['A', 'B', 'C', 'D'])
   const pins = Array.from({ length: 160 }, () => world.dag(1, 100))
   for (const dag of pins) await world.pin('A', dag)
   await world.rest(5 * 60_000)
   const naming = () => pins.filter((dag) => world.named(dag).includes('D')).length
   // What it drives itself it lies about to nobody here.
-  assert.ok(naming() - world.peer('D').pins.summary().driven > 3 * limits.pinsAudited)
+  assert.ok(naming() - world.peer('D').pins.summary().driven > 3 * pinLimits.audited)
   world.peer('D').lies = true
   await world.run(world.empty('D'))
   await world.rest(hourMs)
@@ -499,12 +498,12 @@ test('a holder whose disk lost blocks gets them again', async () => {
   const { dag, holders } = await held(world)
   const robbed = holders.find((name) => name !== 'A')!
   await world.run(world.empty(robbed))
-  world.peer(robbed).pins.mend()
+  world.peer(robbed).pins.repair()
   await world.rest()
   assert.ok((await world.holders(dag)).includes(robbed))
 })
 
-test('what one audit finds missing makes the holder look through all that it holds', async () => {
+test('one failed audit makes the holder check all its replicas', async () => {
   await using world = await World.of(['A', 'B', 'C'])
   const pins = []
   for (let index = 0; index < 40; index++) pins.push(world.dag(2, 100))
@@ -516,7 +515,7 @@ test('what one audit finds missing makes the holder look through all that it hol
   for (const dag of pins) assert.ok((await world.holders(dag)).includes(robbed))
 })
 
-test('a block that rotted before another pin needed it too is read, and fetched again', async () => {
+test('a corrupt local block is detected and fetched again when another pin needs it', async () => {
   await using world = await World.of(['A', 'B', 'C'])
   const leaf = leafOf(1_000)
   const over = (...leaves: Dag['leaves']): Dag => {
@@ -553,7 +552,7 @@ test('a record that all its owners lost is written again from what is held', asy
   assert.equal((await world.status(dag))?.held, 3)
 })
 
-test('a content whose blocks are nowhere is said to be so, and is held once they are there', async () => {
+test('content whose blocks no member has is reported, and is held once they appear', async () => {
   await using world = await World.of(names)
   const dag = world.dag()
   const missing = leafOf(1_000)
@@ -573,7 +572,7 @@ test('a content whose blocks are nowhere is said to be so, and is held once they
   assert.equal((await world.status(whole))?.held, 3)
 })
 
-test('a block that all holders of a content lack is found with whoever holds another content that has it', async () => {
+test('a block that all holders of a pin lack is fetched from a holder of another pin', async () => {
   await using world = await World.of(names)
   const dag = world.dag()
   const shared = leafOf(1_000)
@@ -592,22 +591,22 @@ test('a block that all holders of a content lack is found with whoever holds ano
   assert.equal((await world.status(whole))?.held, 2)
 })
 
-test('a copy that shall be elsewhere is not kept here once others hold it', async () => {
+test('an offloaded copy is released once others hold it', async () => {
   await using world = await World.of(['A', 'B', 'C', 'D'])
   const dag = world.dag()
   await world.pin('A', dag, { copies: 3, offload: true })
   await world.run(world.peer('A').pins.wait(dag.root, 3))
-  await world.run(world.peer('A').pins.letGo(dag.root))
+  await world.run(world.peer('A').pins.releaseOwnCopy(dag.root))
   await world.rest()
   assert.deepEqual(await world.holders(dag), ['B', 'C', 'D'])
 })
 
-test('who gave a content away takes it back when the last that has it leaves, until somebody else can have it', async () => {
+test('a member that offloaded a pin takes it back when the last holder leaves, until another can hold it', async () => {
   await using world = await World.of(['A', 'B'])
   const dag = world.dag()
   await world.pin('A', dag, { copies: 1, offload: true })
   await world.run(world.peer('A').pins.wait(dag.root, 1))
-  assert.ok(await world.run(world.peer('A').pins.letGo(dag.root)))
+  assert.ok(await world.run(world.peer('A').pins.releaseOwnCopy(dag.root)))
   await world.rest()
   assert.deepEqual(await world.holders(dag), ['B'])
   world.set('B', { state: 'leaving' })
@@ -619,7 +618,7 @@ test('who gave a content away takes it back when the last that has it leaves, un
   assert.deepEqual([world.named(dag), await world.holders(dag)], [['C'], ['C']])
 })
 
-test('nobody lets go of a copy on the word of others: they must prove that they have theirs', async () => {
+test('a copy is released only after the other holders prove theirs', async () => {
   await using world = new World()
   await world.join('A', { capacity: 0 })
   for (const name of ['B', 'C']) await world.join(name)
@@ -631,10 +630,10 @@ test('nobody lets go of a copy on the word of others: they must prove that they 
     for (const name of ['B', 'C']) for (const leaf of dag.leaves) world.rot(name, leaf)
   }
   loseAll()
-  assert.equal(await world.run(world.peer('A').pins.letGo(dag.root)), false)
+  assert.equal(await world.run(world.peer('A').pins.releaseOwnCopy(dag.root)), false)
   await world.rest(10 * 60_000)
   assert.deepEqual(await world.holders(dag), ['A', 'B', 'C'])
-  // The wish of A ends, and its copy goes at last, but not before what was lost meanwhile has been fetched from it.
+  // The pin request of A ends, and its copy goes at last, but not before what was lost meanwhile has been fetched from it.
   world.peer('A').network.machine.refuses = true
   await world.rest(hourMs)
   loseAll()
@@ -643,7 +642,7 @@ test('nobody lets go of a copy on the word of others: they must prove that they 
   assert.deepEqual(await world.holders(dag), ['B', 'C'])
 })
 
-test('who cannot read its own copy any more lets go of it only when others prove theirs', async () => {
+test('an unreadable own copy is released only after the holders prove theirs', async () => {
   for (const isLost of [false, true]) {
     await using world = new World()
     await world.join('A', { capacity: 0 })
@@ -653,7 +652,7 @@ test('who cannot read its own copy any more lets go of it only when others prove
     await world.run(world.peer('A').pins.wait(dag.root, 2))
     const root = dag.blocks.find(({ cid }) => cid.equals(dag.root))!
     for (const name of isLost ? ['A', 'B', 'C'] : ['A']) world.rot(name, root)
-    assert.equal(await world.run(world.peer('A').pins.letGo(dag.root)), !isLost)
+    assert.equal(await world.run(world.peer('A').pins.releaseOwnCopy(dag.root)), !isLost)
     // What nobody can bring back keeps nobody from leaving.
     world.set('A', { state: 'leaving' })
     const { pins } = world.peer('A')
@@ -662,7 +661,7 @@ test('who cannot read its own copy any more lets go of it only when others prove
   }
 })
 
-test('a list of pins that may lack some says so, and one that only lacks some answers does not', async () => {
+test('a listing reports that it may be incomplete only if too many members did not answer', async () => {
   await using world = await World.of(names)
   await held(world)
   const list = async () => {
@@ -690,7 +689,7 @@ test('everything goes on after a restart', async () => {
   assert.equal((await world.status(dag))?.held, 3)
 })
 
-test('what a change of members would move is told before', async () => {
+test('a preview shows what a membership change would move', async () => {
   await using world = await World.of(names)
   const pins = []
   for (let index = 0; index < 5; index++) pins.push(await held(world))
@@ -708,7 +707,7 @@ test('what a change of members would move is told before', async () => {
   for (const { dag } of pins) assert.equal(world.named(dag).filter((name) => name !== 'B').length, 3)
 })
 
-test('nothing is said to move to a member that gives less than it needs', async () => {
+test('a preview moves no pin to a member whose capacity is too small for it', async () => {
   await using world = await World.of(['A', 'B'])
   await world.join('S', { zone: 'garage', capacity: 10 })
   await world.pin('A', world.dag(), { copies: 2 })
@@ -717,7 +716,7 @@ test('nothing is said to move to a member that gives less than it needs', async 
   assert.deepEqual([preview.pins, preview.bytes, preview.short], [0, 0, 1])
 })
 
-test('a pin that was made without anybody is told when there is somebody', async () => {
+test('a pin that was made offline is published once the cluster is reachable', async () => {
   await using world = await World.of(['A', 'B'])
   const dag = world.dag()
   const { store } = world.peer('A')
@@ -734,15 +733,15 @@ test('a pin that was made without anybody is told when there is somebody', async
 test('a record that names another content than its key costs no copy of that content', async () => {
   await using world = await World.of(names)
   const { dag, holders } = await held(world)
-  const [other, wish] = [
+  const [other, pinRequest] = [
     world.dag(),
     { id: 'forged', by: 'B' as PeerId, copies: 5, expiresMs: undefined, offload: false },
   ]
-  const forged = { cid: dag.root.toString(), sizeBytes: 1, wishes: [wish], ended: [], holders: [] }
+  const forged = { cid: dag.root.toString(), sizeBytes: 1, pinRequests: [pinRequest], ended: [], holders: [] }
   world.records.write(pinKey(other.root), encodePin(forged), 'none')
   await world.rest()
   for (const name of names) assert.ok(world.peer(name).pins.summary().pins <= 1, `${name} holds one pin at most`)
-  world.records.write(pinKey(other.root), encodePin({ ...forged, wishes: [] }), 'none')
+  world.records.write(pinKey(other.root), encodePin({ ...forged, pinRequests: [] }), 'none')
   await world.rest()
   const having = await world.holders(dag)
   for (const name of holders) assert.ok(having.includes(name), `${name} still holds it`)
@@ -766,7 +765,7 @@ test('nobody holds more of a content than its pin says; pinned again with its tr
   assert.equal(world.peer('B').pins.summary().heldBytes, dag.bytes)
 })
 
-test('what is pinned every night can be pinned for years, and one unpin ends it', async () => {
+test('the same content can be pinned every night for years, and one unpin ends it', async () => {
   await using world = await World.of(names)
   const dag = world.dag()
   for (let night = 0; night < 70; night++) await world.pin('A', dag, { copies: 1 + (night % 3) })
@@ -779,7 +778,7 @@ test('what is pinned every night can be pinned for years, and one unpin ends it'
   assert.deepEqual(await world.holders(dag), [])
 })
 
-test('a wish that could not be written is taken back, and comes after no unpin', async () => {
+test('a pin request that could not be written is withdrawn, and does not reappear after an unpin', async () => {
   await using world = await World.of(names)
   const { dag } = await held(world)
   const fresh = world.dag()
@@ -795,7 +794,7 @@ test('a wish that could not be written is taken back, and comes after no unpin',
   }
 })
 
-test('who can reach no owner of a record pins all the same, and unpins nothing by that', async () => {
+test('a member that reaches no owner of a record can still pin, and that ends no other request', async () => {
   await using world = await World.of(names)
   const { dag } = await held(world, 'B', 2)
   world.records.slowly = () => Promise.reject(new RecordsError('QUORUM_UNAVAILABLE', 'no owner can be reached'))
@@ -803,10 +802,10 @@ test('who can reach no owner of a record pins all the same, and unpins nothing b
   world.records.slowly = undefined
   await world.rest()
   assert.equal((await world.status(dag))?.held, 3)
-  assert.equal(world.records.pins()[0]?.wishes.length, 2)
+  assert.equal(world.records.pins()[0]?.pinRequests.length, 2)
 })
 
-test('a wish that failed since the disk was full is told neither then nor later', async () => {
+test('a pin request that failed on a full disk is never published', async () => {
   await using world = await World.of(names)
   const { table, store } = world.peer('A')
   const full = new Error('the disk is full')
@@ -821,7 +820,7 @@ test('a wish that failed since the disk was full is told neither then nor later'
   }
   table.failWrites = full
   await failing(first)
-  // It fills up when the wish has been kept, so that it cannot be taken back at once.
+  // It fills up when the pin request has been kept, so that it cannot be taken back at once.
   world.records.slowly = () => {
     table.failWrites ??= full
     world.records.slowly = undefined
@@ -830,7 +829,7 @@ test('a wish that failed since the disk was full is told neither then nor later'
   await failing(second)
 })
 
-test('a wish that a failed one would have replaced stands, and so does a root that nobody was told of', async () => {
+test('a failed pin request leaves the request that it would have replaced, and an unregistered root', async () => {
   await using world = await World.of(names)
   const { dag } = await held(world, 'A', 2)
   const { store, network } = world.peer('A')
@@ -845,7 +844,7 @@ test('a wish that a failed one would have replaced stands, and so does a root th
   assert.equal((await world.status(imported))?.held, 3)
 })
 
-test('a wish whose telling a crash cut short is taken back if it was not written, and stands if it was', async () => {
+test('a pin request that a crash interrupted is withdrawn unless it reached the record', async () => {
   await using world = await World.of(names)
   const [unwritten, written] = [world.dag(), world.dag()]
   const { table } = world.peer('A')
@@ -869,7 +868,7 @@ test('a wish whose telling a crash cut short is taken back if it was not written
   assert.ok((await world.holders(written)).includes('A'))
 })
 
-test('what stand-ins lack ends no pin, and no copy goes for it', async () => {
+test('a record that stand-ins lack ends no pin and releases no copy', async () => {
   await using world = await World.of(names)
   const { dag, holders } = await held(world)
   const { writes } = world.records
@@ -885,7 +884,7 @@ test('what stand-ins lack ends no pin, and no copy goes for it', async () => {
   assert.ok(await world.run(world.peer('A').pins.unpin(dag.root)))
 })
 
-test('who is asked to hold it again while it makes sure that it may drop it keeps it', async () => {
+test('a holder keeps a copy that is requested again while it checks whether to release it', async () => {
   await using world = await World.of(names)
   const pins = []
   for (let index = 0; index < 8; index++) pins.push(await held(world, 'A', 2))
@@ -904,7 +903,7 @@ test('who is asked to hold it again while it makes sure that it may drop it keep
   }
 })
 
-test('a member that is alive and answers nothing about pins is passed over; one that has a copy is waited for like one away', async () => {
+test('an unresponsive member is skipped, but gets the grace period if it has a copy', async () => {
   await using world = await World.of(names)
   const { dag, holders } = await held(world)
   const coordinator = names.find((name) => world.peer(name).pins.summary().driven > 0)!
@@ -930,7 +929,7 @@ test('a member that is alive and answers nothing about pins is passed over; one 
   assert.deepEqual(world.named(dag), holders)
 })
 
-test('who did not answer as it went away and as it came back is asked for new pins at once', async () => {
+test('a member that missed requests just before and after an absence gets new pins at once', async () => {
   await using world = await World.of(['A', 'B', 'C'])
   const { network } = world.peer('B')
   // Enough that both others drive some before and after.
@@ -953,7 +952,7 @@ test('who did not answer as it went away and as it came back is asked for new pi
   for (const dag of [...before!, ...after!]) assert.equal((await world.status(dag))?.held, 3)
 })
 
-test('content that is larger than what any member gives is said to be so', async () => {
+test('content that exceeds the capacity of every member is reported as too large', async () => {
   await using world = new World()
   for (const name of ['A', 'B']) await world.join(name, { capacity: 2_000 })
   const dag = world.dag()
@@ -962,7 +961,7 @@ test('content that is larger than what any member gives is said to be so', async
   assert.match((await world.status(dag))?.why ?? '', /no member offers more than 2.0 KiB; raise 'capacity'/)
 })
 
-test('what nobody can give any more does not keep the rest from being copied', async () => {
+test('unavailable content does not block the copying of other pins', async () => {
   await using world = await World.of(['B', 'C', 'D'])
   await world.join('A', { bytesPerSecond: 1 })
   for (let count = 0; count < 40; count++) await world.pin('A', world.dag(1, 100), { copies: 3 })

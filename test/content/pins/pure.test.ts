@@ -1,20 +1,18 @@
-// The decisions about pins, which are pure: whom to choose, what to do about a pin, what several values of one record mean,
-// and what a change of members would move; against dumb oracles, and against garbage.
+// The pure decisions about pins: choosing holders, planning, merging siblings, and previewing membership changes. They
+// are tested against naive oracles and with malformed input.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { silentLog } from '../../../src/base/log.ts'
-import { Block, codecs } from '../../../src/core/block.ts'
-import { limits } from '../../../src/core/limits.ts'
-import type { PeerId } from '../../../src/core/peer.ts'
 import { chooseHolders, isEven } from '../../../src/content/pins/choose.ts'
 import { ClusterTime } from '../../../src/content/pins/cluster-time.ts'
 import { Coordinator, type CoordinatorDeps } from '../../../src/content/pins/coordinator/coordinator.ts'
 import { planPin, type Situation } from '../../../src/content/pins/coordinator/plan.ts'
 import { askCoordinators, reportOn } from '../../../src/content/pins/coordinator/reports.ts'
 import { noteAnswer, track } from '../../../src/content/pins/coordinator/tracked-pin.ts'
+import { pinLimits } from '../../../src/content/pins/limits.ts'
 import { answers, type Request, requests } from '../../../src/content/pins/messages.ts'
-import type { Peers } from '../../../src/content/pins/peers.ts'
+import type { PinClient } from '../../../src/content/pins/peers.ts'
 import {
   copiesOf,
   decodePin,
@@ -23,11 +21,13 @@ import {
   type Pin,
   pinKey,
   pinOf,
-  withoutWishes,
-  withWish,
+  withoutRequests,
+  withRequest,
 } from '../../../src/content/pins/pin.ts'
 import type { Presence } from '../../../src/content/pins/presence.ts'
 import { infoOf } from '../../../src/content/pins/status.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
+import type { PeerId } from '../../../src/core/peer.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 
 const peers = [...'ABCDEFGH'] as PeerId[]
@@ -57,7 +57,7 @@ test('holders are spread over zones as evenly as can be, and come in the order o
   )
 })
 
-test('fewer copies are the beginning of more', () => {
+test('the holders for fewer copies are a prefix of those for more', () => {
   fc.assert(
     fc.property(walkArb, fc.integer({ min: 1, max: 7 }), (walk, copies) => {
       assert.deepEqual(chooseHolders(walk, copies), chooseHolders(walk, copies + 1).slice(0, copies))
@@ -104,7 +104,7 @@ const situationArb: fc.Arbitrary<Situation & { held: Set<PeerId> }> = fc
     return { walk, named, copies, sees, standing, held }
   })
 
-test('a plan never takes a copy away before all that shall hold it do', () => {
+test('a plan never removes a copy before every target has one', () => {
   fc.assert(
     fc.property(situationArb, (situation) => {
       const { named, standing, sees, copies, held } = situation
@@ -123,7 +123,7 @@ test('a plan never takes a copy away before all that shall hold it do', () => {
   )
 })
 
-test('carried out again and again, plans come to rest with as many copies as can be', () => {
+test('repeated plans converge on as many copies as possible', () => {
   fc.assert(
     fc.property(situationArb, (situation) => {
       const held = new Set(situation.held)
@@ -151,7 +151,7 @@ const block = Block.of(codecs.raw, Uint8Array.of(1)).cid
 const cid = String(block)
 const pinArb: fc.Arbitrary<Pin> = fc
   .record({
-    wishes: fc.uniqueArray(
+    pinRequests: fc.uniqueArray(
       fc.record({
         id: fc.constantFrom('a', 'b', 'c', 'd'),
         by: fc.constantFrom(...peers),
@@ -177,8 +177,8 @@ const pinArb: fc.Arbitrary<Pin> = fc
       { nil: undefined },
     ),
   })
-  // An id is of one wish, which says one thing.
-  .map(({ wishes, ended, holders, sizeBytes, label }) =>
+  // An id is of one pin request, which says one thing.
+  .map(({ pinRequests, ended, holders, sizeBytes, label }) =>
     mergePins(
       {
         cid,
@@ -186,9 +186,15 @@ const pinArb: fc.Arbitrary<Pin> = fc
         holders,
         label: label && { ...label },
         ended: ended.map(({ id, atMs }) => ({ id, by: byOf(id), atMs })),
-        wishes: wishes.map(({ id }) => ({ id, by: byOf(id), copies: 2, offload: false, expiresMs: undefined })),
+        pinRequests: pinRequests.map(({ id }) => ({
+          id,
+          by: byOf(id),
+          copies: 2,
+          offload: false,
+          expiresMs: undefined,
+        })),
       },
-      { cid, sizeBytes: 0, holders: [], ended: [], wishes: [] },
+      { cid, sizeBytes: 0, holders: [], ended: [], pinRequests: [] },
     ),
   )
 const byOf = (id: string) => peers['abcd'.indexOf(id)]!
@@ -200,31 +206,34 @@ test('values of one record are merged the same in any order and however often, a
       assert.deepEqual(mergePins(mergePins(a, b), c), mergePins(a, mergePins(b, c)))
       assert.deepEqual(mergePins(a, a), a)
       const over = mergePins(
-        withoutWishes(a, () => true, 5),
+        withoutRequests(a, () => true, 5),
         a,
       )
-      assert.deepEqual(over.wishes, [])
+      assert.deepEqual(over.pinRequests, [])
       assert.equal(copiesOf(over), 0)
     }),
   )
 })
 
-test('many who pin the same without seeing each other make one pin that everybody can read, and end', () => {
-  const wishes = Array.from({ length: 2 * limits.pinWishesMax - 2 }, (_, index) => ({
+test('many concurrent pins of the same content merge into one pin that can be decoded and ended', () => {
+  const pinRequests = Array.from({ length: 2 * pinLimits.requestsMax - 2 }, (_, index) => ({
     id: `w${index}`,
     by: 'A' as PeerId,
     copies: 2,
     offload: false,
     expiresMs: undefined,
   }))
-  const siblings = wishes.map((wish) => ({ value: encodePin(withWish(undefined, block, 5, wish)) }))
+  const siblings = pinRequests.map((pinRequest) => ({ value: encodePin(withRequest(undefined, block, 5, pinRequest)) }))
   const pin = pinOf({ key: pinKey(block), siblings })
-  assert.equal(pin?.wishes.length, wishes.length)
-  const ended = decodePin(encodePin(withoutWishes(decodePin(encodePin(pin)), () => true, 1)))
-  assert.equal(pinOf({ key: pinKey(block), siblings: [...siblings, { value: encodePin(ended) }] })?.wishes.length, 0)
+  assert.equal(pin?.pinRequests.length, pinRequests.length)
+  const ended = decodePin(encodePin(withoutRequests(decodePin(encodePin(pin)), () => true, 1)))
+  assert.equal(
+    pinOf({ key: pinKey(block), siblings: [...siblings, { value: encodePin(ended) }] })?.pinRequests.length,
+    0,
+  )
 })
 
-test('a pin comes through its bytes as it is; other bytes are refused', () => {
+test('a pin survives encoding and decoding, and malformed bytes are refused', () => {
   fc.assert(fc.property(pinArb, (pin) => assert.deepEqual(decodePin(encodePin(pin)), pin)))
   fc.assert(
     fc.property(fc.uint8Array(), (bytes) => {
@@ -233,8 +242,8 @@ test('a pin comes through its bytes as it is; other bytes are refused', () => {
   )
 })
 
-test('messages come through as they are; garbage is refused, and never does anything else', () => {
-  const pin = encodePin({ cid, sizeBytes: 5, wishes: [], ended: [], holders: ['A' as PeerId] })
+test('messages survive encoding and decoding, and malformed ones are refused cleanly', () => {
+  const pin = encodePin({ cid, sizeBytes: 5, pinRequests: [], ended: [], holders: ['A' as PeerId] })
   const all: Request[] = [
     { kind: 'hold', pins: [{ key: 'pin/x', pin, others: 2, from: ['B' as PeerId], again: true }] },
     { kind: 'release', keys: ['pin/x', 'pin/y'] },
@@ -296,16 +305,16 @@ test('messages come through as they are; garbage is refused, and never does anyt
       }
     }),
   )
-  const many = Array.from({ length: limits.pinsPerMessage + 1 }, (_, index) => `pin/${index}`)
+  const many = Array.from({ length: pinLimits.perMessage + 1 }, (_, index) => `pin/${index}`)
   assert.throws(() => requests.decode(requests.encode({ kind: 'tell', keys: many, isDetailed: true })), {
     code: 'PIN_INVALID',
   })
 })
 
-test('whatever a member says of itself, what is told of it can be read', () => {
+test('a report can be decoded whatever progress a member has claimed', () => {
   const peer = 'B' as PeerId
-  const wish = { id: 'w', by: peer, copies: 2, expiresMs: undefined, offload: false }
-  const pin: Pin = { cid, sizeBytes: 1_000, wishes: [wish], ended: [], holders: [peer] }
+  const pinRequest = { id: 'w', by: peer, copies: 2, expiresMs: undefined, offload: false }
+  const pin: Pin = { cid, sizeBytes: 1_000, pinRequests: [pinRequest], ended: [], holders: [peer] }
   const driven = track('pin/one', { pin, context: '', isSplit: false })
   const why = 'x'.repeat(512)
   noteAnswer(driven, peer, { state: 'fetching', doneBytes: 0, why: undefined }, 1)
@@ -320,28 +329,28 @@ test('whatever a member says of itself, what is told of it can be read', () => {
   assert.ok(answer.kind === 'told' && answer.reports[0]?.why?.startsWith('B: xxx'))
 })
 
-test('the time of the cluster is that of its middle clock', () => {
+test('cluster time is the median of the clocks', () => {
   const clock = new VirtualClock()
   const time = new ClusterTime(clock)
   assert.equal(time.nowMs(), clock.nowMs())
   const dayMs = 24 * 3_600_000
-  time.heard('B' as PeerId, clock.nowMs() + dayMs)
+  time.noteReading('B' as PeerId, clock.nowMs() + dayMs)
   assert.equal(time.nowMs(), clock.nowMs(), 'of two the earlier')
   clock.jump(dayMs)
-  time.heard('B' as PeerId, clock.nowMs() - dayMs)
-  time.heard('C' as PeerId, clock.nowMs() - dayMs)
+  time.noteReading('B' as PeerId, clock.nowMs() - dayMs)
+  time.noteReading('C' as PeerId, clock.nowMs() - dayMs)
   assert.equal(time.nowMs(), clock.nowMs() - dayMs, 'its own clock is the one that is off')
-  assert.equal(time.isHeard, true)
+  assert.equal(time.hasReading, true)
   clock.jump(dayMs)
-  assert.equal(time.isHeard, false, 'what was heard before it jumped says nothing')
+  assert.equal(time.hasReading, false, 'what was heard before it jumped says nothing')
   assert.equal(time.nowMs(), clock.nowMs())
 })
 
-test('a driver forgets a pin whose record has gone to others', () => {
-  const presence = { votes: {}, seesMost: true }
+test('a coordinator forgets a pin whose record has gone to others', () => {
+  const presence = { votes: {}, seesMajority: true }
   const coordinator = new Coordinator({ presence, clock: new VirtualClock() } as CoordinatorDeps, { copies: 3 })
   const key = pinKey(block)
-  const value = encodePin({ cid, sizeBytes: 5, wishes: [], ended: [], holders: [] })
+  const value = encodePin({ cid, sizeBytes: 5, pinRequests: [], ended: [], holders: [] })
   coordinator.follow({ key, siblings: [{ value }], context: 'one' })
   assert.equal(coordinator.get(key)?.pin.sizeBytes, 5)
   coordinator.follow({ key, siblings: [], context: 'none' })
@@ -349,14 +358,14 @@ test('a driver forgets a pin whose record has gone to others', () => {
   assert.equal(coordinator.status(), 'every pin that it manages has its copies')
 })
 
-test('an end that no calendar knows is shown all the same', () => {
-  const wish = { id: 'w', by: 'B' as PeerId, copies: 1, expiresMs: Number.MAX_SAFE_INTEGER, offload: false }
-  const pin: Pin = { cid, sizeBytes: 5, wishes: [wish], ended: [], holders: [] }
+test('an expiry beyond the range of dates is still shown', () => {
+  const pinRequest = { id: 'w', by: 'B' as PeerId, copies: 1, expiresMs: Number.MAX_SAFE_INTEGER, offload: false }
+  const pin: Pin = { cid, sizeBytes: 5, pinRequests: [pinRequest], ended: [], holders: [] }
   const info = infoOf({ membership: { member: () => undefined } }, pin, undefined)
   assert.equal(info.expires, '+275760-09-13T00:00:00.000Z')
 })
 
-test('what did not fit into an answer is asked for again', async () => {
+test('reports that did not fit into an answer are requested again', async () => {
   const one = { pin: new Uint8Array(), enough: true, holders: [], bytesPerSecond: 0, why: undefined }
   const keys = ['a', 'b', 'unknown', 'c', 'd', 'e', 'never heard of']
   let calls = 0
@@ -371,16 +380,16 @@ test('what did not fit into an answer is asked for again', async () => {
   const coordinator = { ownersOf: () => ['A'] as PeerId[] } as unknown as Coordinator
   const presence = { seesPeer: () => true } as unknown as Presence
   for (const fits of [2, 9]) {
-    const deps = { coordinator, presence, peers: peersOf(fits) as unknown as Peers, log: silentLog }
+    const deps = { coordinator, presence, peers: peersOf(fits) as unknown as PinClient, log: silentLog }
     assert.deepEqual([...(await askCoordinators(deps, keys)).keys()], ['a', 'b', 'c', 'd', 'e'])
   }
   assert.ok(calls < 8)
 })
 
-test('a pin is not told to be held by enough while one of those that shall hold it is still to be named', () => {
+test('a report does not claim enough holders while a target is not recorded yet', () => {
   const { cid } = Block.of(codecs.raw, new Uint8Array(1))
-  const wish = { id: 'w', by: 'B' as PeerId, copies: 2, expiresMs: undefined, offload: false }
-  const pin: Pin = { cid: cid.toString(), sizeBytes: 1, wishes: [wish], ended: [], holders: ['B' as PeerId] }
+  const pinRequest = { id: 'w', by: 'B' as PeerId, copies: 2, expiresMs: undefined, offload: false }
+  const pin: Pin = { cid: cid.toString(), sizeBytes: 1, pinRequests: [pinRequest], ended: [], holders: ['B' as PeerId] }
   const driven = track('pin/one', { pin, context: '', isSplit: false })
   const plan = { target: ['A', 'B'] as PeerId[], toRemove: [], isHeld: true }
   const presence = { seesPeer: () => true, isUnresponsive: () => false, counted: {}, votes: {} } as unknown as Presence

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { Block, codecs } from '../../../src/core/block.ts'
 import { FetchQueue } from '../../../src/content/pins/holder/queue.ts'
 import { smallPins } from '../../../src/content/pins/small-pins.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
 
 const { cid } = Block.of(codecs.raw, Buffer.from('any'))
 

@@ -1,4 +1,4 @@
-// Two things at once, on one member and on several: what one of them was told stands, whatever the other does meanwhile.
+// Concurrent operations on one member and on several: an acknowledged result holds, whatever the other operation does.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { sleep } from '../../../src/base/clock.ts'
@@ -7,7 +7,7 @@ import { World } from './world.ts'
 
 const hourMs = 3_600_000
 
-test('what is pinned anew while it is unpinned, or let go of, stays', async () => {
+test('content that is pinned again during an unpin or a release stays', async () => {
   await using world = new World()
   await world.join('A', { capacity: 0 })
   for (const name of ['B', 'C']) await world.join(name)
@@ -28,7 +28,7 @@ test('what is pinned anew while it is unpinned, or let go of, stays', async () =
   assert.equal((await world.status(dag))?.held, 1)
 
   world.records.slowly = () => sleep(world.clock, 5_000, undefined)
-  const lettingGo = pins.letGo(dag.root)
+  const lettingGo = pins.releaseOwnCopy(dag.root)
   await world.rest(1_000)
   world.records.slowly = undefined
   await world.pin('A', dag, { copies: 2 })
@@ -36,11 +36,11 @@ test('what is pinned anew while it is unpinned, or let go of, stays', async () =
   assert.ok(isHere())
   await world.rest(hourMs)
   assert.ok(isHere())
-  assert.equal(await world.run(pins.letGo(dag.root)), true)
+  assert.equal(await world.run(pins.releaseOwnCopy(dag.root)), true)
   assert.ok(!isHere())
 })
 
-test('what is pinned while this peer leaves does not leave with it, however small it is', async () => {
+test('content that is pinned while this peer leaves is handed over, however small it is', async () => {
   await using world = new World()
   await world.join('A', { capacity: 0 })
   for (const name of ['B', 'C']) await world.join(name)
@@ -60,7 +60,7 @@ test('what is pinned while this peer leaves does not leave with it, however smal
   assert.ok(pins.drained())
 })
 
-test('many pins that are let go at once wait for their records together', async () => {
+test('the records of many pins that are released at once are read concurrently', async () => {
   await using world = await World.of(['A', 'B', 'C'])
   const pins = Array.from({ length: 12 }, () => world.dag(1))
   for (const dag of pins) await world.pin('A', dag)
@@ -71,7 +71,7 @@ test('many pins that are let go at once wait for their records together', async 
   for (const name of ['A', 'B', 'C']) assert.deepEqual([...world.peer(name).store.pins.list()], [], name)
 })
 
-test('a member that starts with a wrong clock ends no pin before it has heard other clocks', async () => {
+test('a member that starts with a wrong clock expires no pin before it has read other clocks', async () => {
   await using world = await World.of(['A', 'B', 'C'])
   const pins = []
   for (let index = 0; index < 9; index++) {
@@ -91,7 +91,7 @@ test('a member that starts with a wrong clock ends no pin before it has heard ot
   for (const dag of pins) assert.equal(await world.status(dag), undefined)
 })
 
-test('what is pinned anew just as its last copy here goes stays', async () => {
+test('content that is pinned again while its last local copy is being released stays', async () => {
   await using world = await World.of(['A'])
   const { store, pins } = world.peer('A')
   const dag = world.dag()
@@ -110,14 +110,14 @@ test('what is pinned anew just as its last copy here goes stays', async () => {
   await world.rest(hourMs)
   await store.gc()
   assert.deepEqual(await world.holders(dag), ['A'])
-  const wishes = () => world.records.pins().flatMap(({ wishes }) => wishes.map(({ id }) => id))
-  const before = wishes()
+  const pinRequests = () => world.records.pins().flatMap(({ pinRequests }) => pinRequests.map(({ id }) => id))
+  const before = pinRequests()
   await world.restart('A')
   await world.rest(hourMs)
-  assert.deepEqual(wishes(), before)
+  assert.deepEqual(pinRequests(), before)
 })
 
-test('what is unpinned while it is being pinned is either pinned and here, or neither', async () => {
+test('after a concurrent pin and unpin, the content is either pinned and stored, or neither', async () => {
   await using world = new World()
   await world.join('A', { capacity: 0 })
   const { store, pins } = world.peer('A')
@@ -147,7 +147,7 @@ test('a replica needs a proof if the own copy goes while its record is being rea
   store.pins.guard((_name, _root, { kind }) => void reasons.push(kind))
   let reads = 0
   // The first read is that of the new request.
-  world.records.slowly = async () => void (++reads === 2 && (await pins.letGo(dag.root)))
+  world.records.slowly = async () => void (++reads === 2 && (await pins.releaseOwnCopy(dag.root)))
   await world.pin('a', dag, { copies: 2, offload: true })
   await world.rest(180_000)
   assert.deepEqual(reasons, ['proven'])

@@ -2,14 +2,20 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { Block, codecs } from '../../../src/core/block.ts'
 import { encodePin, isTrash, pinKey } from '../../../src/content/pins/pin.ts'
 import { decide, decideWithoutRecord } from '../../../src/content/pins/reconcile/decide.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
 
 const { cid } = Block.of(codecs.raw, Buffer.from('content'))
 const self = 'A'
 const request = (id, by) => ({ id, by, copies: 2, expiresMs: id.includes('.') ? 1 : undefined, offload: false })
-const pinWith = (wishes, holders = [], ended = []) => ({ cid: cid.toString(), sizeBytes: 7, wishes, ended, holders })
+const pinWith = (pinRequests, holders = [], ended = []) => ({
+  cid: cid.toString(),
+  sizeBytes: 7,
+  pinRequests,
+  ended,
+  holders,
+})
 const recordOf = (values, acks = 2) => ({
   key: pinKey(cid),
   siblings: values.map((value) => ({ value })),
@@ -20,12 +26,12 @@ const recordOf = (values, acks = 2) => ({
 
 const pins = fc
   .record({
-    wishes: fc.subarray([request('a', 'A'), request('b', 'B'), request('c.1', 'C')]),
+    pinRequests: fc.subarray([request('a', 'A'), request('b', 'B'), request('c.1', 'C')]),
     holders: fc.subarray([...'ABC']),
     hasEnded: fc.boolean(),
   })
-  .map(({ wishes, holders, hasEnded }) =>
-    pinWith(wishes, holders, hasEnded && wishes[0]?.id !== 'a' ? [{ id: 'a', by: self, atMs: 1 }] : []),
+  .map(({ pinRequests, holders, hasEnded }) =>
+    pinWith(pinRequests, holders, hasEnded && pinRequests[0]?.id !== 'a' ? [{ id: 'a', by: self, atMs: 1 }] : []),
   )
 const requested = pinWith([request('a', self)])
 const copies = fc.record({
@@ -54,7 +60,7 @@ test('the last copy goes only with an audit, unless it is an unfinished copy of 
 
 test('a replica stays while its machine is a holder, is asked for it again, or the others are too few', () => {
   const property = fc.property(copies, pins, facts, (local, pin, known) => {
-    const isNeeded = pin.wishes.length > 0 && !isTrash(pin) && (pin.holders.includes(self) || !known.isReplicated)
+    const isNeeded = pin.pinRequests.length > 0 && !isTrash(pin) && (pin.holders.includes(self) || !known.isReplicated)
     if (isNeeded || known.isRequestedAgain) assert.ok(!decide(local, recordOf([encodePin(pin)]), known).replica)
   })
   fc.assert(property, runs)

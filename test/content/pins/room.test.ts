@@ -1,9 +1,10 @@
-// The room that a member gives: filled by blocks, not by pins, and never by more than there is.
+// A member's capacity: it counts distinct blocks instead of pin sizes, and is never exceeded.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { pinTimes } from '../../../src/content/pins/limits.ts'
+import { HolderSpace, verdictOn } from '../../../src/content/pins/room.ts'
 import { times } from '../../../src/core/times.ts'
-import { Room, verdictOn } from '../../../src/content/pins/room.ts'
 import { type Dag, leafOf, nodeOf } from '../../network/exchange/dags.ts'
 import { World } from './world.ts'
 
@@ -38,7 +39,7 @@ function dagOwnedBy(world: World, name: string): Dag {
   }
 }
 
-test('what is taken fits into what is given; later only while something may still give room', () => {
+test('accepted bytes fit the capacity, and a fetch is postponed only while space may become free', () => {
   const bytes = fc.nat({ max: 100 })
   const situation = fc.record({
     needBytes: bytes,
@@ -57,7 +58,7 @@ test('what is taken fits into what is given; later only while something may stil
   )
 })
 
-test('versions of a content take the room of what is new in them', async () => {
+test('versions of the same content need space only for their new blocks', async () => {
   await using world = await pair(20_000)
   const versions = [world.dag(10, 1_000)]
   for (let edit = 0; edit < 4; edit++) versions.push(versionOf(versions[edit]!))
@@ -103,7 +104,7 @@ test('a version that does not fit is given up: nothing of it stays, and others a
   }
 })
 
-test('whoever is full refuses all that it is asked for after one collection, not each after one more', async () => {
+test('a full member refuses all requests after one garbage collection, not one for each', async () => {
   await using world = await pair(20_000)
   const held = world.dag(10, 1_000)
   await world.pin('A', held, { copies: 1 })
@@ -130,7 +131,7 @@ test('unpinning one of two versions gives back what only it had', async () => {
   assert.equal(await heldBy(world, second), 1)
 })
 
-test('who has just let go of something waits for the room instead of refusing', async () => {
+test('a member that has just released content waits for the space instead of refusing', async () => {
   await using world = await pair(12_000)
   const [old, next] = [world.dag(10, 1_000), world.dag(10, 1_000)]
   await world.pin('A', old, { copies: 1 })
@@ -142,7 +143,7 @@ test('who has just let go of something waits for the room instead of refusing', 
   assert.equal(await heldBy(world, next), 1)
 })
 
-test('who waits for room that is about to be collected still gets it after a long sleep', async () => {
+test('a fetch that waits for garbage collection still gets its space after a long sleep', async () => {
   await using world = await pair(12_000)
   const [old, next] = [world.dag(10, 1_000), world.dag(10, 1_000)]
   await world.pin('A', old, { copies: 1 })
@@ -156,7 +157,7 @@ test('who waits for room that is about to be collected still gets it after a lon
   assert.equal(await heldBy(world, next), 1)
 })
 
-test('who waits for room for what it also keeps itself is not taken for one that need not hold it', async () => {
+test('a member that waits for space to hold its own pin is not treated as surplus', async () => {
   await using world = await pair(12_000)
   await world.join('C')
   const old = dagOwnedBy(world, 'B')
@@ -169,16 +170,16 @@ test('who waits for room for what it also keeps itself is not taken for one that
   await world.rest(2_000)
   assert.equal(await heldBy(world, next), 1)
   // Just now it compares all that it keeps with the pins.
-  world.wake('B', times.pinsReconcileEveryMs)
+  world.wake('B', pinTimes.pinsReconcileEveryMs)
   for (const loop of world.peer('B').loops) loop.wake()
   await world.rest(minuteMs)
   assert.equal(await heldBy(world, next), 2)
 })
 
-test('room that was reserved in vain may be asked for again', () => {
+test('the space of an unused reservation becomes available again', () => {
   const store = { heldBytes: 0, lostBytes: 0, heldSizeOf: () => 0, countHeld: () => () => {} }
   const holdings = { all: () => [], heldBytes: 0, brokenBytes: 0, isRechecking: false }
-  const room = new Room({ store, holdings, onLetGo: () => {} }, { capacity: 10 })
+  const room = new HolderSpace({ store, holdings, onReleased: () => {} }, { capacity: 10 })
   const reservation = room.reserve(8, { reason: 'test', newBytes: 0, [Symbol.dispose]: () => {} })
   const { changes } = room
   assert.equal(room.verdict(5), 'later')
@@ -187,10 +188,10 @@ test('room that was reserved in vain may be asked for again', () => {
   assert.ok(room.changes > changes)
 })
 
-test('what did not fit beside something on its way may be asked for again once that is here', () => {
+test('a pin that did not fit beside a running fetch can be requested again after it', () => {
   const holdings = { all: () => [], heldBytes: 0, brokenBytes: 0, isRechecking: false }
   const store = { heldBytes: 0, lostBytes: 0, heldSizeOf: () => 0, countHeld: () => () => {} }
-  const room = new Room({ store, holdings, onLetGo: () => {} }, { capacity: 10 })
+  const room = new HolderSpace({ store, holdings, onReleased: () => {} }, { capacity: 10 })
   const reservation = room.reserve(8, { reason: 'test', newBytes: 0, [Symbol.dispose]: () => {} })
   assert.equal(room.verdict(5), 'later')
   const { changes } = room
@@ -201,19 +202,19 @@ test('what did not fit beside something on its way may be asked for again once t
   assert.equal(room.verdict(5), 'fits')
 })
 
-test('what was lost and has come in another way takes no more room than is given', () => {
+test('lost blocks that returned another way do not raise the used space above the capacity', () => {
   const store = { heldBytes: 9, lostBytes: 0, heldSizeOf: () => 0, countHeld: () => () => {} }
   const holdings = { all: () => [], heldBytes: 9, brokenBytes: 0, isRechecking: false }
-  const room = new Room({ store, holdings, onLetGo: () => {} }, { capacity: 10 })
+  const room = new HolderSpace({ store, holdings, onReleased: () => {} }, { capacity: 10 })
   Object.assign(store, { heldBytes: 4, lostBytes: 5 })
   assert.equal(room.usedBytes, 9)
   store.heldBytes = 9
   assert.equal(room.usedBytes, 10)
-  room.isMending = false
+  room.isRepairing = false
   assert.equal(room.usedBytes, 9)
 })
 
-test('after a restart as much is taken as before', async () => {
+test('the used space is the same after a restart', async () => {
   await using world = await pair(20_000)
   const first = world.dag(10, 1_000)
   const second = versionOf(first)
@@ -226,55 +227,58 @@ test('after a restart as much is taken as before', async () => {
   assert.equal(before.heldBytes, first.bytes + 1_000 + second.blocks.at(-1)!.bytes.byteLength)
 })
 
-test('who has just pinned what nobody has room for hears it soon, and everybody later', async () => {
+test('a new pin that no member has space for is reported at once to its author, and later to all', async () => {
   await using world = await pair(12_000)
   const [first, second] = [world.dag(10, 1_000), world.dag(10, 1_000)]
   const { pins } = world.peer('A')
   await world.pin('A', first, { copies: 1 })
-  assert.equal((await world.run(pins.outlook(first.root)))?.why, undefined)
+  assert.equal((await world.run(pins.initialStatus(first.root)))?.why, undefined)
   await world.rest(minuteMs)
   await world.pin('A', second, { copies: 1 })
   const startedMs = world.clock.monotonicMs()
-  assert.match((await world.run(pins.outlook(second.root)))?.why ?? '', /^1 member has no room for it/)
+  assert.match((await world.run(pins.initialStatus(second.root)))?.why ?? '', /^1 member has no room for it/)
   assert.ok(world.clock.monotonicMs() - startedMs < 5_000)
   await world.rest(minuteMs)
   for (const name of ['A', 'B']) {
-    const { pins, reasons } = await world.run(world.peer(name).pins.waiting())
+    const { pins, reasons } = await world.run(world.peer(name).pins.shortage())
     assert.deepEqual([pins, reasons.length, reasons[0]?.pins], [1, 1, 1])
     assert.match(reasons[0]!.why, /^1 member has no room for it/)
   }
 })
 
-test('who has just pinned what is too large for the others hears it too', async () => {
+test('a new pin that is too large for the other members is reported to its author', async () => {
   await using world = await World.of(['A'])
   for (const name of ['B', 'C']) await world.join(name, { capacity: 5_000 })
   await world.rest(minuteMs)
   const dag = world.dag(10, 1_000)
   await world.pin('A', dag, { copies: 3 })
-  assert.match((await world.run(world.peer('A').pins.outlook(dag.root)))?.why ?? '', /2 members have no room for it/)
+  assert.match(
+    (await world.run(world.peer('A').pins.initialStatus(dag.root)))?.why ?? '',
+    /2 members have no room for it/,
+  )
 })
 
-test('where there is plenty nobody waits to hear it', async () => {
+test('pinning does not wait for answers if there is plenty of space', async () => {
   await using world = await World.of(['A', 'B', 'C'])
   const dag = world.dag()
   await world.pin('A', dag)
   const startedMs = world.clock.monotonicMs()
-  assert.equal(await world.run(world.peer('A').pins.outlook(dag.root)), undefined)
+  assert.equal(await world.run(world.peer('A').pins.initialStatus(dag.root)), undefined)
   assert.ok(world.clock.monotonicMs() - startedMs < 100)
 })
 
-test('who is alone for now does not wait for the others to say something', async () => {
+test('pinning does not wait for answers while all other members are offline', async () => {
   await using world = await World.of(['A', 'B'])
   world.away('B')
   await world.rest(minuteMs)
   const dag = world.dag()
   await world.pin('A', dag, { copies: 2 })
   const startedMs = world.clock.monotonicMs()
-  assert.match((await world.run(world.peer('A').pins.outlook(dag.root)))?.why ?? '', /1 of 2 machines/)
+  assert.match((await world.run(world.peer('A').pins.initialStatus(dag.root)))?.why ?? '', /1 of 2 machines/)
   assert.ok(world.clock.monotonicMs() - startedMs < 100)
 })
 
-test('a copy that has lost blocks is mended, also where less is given by now', async () => {
+test('a copy that has lost blocks is repaired even if the capacity has been lowered', async () => {
   await using world = new World()
   // So slow that some of it is there long before the rest.
   await world.join('A', { capacity: 0, bytesPerSecond: 2_000 })
@@ -286,12 +290,12 @@ test('a copy that has lost blocks is mended, also where less is given by now', a
   world.set('B', { capacity: 5_000 })
   await world.restart('B')
   await world.run(world.empty('B'))
-  world.peer('B').pins.mend()
+  world.peer('B').pins.repair()
   await world.rest(10 * minuteMs)
   assert.deepEqual(await world.holders(dag), ['A', 'B'])
 })
 
-test('what is taken meanwhile leaves room for what has been lost and is to come back', async () => {
+test('new replicas leave space for lost blocks that await repair', async () => {
   await using world = await pair(20_000)
   await world.join('C', { capacity: 0 })
   const [old, next, late] = [world.dag(10, 1_000), world.dag(8, 1_000), world.dag(5, 1_000)]

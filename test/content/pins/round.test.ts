@@ -1,26 +1,27 @@
-// A round of a driver takes time, and meanwhile people unpin and members let go: what was decided or said before must not be
-// written over that. And of those who had no room one after the other is asked again, not one in each round.
+// A coordinator's round takes time, in which users unpin and members release copies. Earlier decisions and answers must
+// not overwrite that. Members that were full are retried one after the other, not one per round.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Clock, systemClock } from '../../../src/base/clock.ts'
 import { silentLog } from '../../../src/base/log.ts'
+import { Coordinator, type CoordinatorDeps } from '../../../src/content/pins/coordinator/coordinator.ts'
+import { execute, type RoundDeps } from '../../../src/content/pins/coordinator/round.ts'
+import { noteAnswer, track } from '../../../src/content/pins/coordinator/tracked-pin.ts'
+import { pinTimes } from '../../../src/content/pins/limits.ts'
+import { decodePin, encodePin, type Pin, pinKey } from '../../../src/content/pins/pin.ts'
+import { ringOf, viewOf } from '../../../src/content/placement/ring.ts'
 import { partitionOf } from '../../../src/core/keyspace.ts'
 import type { Member } from '../../../src/core/member.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
 import { times } from '../../../src/core/times.ts'
-import { Coordinator, type CoordinatorDeps } from '../../../src/content/pins/coordinator/coordinator.ts'
-import { execute, type RoundDeps } from '../../../src/content/pins/coordinator/round.ts'
-import { noteAnswer, track } from '../../../src/content/pins/coordinator/tracked-pin.ts'
-import { decodePin, encodePin, type Pin, pinKey } from '../../../src/content/pins/pin.ts'
-import { ringOf, viewOf } from '../../../src/content/placement/ring.ts'
 import { dagOf } from '../../network/exchange/dags.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 
 const copyLog = { around: (_events, change) => change() }
 
-test('what a driver decided is not written over a record that has changed since', async () => {
+test('a decision is not written over a record that has changed since', async () => {
   const cid = dagOf({ leaves: 1 }).root.toString()
-  const pin: Pin = { cid, sizeBytes: 1, wishes: [], ended: [], holders: [] }
+  const pin: Pin = { cid, sizeBytes: 1, pinRequests: [], ended: [], holders: [] }
   const driven = track('pin/one', { pin, context: 'before', isSplit: false })
   const other = track('pin/other', { pin, context: 'same', isSplit: false })
   const puts: string[] = []
@@ -49,7 +50,7 @@ test('what a driver decided is not written over a record that has changed since'
 })
 
 test('an answer that claims a copy does not undo a withdrawal that has overtaken it', async () => {
-  const pin = { cid: dagOf({ leaves: 1 }).root.toString(), sizeBytes: 1, wishes: [], ended: [], holders: [] }
+  const pin = { cid: dagOf({ leaves: 1 }).root.toString(), sizeBytes: 1, pinRequests: [], ended: [], holders: [] }
   const driven = track('pin/one', { pin, context: 'same', isSplit: false })
   const ask = async () => {
     noteAnswer(driven, 'p', { state: 'fetching', doneBytes: 0 }, 0)
@@ -61,9 +62,9 @@ test('an answer that claims a copy does not undo a withdrawal that has overtaken
   assert.equal(driven.answers.get('p').state, 'fetching')
 })
 
-test('when a member that was hoped to have room again has none, the pin is looked at once more for the next one', async () => {
+test('if a retried member is still full, the pin is checked again to try the next member', async () => {
   const cid = dagOf({ leaves: 1 }).root.toString()
-  const pin: Pin = { cid, sizeBytes: 1, wishes: [], ended: [], holders: [] }
+  const pin: Pin = { cid, sizeBytes: 1, pinRequests: [], ended: [], holders: [] }
   const driven = track('pin/one', { pin, context: 'same', isSplit: false })
   const peer = 'p' as PeerId
   const clock = new VirtualClock()
@@ -76,17 +77,17 @@ test('when a member that was hoped to have room again has none, the pin is looke
   } as unknown as RoundDeps
   const seen: string[][] = []
   const request = { key: driven.key, pin: new Uint8Array(), others: 0, from: [], again: false }
-  for (const afterMs of [0, times.holderRetryMs, 1_000]) {
+  for (const afterMs of [0, pinTimes.holderRetryMs, 1_000]) {
     await clock.advance(afterMs)
     const round = new Map([[driven, { ask: new Map([[peer, request]]) }]])
     const { changed, refused } = await execute(deps, round, new AbortController().signal)
     seen.push([...changed, ...refused])
-    if (refused.size > 0) assert.equal(afterMs, times.holderRetryMs)
+    if (refused.size > 0) assert.equal(afterMs, pinTimes.holderRetryMs)
   }
   assert.deepEqual(seen, [[driven.key], [driven.key], []])
 })
 
-test('who was told to let go is named only when it has said anew that it holds', async () => {
+test('a released member is recorded as a holder only after it claims the copy again', async () => {
   const peers = ['A', 'B'] as PeerId[]
   const asked: PeerId[] = []
   const answer = (peer: PeerId) => {
@@ -136,7 +137,7 @@ test('the one member that has room again is found, however many before it have n
       if (result.next === 'later') await clock.advance(result.delayMs)
     }
   }
-  await runUntil(times.pinsUnsettledMostMs)
+  await runUntil(pinTimes.unsettledMostMs)
   assert.deepEqual(named.at(-1), ['A', 'B'])
   roomAt = walk.findLast((peer) => shed.includes(peer))
   await runUntil(3 * times.pinsConfirmedMs)
@@ -172,7 +173,7 @@ function driverOf({ zones, clock, answer, isFollowed = false }: DriverOptions) {
   const no = () => false
   const presence = {
     update() {},
-    seesMost: true,
+    seesMajority: true,
     votes: {},
     seesPeer: yes,
     isHere: yes,
@@ -180,7 +181,7 @@ function driverOf({ zones, clock, answer, isFollowed = false }: DriverOptions) {
     hasLeft: no,
     isAwayForLong: no,
     isUnresponsive: no,
-    asked() {},
+    noteAsked() {},
   }
   const named: (readonly PeerId[])[] = []
   const put = async (_key: string, value: Uint8Array) => {
@@ -193,15 +194,15 @@ function driverOf({ zones, clock, answer, isFollowed = false }: DriverOptions) {
     peers: { ask: async (peer: PeerId) => ({ progress: [{ state: answer(peer), doneBytes: 1 }] }) },
     records: { put },
     clock,
-    time: { isHeard: true, nowMs: () => 0 },
+    time: { hasReading: true, nowMs: () => 0 },
     passed: { expiredBeforeMs: (periodMs) => -periodMs },
     upgrades: { outdatedCount: 0, isOutdated: () => false },
     log: silentLog,
     copyLog,
   }
   const coordinator = new Coordinator(parts as unknown as CoordinatorDeps, { copies: 3 })
-  const wish = { id: 'w', by: 'A' as PeerId, copies: 2, expiresMs: undefined, offload: false }
-  const pin: Pin = { cid: root.toString(), sizeBytes: 1, wishes: [wish], ended: [], holders: [] }
+  const pinRequest = { id: 'w', by: 'A' as PeerId, copies: 2, expiresMs: undefined, offload: false }
+  const pin: Pin = { cid: root.toString(), sizeBytes: 1, pinRequests: [pinRequest], ended: [], holders: [] }
   const follow = (value: Uint8Array) =>
     coordinator.follow({ key, siblings: [{ value }], context: String(named.length) })
   follow(encodePin(pin))

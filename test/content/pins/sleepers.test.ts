@@ -112,20 +112,32 @@ function householdAt(self, { sleeps = true } = {}) {
   return after
 }
 
+test('an absence counts from the departure, however late the next update comes, and after a restart', async () => {
+  const [clock, table] = [new VirtualClock(), new MemoryTable()]
+  const other = { peer: 'B', zone: 'home', capacity: 1, state: 'joined', liveness: 'dead' }
+  const membership = { self: 'A', members: () => [other], member: () => other, view: () => viewOf([other]) }
+  const open = () => new Presence({ membership, table, clock }, { graceMs: hourMs })
+  const presence = open()
+  presence.noteDepartures()
+  await clock.advance(5_000)
+  await presence.update()
+  assert.deepEqual([presence.awayMs('B'), open().awayMs('B')], [5_000, 5_000])
+})
+
 test('the NAS alone repairs, and waits 14 days for a sleeper', async () => {
   const after = householdAt('NAS')
   const presence = await after(13 * 24 * hourMs)
-  assert.deepEqual([presence.seesMost, presence.isGone('A')], [true, false])
+  assert.deepEqual([presence.seesMajority, presence.isGone('A')], [true, false])
   assert.equal((await after(25 * hourMs)).isGone('A'), true)
-  assert.equal((await householdAt('NAS', { sleeps: false })(hourMs)).seesMost, false)
+  assert.equal((await householdAt('NAS', { sleeps: false })(hourMs)).seesMajority, false)
 })
 
 test('sleepers add copies once the NAS is past its grace, but not alone and not right after they meet', async () => {
   const after = householdAt('A')
   const presence = await after(11 * hourMs, 'B', 'C')
-  assert.deepEqual([presence.seesMost, presence.mayAdd], [false, false])
+  assert.deepEqual([presence.seesMajority, presence.mayAdd], [false, false])
   assert.equal((await after(2 * hourMs)).mayAdd, false)
   assert.equal((await after(1_000, 'B')).mayAdd, false)
   assert.equal((await after(60_000, 'B')).mayAdd, true)
-  assert.equal(presence.seesMost, false)
+  assert.equal(presence.seesMajority, false)
 })

@@ -1,12 +1,21 @@
-// The trash: what was unpinned, or has ended by itself, comes back with all its copies, and goes first when room is short.
+// The trash: unpinned or expired content can be restored with all its copies, and is evicted first when space is short.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import type { PinInfo } from '../../../src/api/pins.ts'
 import { sleep } from '../../../src/base/clock.ts'
-import type { PeerId } from '../../../src/core/peer.ts'
-import { copiesOf, decodePin, encodePin, isTrash, isWanted, mergePins, type Pin, pinKey } from '../../../src/content/pins/pin.ts'
+import {
+  copiesOf,
+  decodePin,
+  encodePin,
+  isTrash,
+  isWanted,
+  mergePins,
+  type Pin,
+  pinKey,
+} from '../../../src/content/pins/pin.ts'
 import { oldestTrash, removed, restored } from '../../../src/content/pins/trash.ts'
+import type { PeerId } from '../../../src/core/peer.ts'
 import { World } from './world.ts'
 
 const minuteMs = 60_000
@@ -16,7 +25,7 @@ async function inTrash(world: World): Promise<PinInfo[]> {
   return await world.run(Array.fromAsync(world.peer('A').pins.list({ removed: true })))
 }
 
-test('what is unpinned stays for a while, and comes back as it was', async () => {
+test('unpinned content stays for the trash period, and is restored as it was', async () => {
   await using world = await World.of(['A', 'B', 'C', 'D'], { trashMs })
   const dag = world.dag()
   await world.pin('A', dag, { copies: 2 })
@@ -42,7 +51,7 @@ test('what is unpinned stays for a while, and comes back as it was', async () =>
   assert.equal(await world.run(world.peer('A').pins.restore(dag.root)), false)
 })
 
-test('what is kept is found by what it is called, and what was removed only where nothing else is', async () => {
+test('a search by label returns pins in the trash only if no other pin matches', async () => {
   await using world = await World.of(['A', 'B', 'C', 'D'], { trashMs })
   const [first, second, other] = [world.dag(), world.dag(), world.dag()]
   await world.pin('A', first, { label: 'photos' })
@@ -51,7 +60,7 @@ test('what is kept is found by what it is called, and what was removed only wher
   await world.pin('B', other, { label: 'music' })
   // Who pins the same without a name takes none away.
   await world.pin('C', second)
-  const called = async () => (await world.run(world.peer('D').pins.called('photos'))).map(({ cid }) => cid)
+  const called = async () => (await world.run(world.peer('D').pins.findByLabel('photos'))).map(({ cid }) => cid)
   assert.deepEqual(await called(), [String(second.root), String(first.root)])
   await world.run(world.peer('A').pins.unpin(second.root))
   assert.deepEqual(await called(), [String(first.root)])
@@ -61,7 +70,7 @@ test('what is kept is found by what it is called, and what was removed only wher
   assert.deepEqual([label, by], ['music', world.peer('B').network.self])
 })
 
-test('what ends by itself goes to the trash, and what is removed for good does not', async () => {
+test('an expired pin goes to the trash, and a permanently removed one does not', async () => {
   await using world = await World.of(['A', 'B'], { trashMs })
   const [ends, final] = [world.dag(), world.dag()]
   await world.pin('A', ends, { expiresMs: world.clock.nowMs() + minuteMs })
@@ -78,7 +87,7 @@ test('what ends by itself goes to the trash, and what is removed for good does n
   assert.deepEqual([await world.holders(ends), await world.holders(final), await inTrash(world)], [[], [], []])
 })
 
-test('what was removed keeps nobody from leaving', async () => {
+test('pins in the trash do not keep a member from leaving', async () => {
   await using world = await World.of(['A', 'B', 'C', 'D'], { trashMs })
   const dag = world.dag()
   await world.pin('A', dag, { copies: 2 })
@@ -94,7 +103,7 @@ test('what was removed keeps nobody from leaving', async () => {
   }
 })
 
-test('what is restored while a machine is about to leave keeps it from that', async () => {
+test('a pin that is restored while a machine is about to leave makes it wait', async () => {
   await using world = await World.of(['A', 'B', 'C', 'D'], { trashMs })
   const dags = [world.dag(), world.dag()] as const
   for (const dag of dags) await world.pin('A', dag, { copies: 1 })
@@ -111,7 +120,7 @@ test('what is restored while a machine is about to leave keeps it from that', as
   assert.equal(await world.run(proving), false)
 })
 
-test('the trash makes room for what is wanted, the oldest first', async () => {
+test('the trash is evicted for wanted pins, oldest first', async () => {
   await using world = new World({ trashMs })
   await world.join('A', { capacity: 0 })
   const pins = Array.from({ length: 4 }, () => world.dag())
@@ -119,7 +128,7 @@ test('the trash makes room for what is wanted, the oldest first', async () => {
   for (const dag of pins.slice(0, 3)) {
     await world.pin('A', dag, { copies: 1, offload: true })
     await world.run(world.peer('A').pins.wait(dag.root, 1))
-    await world.run(world.peer('A').pins.letGo(dag.root))
+    await world.run(world.peer('A').pins.releaseOwnCopy(dag.root))
   }
   for (const dag of pins.slice(0, 2)) {
     await world.run(world.peer('A').pins.unpin(dag.root))
@@ -131,14 +140,14 @@ test('the trash makes room for what is wanted, the oldest first', async () => {
   assert.deepEqual(there, [false, true, true, true])
 })
 
-test('what was restored makes no room for anything, also where that has not been heard yet', async () => {
+test('a restored pin is not evicted, even by a holder that has not been notified yet', async () => {
   await using world = new World({ trashMs })
   await world.join('A', { capacity: 0 })
   const [restored, other] = [world.dag(), world.dag()]
   await world.join('B', { capacity: 1.5 * restored.bytes })
   await world.pin('A', restored, { copies: 1, offload: true })
   await world.run(world.peer('A').pins.wait(restored.root, 1))
-  await world.run(world.peer('A').pins.letGo(restored.root))
+  await world.run(world.peer('A').pins.releaseOwnCopy(restored.root))
   await world.run(world.peer('A').pins.unpin(restored.root))
   await world.rest()
   world.records.isQuiet = true
@@ -149,8 +158,8 @@ test('what was restored makes no room for anything, also where that has not been
   assert.deepEqual(await world.holders(restored), ['B'])
 })
 
-test('trash makes no room while its record cannot be read', async () => {
-  const replica = { key: 'pin/any', pin: { wishes: [{ id: 'a.1', expiresMs: 1 }] }, wasHeld: true, sizeBytes: 7 }
+test('trash is not evicted while its record cannot be read', async () => {
+  const replica = { key: 'pin/any', pin: { pinRequests: [{ id: 'a.1', expiresMs: 1 }] }, wasHeld: true, sizeBytes: 7 }
   const evictedWith = (value) => {
     const records = { get: async (key) => ({ key, siblings: [{ value }] }) }
     return oldestTrash({ holdings: { all: () => [replica] }, records }, 1, {})
@@ -159,35 +168,40 @@ test('trash makes no room while its record cannot be read', async () => {
   assert.deepEqual(await evictedWith(Uint8Array.of(1)), [])
 })
 
-test('removals and restores that did not see each other merge to the same, whoever merges, also by way of the last release', () => {
-  const wish = fc.record({
+test('concurrent removals and restores merge to the same value in any order, also through the previous release', () => {
+  const pinRequest = fc.record({
     id: fc.constantFrom('a', 'b'),
     by: fc.constantFrom('A' as PeerId),
     copies: fc.integer({ min: 1, max: 4 }),
   })
   const acts = fc.array(fc.constantFrom('remove', 'restore'), { maxLength: 4 })
   fc.assert(
-    fc.property(fc.uniqueArray(wish, { minLength: 1, selector: ({ id }) => id }), acts, acts, (wishes, one, other) => {
-      const cid = 'bafkqaaa'
-      const start: Pin = {
-        cid,
-        sizeBytes: 1,
-        ended: [],
-        holders: [],
-        wishes: wishes.map((w) => ({ ...w, expiresMs: undefined, offload: false })),
-      }
-      const after = (acts: string[], nowMs: number) =>
-        acts.reduce((pin, act) => {
-          if (act === 'restore') return isTrash(pin) ? restored(pin, nowMs) : pin
-          return isTrash(pin) ? pin : removed(pin, nowMs, trashMs)
-        }, start)
-      const [a, b] = [after(one, 10), after(other, 20)]
-      assert.deepEqual(decodePin(encodePin(mergePins(a, b))), decodePin(encodePin(mergePins(b, a))))
-      assert.equal(
-        isWanted(a),
-        one.filter((act, at) => act !== one[at - 1]).length % 2 === (one[0] === 'restore' ? 1 : 0),
-      )
-      assert.equal(copiesOf(a), copiesOf(start))
-    }),
+    fc.property(
+      fc.uniqueArray(pinRequest, { minLength: 1, selector: ({ id }) => id }),
+      acts,
+      acts,
+      (pinRequests, one, other) => {
+        const cid = 'bafkqaaa'
+        const start: Pin = {
+          cid,
+          sizeBytes: 1,
+          ended: [],
+          holders: [],
+          pinRequests: pinRequests.map((w) => ({ ...w, expiresMs: undefined, offload: false })),
+        }
+        const after = (acts: string[], nowMs: number) =>
+          acts.reduce((pin, act) => {
+            if (act === 'restore') return isTrash(pin) ? restored(pin, nowMs) : pin
+            return isTrash(pin) ? pin : removed(pin, nowMs, trashMs)
+          }, start)
+        const [a, b] = [after(one, 10), after(other, 20)]
+        assert.deepEqual(decodePin(encodePin(mergePins(a, b))), decodePin(encodePin(mergePins(b, a))))
+        assert.equal(
+          isWanted(a),
+          one.filter((act, at) => act !== one[at - 1]).length % 2 === (one[0] === 'restore' ? 1 : 0),
+        )
+        assert.equal(copiesOf(a), copiesOf(start))
+      },
+    ),
   )
 })

@@ -1,6 +1,6 @@
-// A cluster that keeps pins, in memory and virtual time: the real pins, exchange and store over twins of the network, the
-// disk and the clock. Members and records are as simple as can be: everybody sees who the test says is there, and the same
-// records, in which writes that did not see each other stay side by side.
+// A cluster that keeps pins, in memory and virtual time: the real pins, exchange and store over a simulated network,
+// disk and clock. Membership and records are minimal: the test sets which members are online, and all share one set of
+// records, in which concurrent writes become siblings.
 
 import type { PinInfo } from '../../../src/api/pins.ts'
 import { textOf } from '../../../src/base/bytes.ts'
@@ -8,16 +8,8 @@ import type { Clock } from '../../../src/base/clock.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { WorkerLoop } from '../../../src/base/worker.ts'
-import { type Block, CoreError } from '../../../src/core/block.ts'
-import { partitionOf } from '../../../src/core/keyspace.ts'
-import type { Liveness, Member, View } from '../../../src/core/member.ts'
-import type { PeerId } from '../../../src/core/peer.ts'
-import type { AnswerCall, Calls, Membership } from '../../../src/core/ports.ts'
-import { times } from '../../../src/core/times.ts'
-import { type Exchange, openExchange } from '../../../src/network/exchange/exchange.ts'
 import { measureDag } from '../../../src/content/files/read/dag.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
-import { rootsOf } from '../../../src/peer/node/roots.ts'
 import { answers, type Request, requests } from '../../../src/content/pins/messages.ts'
 import { decodePin, pinKey, pinOf } from '../../../src/content/pins/pin.ts'
 import { openPins, type Pins } from '../../../src/content/pins/pins.ts'
@@ -27,6 +19,14 @@ import { ringOf, viewOf } from '../../../src/content/placement/ring.ts'
 import { openMemoryStore } from '../../../src/content/store/memory.ts'
 import { MemoryDisk } from '../../../src/content/store/memory-disk.ts'
 import type { Store } from '../../../src/content/store/open.ts'
+import { type Block, CoreError } from '../../../src/core/block.ts'
+import { partitionOf } from '../../../src/core/keyspace.ts'
+import type { Liveness, Member, View } from '../../../src/core/member.ts'
+import type { PeerId } from '../../../src/core/peer.ts'
+import type { AnswerCall, Calls, Membership } from '../../../src/core/ports.ts'
+import { times } from '../../../src/core/times.ts'
+import { type Exchange, openExchange } from '../../../src/network/exchange/exchange.ts'
+import { rootsOf } from '../../../src/peer/node/roots.ts'
 import { type Dag, dagOf } from '../../network/exchange/dags.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { NetworkTwin, type PeerTwin } from '../../twins/network.ts'
@@ -271,7 +271,7 @@ export class World implements AsyncDisposable {
         openCalls: async ({ answer }) => this.#callsOf(peer.peer, answer),
         table,
         diskFreeBytes: async () => (peer.isFull ? 0 : 1e12),
-        onLetGo: () => {
+        onReleased: () => {
           peer.letGo++
           if (isCollecting) return
           isCollecting = true

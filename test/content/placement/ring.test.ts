@@ -1,15 +1,15 @@
-// Placement against an oracle that walks the ring token by token with bigints, and against what the design promises of it:
-// even load, joins that move a fair share and only to the new member, zones never doubled while one is free.
+// Placement against an oracle that walks the ring token by token with bigints, and against what the design promises of
+// it: even load, joins that move a fair share and only to the new member, zones never doubled while one is free.
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { base58btc } from 'multiformats/bases/base58'
 import { type Random, seededRandom } from '../../../src/base/random.ts'
+import { movesBetween, ringOf, viewOf } from '../../../src/content/placement/ring.ts'
 import { partitionCount } from '../../../src/core/limits.ts'
 import type { RingMember, View } from '../../../src/core/member.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
-import { movesBetween, ringOf, viewOf } from '../../../src/content/placement/ring.ts'
 
 const GB = 1_000_000_000
 const partitions = Array.from({ length: partitionCount }, (_, partition) => partition)
@@ -97,7 +97,7 @@ test('owners are those of a naive walk', () => {
   )
 })
 
-test('few owners are the beginning of many, whichever are asked for first', () => {
+test('a short owner list is a prefix of a longer one, whichever is requested first', () => {
   const members = equalMembers(12, 3, seededRandom(1))
   const ring = ringOf(viewOf(members))
   const three = partitions.map((partition) => ring.owners(partition, 3))
@@ -201,7 +201,7 @@ test('neither epoch nor owners depend on the order of the members', () => {
   )
 })
 
-test('every part of a member is in the epoch', () => {
+test('every field of a member affects the epoch', () => {
   const [member, other] = equalMembers(2, 2, seededRandom(3)) as [RingMember, RingMember]
   const views = [
     [],
@@ -218,7 +218,7 @@ test('every part of a member is in the epoch', () => {
 })
 
 // Peers of one version must agree for ever: when this fails, `placementVersion` has to change with it.
-test('placement is what this version has always had', () => {
+test('placement is unchanged for this placement version', () => {
   const members = ['a', 'b', 'c', 'd', 'e', 'f', 'g'].map((name, index) => ({
     peer: `12D3KooW${name}` as PeerId,
     zone: `zone ${index % 4}`,
@@ -254,7 +254,7 @@ test('the smallest and the largest member have shares within limits', () => {
   for (const { peer } of [tiny, small]) assert.ok(Math.abs(ring.share(peer) * (4_096 + 32) - 16) < 12)
 })
 
-test('capacity 0 owns nothing; without anyone who holds anything there are no owners', () => {
+test('a member with capacity 0 owns nothing, and a ring of only such members has no owners', () => {
   const [first, second] = equalMembers(2, 1, seededRandom(6)) as [RingMember, RingMember]
   const empty = { ...second, capacity: 0 }
   for (const partition of partitions) {
@@ -265,7 +265,7 @@ test('capacity 0 owns nothing; without anyone who holds anything there are no ow
   assert.equal(ringOf(viewOf([])).share(first.peer), 0)
 })
 
-test('what is no view, or no partition, is refused', () => {
+test('an invalid view or partition is refused', () => {
   const [member] = equalMembers(1, 1, seededRandom(7)) as [RingMember]
   assert.throws(() => viewOf([member, { ...member, zone: 'elsewhere' }]), /twice/)
   for (const capacity of [-1, 0.5, Number.NaN, Number.POSITIVE_INFINITY])
@@ -274,7 +274,7 @@ test('what is no view, or no partition, is refused', () => {
     assert.throws(() => ringOf(viewOf([member])).owners(partition, 1), RangeError)
 })
 
-test('a ring is worked out once', () => {
+test('a ring is computed only once', () => {
   const members = equalMembers(3, 1, seededRandom(8))
   assert.equal(ringOf(viewOf(members)), ringOf(viewOf(members.toReversed())))
 })

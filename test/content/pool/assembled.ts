@@ -1,15 +1,15 @@
 // Wires members, records, exchange and pins over the ports of a simulated machine, as the node does in production.
 // It has no folders and no operations.
 
-import { times } from '../../../src/core/times.ts'
 import { measureDag } from '../../../src/content/files/read/dag.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
-import { assemble, type Components } from '../../../src/peer/node/assemble.ts'
-import { rootsOf } from '../../../src/peer/node/roots.ts'
+import type { Store } from '../../../src/content/store/open.ts'
+import { times } from '../../../src/core/times.ts'
 import type { MachinePorts } from '../../../src/lab/sim/cluster.ts'
 import { noDht } from '../../../src/lab/sim/peer/environment.ts'
 import { simulatedEnvelopes } from '../../../src/lab/sim/proofs.ts'
-import type { Store } from '../../../src/content/store/open.ts'
+import { assemble, type Components } from '../../../src/peer/node/assemble.ts'
+import { rootsOf } from '../../../src/peer/node/roots.ts'
 
 const concurrency = 4
 
@@ -25,7 +25,7 @@ export function assemblePeer(ports: MachinePorts, store: Store, options): Promis
     pins: store.table('replicas'),
   }
   let isCollecting = false
-  const onLetGo = (): void => {
+  const onReleased = (): void => {
     if (isCollecting) return
     isCollecting = true
     clock.timer(times.collectSoonMs, () => {
@@ -44,7 +44,7 @@ export function assemblePeer(ports: MachinePorts, store: Store, options): Promis
       roots: rootsOf(store.pins),
       linksOf,
       measure: async (cid, { reader = store, signal } = {}) => (await measureDag(reader, cid, { signal })).dagBytes,
-      onLetGo,
+      onReleased,
       ...(spoil && { spoil }),
     },
     { ...settings, zone, capacity, private: true, concurrency, isInvited: invitedBy.length > 0 },

@@ -1,7 +1,7 @@
 // What a save and a PUT cost, and what holds between a push and its checkpoint. Whole peers in virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CallLine } from '../../../src/core/calls/client.ts'
+import { CallClient } from '../../../src/core/calls/client.ts'
 import { Rehash } from '../../../src/folders/disk/scan/rehash.ts'
 import { folderLimits } from '../../../src/folders/limits.ts'
 import { Pushes } from '../../../src/folders/replication/pushes.ts'
@@ -38,7 +38,7 @@ function plainAndPrivate(name, check) {
 /** The result gives the sums over all machines since this call. */
 function meter(t, world) {
   const commits = world.map(({ peer }) => t.mock.method(peer.run.disk, 'commit').mock)
-  const requests = t.mock.method(CallLine.prototype, 'call').mock
+  const requests = t.mock.method(CallClient.prototype, 'call').mock
   const sent = () => world.reduce((sum, { peer }) => sum + peer.machine.sentBytes, 0)
   const before = sent()
   return (count) => ({
@@ -225,7 +225,7 @@ test('saves cause no second rehash within a batch of checks', async (t) => {
   assert.equal(mock.callCount(), 1)
 })
 
-test('a machine that gets no push hears of the edit at once', async () => {
+test('a machine that gets no push is notified of the edit at once', async () => {
   using world = await restedWorld([whole, whole, { role: 'lean' }], { copies: 2 })
   const { cid } = await save(world, world[0], 'last')
   assert.ok(!isGrouped(world[0]))

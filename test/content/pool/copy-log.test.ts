@@ -1,9 +1,9 @@
 // The log of released copies and changed holders. Whole peers in virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { CommitQueue } from '../../../src/content/store/commit-queue.ts'
 import { CopyLog, entriesPerRing, releaseOf } from '../../../src/core/copy-log.ts'
 import { poolFolder } from '../../../src/lab/sim/pool/workload.ts'
-import { CommitQueue } from '../../../src/content/store/commit-queue.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { MemoryTable } from '../../twins/table.ts'
 import { contentOf, fileOf, hourMs, worldOf } from './world.ts'

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { lowestRank, releases } from '../../../src/content/pins/custody/formats.ts'
-import { pinKey, pinPrefix, withoutWishes } from '../../../src/content/pins/pin.ts'
+import { pinKey, pinPrefix, withoutRequests } from '../../../src/content/pins/pin.ts'
 import { pinDag } from './assembled.ts'
 import { restrictedWorld, trashMs } from './restricted-world.ts'
 import { contentOf, dayMs, fileOf, hourMs } from './world.ts'
@@ -15,13 +15,13 @@ const machines = [
 ]
 const contents = { whole: contentOf(10_000, 20_000), grouped: contentOf(150_000, 250_000) }
 const copiesOf = (world, { blocks }) => blocks.map(({ cid }) => world.holders(cid))
-const ended = (pin) => withoutWishes(pin, () => true, 0)
+const ended = (pin) => withoutRequests(pin, () => true, 0)
 
 async function pin(world, dag) {
   const [{ program }] = world
   await world.call(pinDag(program, dag, { copies: 2, elsewhere: true }))
   await world.pass()
-  assert.ok(await world.call(program.pins.letGo(dag.root)))
+  assert.ok(await world.call(program.pins.releaseOwnCopy(dag.root)))
 }
 
 for (const [kind, dag] of Object.entries(contents)) {
@@ -34,7 +34,7 @@ for (const [kind, dag] of Object.entries(contents)) {
     await member.forge(ended, pinPrefix)
     await member.forge(ended)
     const key = pinKey(dag.root)
-    const release = { atMs: 2 ** 50, notBeforeMs: 0, rank: lowestRank, root: undefined, wishes: [], pin: key }
+    const release = { atMs: 2 ** 50, notBeforeMs: 0, rank: lowestRank, root: undefined, pinRequests: [], pin: key }
     await world.call(member.program.records.put(`release/${key}`, releases.encode(release)))
     await world.pass()
     await world.pass(3 * dayMs, 2)
@@ -49,7 +49,7 @@ for (const [kind, dag] of Object.entries(contents)) {
   })
 }
 
-test('custody ends after the trash period, and an old release does not cover a new wish', async () => {
+test('custody ends after the trash period, and an old release does not cover a new pin request', async () => {
   using world = await restrictedWorld(machines)
   const [admin, member] = world
   const dag = contents.whole

@@ -1,4 +1,5 @@
-// Copies say nothing about files that have not been read yet, so a folder is not safe while its directory gets its first scan.
+// Copies say nothing about files that have not been read yet, so a folder is not safe while its directory gets its
+// first scan.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { poolFolder } from '../../../src/lab/sim/pool/workload.ts'

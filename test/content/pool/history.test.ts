@@ -1,12 +1,12 @@
 // A member that runs modified code against the history of a folder, and the admin who restores it. In virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { buildManifest, noContents } from '../../../src/content/pins/groups/manifest.ts'
+import { withoutRequests } from '../../../src/content/pins/pin.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
 import { encodeState } from '../../../src/folders/map/encoding.ts'
 import { FolderRecords } from '../../../src/folders/registry/records.ts'
 import { folderHistory } from '../../../src/peer/operations/folders/history.ts'
-import { buildManifest, noContents } from '../../../src/content/pins/groups/manifest.ts'
-import { withoutWishes } from '../../../src/content/pins/pin.ts'
 import { Machine } from '../../folders/machines.ts'
 import { name, restrictedWorld, trashMs } from './restricted-world.ts'
 import { dayMs, fileOf, hourMs } from './world.ts'
@@ -85,9 +85,9 @@ const attacks = {
     await member.store([...blocks, block], () => member.folder.state.join(block.cid))
     await member.change(({ state }) => state.purge([]))
   },
-  async 'ends the wishes of all groups'(member, world) {
+  async 'ends the pin requests of all groups'(member, world) {
     await attacks['purges the versions'](member)
-    await member.forge((pin) => withoutWishes(pin, () => true, 0))
+    await member.forge((pin) => withoutRequests(pin, () => true, 0))
     await world.pass()
   },
   async 'empties the manifests'(member) {
@@ -252,7 +252,7 @@ test("an admin's removal of a folder frees its blocks when the trash ends", asyn
   assert.equal(member.folder, undefined)
   const [ended] = await world.call(member.program.folders.ended.list({}))
   await assert.rejects(world.call(member.program.folders.ended.restore(ended, {})), { code: 'ROLE_REFUSED' })
-  await member.forge((pin) => withoutWishes(pin, () => true, 0))
+  await member.forge((pin) => withoutRequests(pin, () => true, 0))
   await world.pass(trashMs - dayMs)
   assert.equal(world.holders(photo.cid), 2)
   await world.pass(dayMs, 2)

@@ -1,11 +1,12 @@
-// A rollback can take a new group's record from every machine that stores it, after another machine has heard of the group.
+// A rollback can take a new group's record from every machine that stores it, after another machine has learned of the
+// group.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Groups } from '../../../src/content/pins/groups/groups.ts'
 import { poolFolder } from '../../../src/lab/sim/pool/workload.ts'
 import { dayMs, fileOf, worldOf } from './world.ts'
 
-test('whichever machine has heard of a group whose record is lost, the folder is safe again', async () => {
+test('whichever machine has learned of a group whose record is lost, the folder is safe again', async () => {
   using world = await worldOf([{ role: 'whole' }, { role: 'whole' }])
   await world.call(world[0].program.put('file', fileOf('file').bytes))
   await world.pass()
@@ -19,7 +20,7 @@ test('whichever machine has heard of a group whose record is lost, the folder is
   }
 })
 
-test('a revision that only one machine has heard of is published again, although it had been proven', async () => {
+test('a revision that only one machine has learned of is published again, although it had been proven', async () => {
   using world = await worldOf([{ role: 'whole' }, { role: 'whole' }])
   await world.call(world[0].program.put('file', fileOf('file').bytes))
   await world.pass()

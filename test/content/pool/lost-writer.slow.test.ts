@@ -1,5 +1,5 @@
-// The only machine with a folder open is lost after the records name its new manifests, and before a holder has them. Whole peers in
-// virtual time.
+// The only machine with a folder open is lost after the records name its new manifests, and before a holder has them.
+// Whole peers in virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Holder } from '../../../src/content/pins/holder/holder.ts'

@@ -7,15 +7,15 @@ import { contentOf, dayMs, hourMs, worldOf } from './world.ts'
 
 const large = contentOf(130_000, 200_000)
 const small = contentOf(10_000, 30_000)
-const wish = (copies, elsewhere = false) => ({ copies, elsewhere, endsAfterMs: undefined })
+const pinRequest = (copies, elsewhere = false) => ({ copies, elsewhere, endsAfterMs: undefined })
 const stored = (world, { blocks }) => blocks.filter(({ cid }) => world.holders(cid) > 0).length
 
 test('a large pin that was added twice frees its space when it is removed', async () => {
   using world = await worldOf([{}, {}, {}])
   const [anna] = world
-  await world.call(anna.program.pin(large, wish(2)))
+  await world.call(anna.program.pin(large, pinRequest(2)))
   await world.pass()
-  await world.call(anna.program.pin(large, wish(3)))
+  await world.call(anna.program.pin(large, pinRequest(3)))
   await world.pass()
   assert.equal(world.holders(large.root), 3)
   await world.call(anna.program.pins.unpin(large.root))
@@ -27,7 +27,7 @@ test('the record of a removed pin stays until an absent member is back', async (
   using world = await worldOf([{}, {}, {}, {}, {}])
   const [anna, ...others] = world
   const records = ({ program }) => program.recordVersions.join()
-  await world.call(anna.program.pin(small, wish(1)))
+  await world.call(anna.program.pin(small, pinRequest(1)))
   await world.pass()
   await world.call(anna.program.pins.unpin(small.root))
   await world.pass(hourMs, 2)
@@ -91,7 +91,7 @@ test('what survives of a damaged pin is kept by its new holders', async () => {
   using world = await worldOf([{}, {}, {}])
   const [anna] = world
   const [lost, ...surviving] = small.blocks.map(({ cid }) => cid)
-  const pinning = anna.program.pin(small, wish(3))
+  const pinning = anna.program.pin(small, pinRequest(3))
   await world.cluster.time.run(1_000, () => anna.holds(lost))
   anna.rot([lost])
   await world.call(pinning)
@@ -107,7 +107,7 @@ test('what survives of a damaged pin is kept by its new holders', async () => {
 test('a lost block does not make the machine that added a pin divide it again and again', async () => {
   using world = await worldOf([{ capacity: 0 }, {}])
   const [anna, ben] = world
-  await world.call(anna.program.pin(large, wish(1)))
+  await world.call(anna.program.pin(large, pinRequest(1)))
   await world.pass()
   const records = ben.program.recordVersions.length
   for (const machine of world) machine.rot([large.blocks[0].cid])
@@ -121,7 +121,7 @@ test("'wait' outlasts groups whose coordinators were silent for a moment", async
   using world = await worldOf([{}, {}, {}])
   const { cluster, call } = world
   const { program } = world[0]
-  await call(program.pin(large, wish(2)))
+  await call(program.pin(large, pinRequest(2)))
   await world.pass()
   const silence = t.mock.method(Groups.prototype, 'states', async (known) =>
     Array.from(known, ([key, pin]) => ({ key, pin })),
@@ -131,6 +131,6 @@ test("'wait' outlasts groups whose coordinators were silent for a moment", async
   const asked = silence.mock.callCount()
   assert.ok(await cluster.time.run(40_000, () => silence.mock.callCount() > asked))
   silence.mock.restore()
-  assert.match((await call(program.pins.waiting({}))).reasons[0].why, /no connected machine has a record/)
+  assert.match((await call(program.pins.shortage({}))).reasons[0].why, /no connected machine has a record/)
   await call(program.peer.wait())
 })

@@ -1,14 +1,14 @@
-// Peers with roles under a script, in virtual time. The roles are a table that the test sets, and records are not checked
-// against them: a member can write anything below the API.
+// Peers with roles under a script, in virtual time. The roles are a table that the test sets, and records are not
+// checked against them: a member can write anything below the API.
 import assert from 'node:assert/strict'
 import { Scope } from '../../../src/base/scope.ts'
-import { Block, codecs } from '../../../src/core/block.ts'
 import { measureDag } from '../../../src/content/files/read/dag.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
-import { Folders } from '../../../src/folders/registry/folders.ts'
-import { FolderRecords } from '../../../src/folders/registry/records.ts'
 import { groupPrefix } from '../../../src/content/pins/group-keys.ts'
 import { encodePin, pinOf } from '../../../src/content/pins/pin.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
+import { Folders } from '../../../src/folders/registry/folders.ts'
+import { FolderRecords } from '../../../src/folders/registry/records.ts'
 import { Cluster } from '../../../src/lab/sim/cluster.ts'
 import { sharedPath, UserDisk } from '../../../src/lab/sim/folders/user-disk.ts'
 import { leafMostBytes } from '../../../src/lab/sim/pins/content.ts'
@@ -129,9 +129,9 @@ export async function restrictedWorld(machines, { copies = 2, keepMs = 30 * dayM
   }
   for (const [at, { role }] of machines.entries()) if (role) setRole(all[at], role)
   for (const [at, { opens }] of machines.entries()) {
-    const wish = { name, path: opens === 'bare' ? undefined : sharedPath, mode: 'both' } as const
+    const pinRequest = { name, path: opens === 'bare' ? undefined : sharedPath, mode: 'both' } as const
     const { folders } = all[at].program
-    if (opens) await call(at === 0 ? folders.share({ ...wish, keepMs }) : folders.join(wish))
+    if (opens) await call(at === 0 ? folders.share({ ...pinRequest, keepMs }) : folders.join(pinRequest))
   }
   await cluster.time.run(15_000)
   return Object.assign(all, {

@@ -1,4 +1,4 @@
-// A driver passes over a failing holder for ten minutes, so the holder has to say when its obstacle is gone.
+// A coordinator skips a failing holder for ten minutes, so the holder must report when its obstacle is gone.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Coordinator } from '../../../src/content/pins/coordinator/coordinator.ts'

@@ -1,4 +1,5 @@
-// What a flood of small pins costs in requests and commits, and what a power cut in its middle leaves. Whole peers in virtual time.
+// What a flood of small pins costs in requests and commits, and what a power cut in its middle leaves. Whole peers in
+// virtual time.
 import assert from 'node:assert/strict'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
@@ -6,7 +7,8 @@ import { eachOf } from '../../../src/base/parallel.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { Coordinator } from '../../../src/content/pins/coordinator/coordinator.ts'
 import { Holder } from '../../../src/content/pins/holder/holder.ts'
-import { Peers } from '../../../src/content/pins/peers.ts'
+import { PinClient } from '../../../src/content/pins/peers.ts'
+import { Reconciler } from '../../../src/content/pins/reconcile/reconciler.ts'
 import { Records } from '../../../src/content/records/records.ts'
 import { CommitQueue } from '../../../src/content/store/commit-queue.ts'
 import { worldOf } from './world.ts'
@@ -41,7 +43,7 @@ for (const count of [10, 5_000])
   test(`a backlog of ${count} pins costs a bounded number of steps for each`, async (t) => {
     using world = await worldOf([{}, {}, {}])
     const holds = counting(t, Holder, 'hold')
-    const messages = counting(t, Peers, 'ask', (_, { kind }) => kind === 'hold' || kind === 'report')
+    const messages = counting(t, PinClient, 'ask', (_, { kind }) => kind === 'hold' || kind === 'report')
     const writes = counting(t, Records, 'put')
     // One holder takes a quarter of a minute or more for them.
     world[2].program.components.exchange.change({ backgroundRate: count * 64 })
@@ -57,6 +59,20 @@ for (const count of [10, 5_000])
     t.diagnostic(JSON.stringify(each))
     const most = { holds: 2, writes: 4, ...(count > 10 ? { messages: 1, commits: 2 } : { messages: 5, commits: 10 }) }
     for (const name of Object.keys(most)) assert.ok(each[name] <= most[name] * count, `${each[name]} ${name}`)
+
+    // After a restart all are due, and no step may block the process for long.
+    let inStep = 0
+    const steps = counting(t, Coordinator, 'step', () => {
+      inStep = 0
+      return true
+    })
+    const excess = counting(t, Coordinator, 'coordinates', () => ++inStep > 3_000)
+    for (const { peer } of world) world.cluster.crash(peer, { power: true })
+    t.mock.method(Reconciler.prototype, 'step', async () => ({ next: 'never' }))
+    await world.cluster.startAll([world[0].peer])
+    await world.cluster.time.run(1_000)
+    assert.ok(steps.calls > 0)
+    assert.equal(excess.calls, 0)
   })
 
 test('a pin whose reports are lost is asked about again, although later reports arrive', async (t) => {
@@ -102,3 +118,14 @@ for (const seed of numbers(8))
     await call(world[2].program.collect())
     for (const [cid, number] of added) assert.equal(await call(text(world[2].program.peer.cat(cid))), contentOf(number))
   })
+
+test('a pin that is added again exists before its coordinator has learned of that', async (t) => {
+  using world = await worldOf([{}, {}, {}])
+  const { peer } = world[0].program
+  const { cid } = await world.call(peer.add(streamOf(0), { wait: 3 }))
+  await world.call(peer.pinRemove(cid, { now: true }))
+  await world.cluster.time.run(3_000)
+  t.mock.method(Coordinator.prototype, 'follow', () => {})
+  await world.call(peer.add(streamOf(0)))
+  assert.equal((await world.call(peer.status(cid))).state, 'copying')
+})

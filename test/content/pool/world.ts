@@ -1,4 +1,5 @@
-// The peers of the pool simulation under a script: virtual time, simulated disks, and only the faults that a test asks for.
+// The peers of the pool simulation under a script: virtual time, simulated disks, and only the faults that a test asks
+// for.
 import assert from 'node:assert/strict'
 import { seededRandom } from '../../../src/base/random.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
@@ -37,17 +38,18 @@ function withShorthands(program, { clock }) {
     put: (path, bytes) => put(poolFolder, path, bytes),
     delete: (path) => peer.folders.delete(poolFolder.name, path),
     purge: (path) => peer.folders.purge(poolFolder.name, path),
-    pin: (dag, wish) => pinDag({ store, pins: components.pins, clock }, dag, wish),
+    pin: (dag, pinRequest) => pinDag({ store, pins: components.pins, clock }, dag, pinRequest),
     scrub: () => peer.verify(),
     collect: () => peer.gc(),
   })
 }
 
-/** `machines`: the role and capacity of each. The first shares the folder, unless it is a holder. */
+/** `machines`: the role, capacity and file system personality of each. The first shares the folder, unless it is a holder. */
 export async function worldOf(machines, { copies = 3, isPrivate = false, ...options } = {}) {
   const [disks, spaces] = [new Map(), new Map()]
   const start = async (ports) => {
-    const disk = disks.get(ports.name) ?? new UserDisk(ports, new Map(), { isPlain: true })
+    const { personality } = machines[disks.size] ?? {}
+    const disk = disks.get(ports.name) ?? new UserDisk(ports, new Map(), { isPlain: true, personality })
     disks.set(ports.name, disk)
     disk.attach(ports)
     return withShorthands(

@@ -1,16 +1,16 @@
-// A cluster in memory: peers with the real records over twins of membership, calls, gossip and tables, on a virtual clock.
-// Links can be cut one way, peers crash and come back with what was durable, and every run is the same.
+// A cluster in memory: the real records component over simulated membership, calls, gossip and tables, on a virtual
+// clock. Links can be cut in one direction, crashed peers restart with their durable state, and runs are deterministic.
 import { decode, encode } from '@ipld/dag-cbor'
 import { sleep } from '../../../src/base/clock.ts'
 import { lineLog } from '../../../src/base/log.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { WorkerLoop } from '../../../src/base/worker.ts'
-import type { Liveness, Member, MemberState, View } from '../../../src/core/member.ts'
-import type { PeerId } from '../../../src/core/peer.ts'
-import type { AnswerCall, Broadcast, Calls, Membership, Table, TableOperation } from '../../../src/core/ports.ts'
 import { viewOf } from '../../../src/content/placement/ring.ts'
 import { openRecords, type Records } from '../../../src/content/records/records.ts'
 import type { Rules } from '../../../src/content/records/rules.ts'
+import type { Liveness, Member, MemberState, View } from '../../../src/core/member.ts'
+import type { PeerId } from '../../../src/core/peer.ts'
+import type { AnswerCall, Broadcast, Calls, Membership, Table, TableOperation } from '../../../src/core/ports.ts'
 import { simulatedSigner } from '../../../src/lab/sim/proofs.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { MemoryTable } from '../../twins/table.ts'

@@ -1,4 +1,4 @@
-// The numbers by which a store tells its writes apart: none is ever issued twice, whoever still works with a store that was closed.
+// Dots, which identify a store's writes: none is ever issued twice, even if a closed store is still in use.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { codeOf } from '../../../src/base/errors.ts'
@@ -9,7 +9,7 @@ import { emptySet } from '../../../src/content/records/version.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { MemoryTable } from '../../twins/table.ts'
 
-test('a store that is open anew issues no dot that the one before it issues, also to those who have not noticed', async () => {
+test('a reopened store repeats no dot, even if the closed instance is still used', async () => {
   const deps = { table: new MemoryTable(), random: seededRandom(1), rules: realRules, clock: new VirtualClock() }
   const before = await Dots.open(deps)
   const issued = [await before.next(0, emptySet)]

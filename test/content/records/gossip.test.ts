@@ -1,4 +1,4 @@
-// News of writes go out promptly while few are made, and in few messages under load.
+// Writes are gossiped promptly while there are few, and batched into few messages under load.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { newsPauseMs } from '../../../src/content/records/gossip.ts'
@@ -9,6 +9,6 @@ function settledPauseMs(perSecond, members) {
   return pauseMs
 }
 
-test('the pause between news is short in a quiet cluster, and long in a busy or large one', () => {
+test('the gossip pause is short in a quiet cluster, and long in a busy or large one', () => {
   assert.deepEqual([settledPauseMs(50, 5), settledPauseMs(300, 5), settledPauseMs(1, 500)], [40, 800, 800])
 })

@@ -1,13 +1,13 @@
-// A member that lies about records, or answers with rubbish: what the others have is read, listed and written all the same, and what
-// it tells never makes a key, or a whole peer, that cannot be read any more.
+// A member that sends false or malformed records. Reads, listings and writes still work with the other members, and its
+// answers never make a key or a peer unreadable.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { limits } from '../../../src/core/limits.ts'
-import type { PeerId } from '../../../src/core/peer.ts'
 import { encodeSet, signWrites } from '../../../src/content/records/encoding.ts'
+import { recordLimits } from '../../../src/content/records/limits.ts'
 import { type Answer, answers, requests } from '../../../src/content/records/messages.ts'
 import { hashesAt } from '../../../src/content/records/sync.ts'
 import { emptySet, type SiblingSet } from '../../../src/content/records/version.ts'
+import type { PeerId } from '../../../src/core/peer.ts'
 import { simulatedSigner } from '../../../src/lab/sim/proofs.ts'
 import { bytes, Cluster, values } from './cluster.ts'
 
@@ -23,13 +23,13 @@ function lies(cluster: Cluster, name: string, lie: (type: string) => Answer | un
 
 /** A record of `k` that has seen so many stores that two like it are too much. */
 function boast(name: string): SiblingSet {
-  const stores = Array.from({ length: limits.recordStoresMax * 0.6 }, (_, at) => [`${name}${at}`, 1] as const)
+  const stores = Array.from({ length: recordLimits.storesMax * 0.6 }, (_, at) => [`${name}${at}`, 1] as const)
   const parts = { key: 'k', value: bytes(name), id: name, atMs: 1, context: { seen: new Map(), writes: [] } }
   const [write] = signWrites(simulatedSigner('c' as PeerId), [parts])
   return { ...emptySet, seen: new Map(stores), siblings: [{ dots: [{ store: `${name}0`, count: 1 }], write: write! }] }
 }
 
-test('an owner that answers with rubbish keeps nobody from reading and writing', async () => {
+test('an owner that sends invalid answers does not block reads or writes', async () => {
   await using cluster = await Cluster.of(['a', 'b', 'c'])
   await cluster.run(cluster.records('a').put('k', bytes('1'), { w: 'all' }))
   lies(cluster, 'c', (type) =>
@@ -44,7 +44,7 @@ test('an owner that answers with rubbish keeps nobody from reading and writing',
   await assert.rejects(cluster.run(cluster.records('a').get('k', { r: 'all' })), { code: 'QUORUM_UNAVAILABLE' })
 })
 
-test('owners that tell too much together do no harm to whoever asks them', async () => {
+test('answers that together exceed the record limits do not harm the reader', async () => {
   await using cluster = await Cluster.of(['a', 'b', 'c'])
   for (const name of ['b', 'c'])
     lies(cluster, name, (type) =>
@@ -55,7 +55,7 @@ test('owners that tell too much together do no harm to whoever asks them', async
   await cluster.settled()
 })
 
-test('a listing ends, and has what the others hold', async () => {
+test('a listing terminates and includes the records of the honest members', async () => {
   await using cluster = await Cluster.of(['a', 'b', 'c'])
   for (const key of ['l/1', 'l/2', 'l/3']) await cluster.run(cluster.records('a').put(key, bytes(key), { w: 'all' }))
   const pages: Answer[] = [
@@ -70,10 +70,10 @@ test('a listing ends, and has what the others hold', async () => {
   }
 })
 
-test('nobody listens for ever to a member that has more and more', async () => {
+test('paging stops for a member that always announces more', async () => {
   let asked = 0
   const ask = async () => {
-    const keys = Array.from({ length: limits.recordHashesPerMessage }, (_, at) => {
+    const keys = Array.from({ length: recordLimits.hashesPerMessage }, (_, at) => {
       return [`${String(asked).padStart(9, '0')} ${String(at).padStart(9, '0')}`, new Uint8Array(1)] as const
     })
     if (++asked > 10_000) throw new Error('it goes on and on')
@@ -83,7 +83,7 @@ test('nobody listens for ever to a member that has more and more', async () => {
   await assert.rejects(hashesAt(deps, 'c' as PeerId, 1, {}), { code: 'RECORD_INVALID' })
 })
 
-test('what is more than a record can have is refused, and the key can be read after the next start', async () => {
+test('an oversized record is refused, and the key is readable after a restart', async () => {
   await using cluster = await Cluster.of(['a', 'b', 'c'])
   await cluster.run(cluster.records('a').put('k', bytes('1'), { w: 'all' }))
   const put = async (set: SiblingSet) => {
@@ -103,4 +103,13 @@ test('what is more than a record can have is refused, and the key can be read af
   cluster.records('a').follow('k', ({ key }) => heard.push(key))
   assert.deepEqual(heard, ['k'])
   assert.deepEqual(values(await cluster.run(cluster.records('a').get('k', { r: 'one' }))), ['1', 'x'])
+})
+
+test('a listing of hashes continues past keys that JavaScript orders differently', async () => {
+  const keys = ['\uff21', '😀', '😁']
+  const ask = async (_, { after }) => {
+    const at = keys.indexOf(after) + 1
+    return { type: 'keys', keys: [[keys[at], new Uint8Array(1)]], more: at < 2 }
+  }
+  assert.deepEqual([...(await hashesAt({ peers: { ask } }, 'c', 1, {})).keys()], keys)
 })

@@ -1,5 +1,5 @@
 /*
- * One register of src/records/strict/ through one layout transition. layout.slow.test.ts checks it with spin.
+ * One register of src/content/records/strict/ through one layout transition. layout.slow.test.ts checks it with spin.
  *
  * Layout 0 has the owners {0, 1, 2}, layout 1 is the transition to {2, 3, 4}, and layout 2 ends it. Two proposers try to set
  * the empty register, each under any layout chosen so far, and one reader reads without a ballot. All must report one value,

@@ -1,9 +1,9 @@
-// Members that leave while somebody writes through them: whatever they acknowledge is with others before they are gone.
+// Members that leave while clients write through them: every acknowledged write reaches another member first.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { ringOf, viewOf } from '../../../src/content/placement/ring.ts'
 import { partitionOf } from '../../../src/core/keyspace.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
-import { ringOf, viewOf } from '../../../src/content/placement/ring.ts'
 import { bytes, Cluster, values } from './cluster.ts'
 
 const rest = ['a', 'b', 'c']
@@ -28,7 +28,7 @@ function ownerOf(cluster: Cluster, key: string, members: string[]): string {
   return ringOf(view).owners(partitionOf(key), copies)[0]!
 }
 
-test('a write that its last resort has not on its disk yet keeps it from having left', async () => {
+test('a stand-in of last resort does not finish leaving while it commits a write', async () => {
   await using cluster = await Cluster.of([...rest, 'd'], { copies })
   const key = keyOf(cluster, { isOwned: false })
   cluster.partition(['d'], rest)
@@ -46,7 +46,7 @@ test('a write that its last resort has not on its disk yet keeps it from having 
   assert.deepEqual(values(await cluster.run(cluster.records('a').get(key))), ['1'])
 })
 
-test('a write that waits for another one at an owner that begins to leave is handed over with it', async () => {
+test('a write queued behind another at an owner that begins to leave is handed off too', async () => {
   await using cluster = await Cluster.of([...rest, 'd'], { copies, gossip: false })
   const key = keyOf(cluster, { isOwned: true })
   const next = ownerOf(cluster, key, rest)
@@ -63,7 +63,7 @@ test('a write that waits for another one at an owner that begins to leave is han
   assert.deepEqual(values(await cluster.run(cluster.records(next).get(key))), ['1', '2'])
 })
 
-test('whoever has begun to leave when its turn comes to stand in keeps nothing', async () => {
+test('a member that begins to leave after being chosen as a stand-in stores nothing', async () => {
   await using cluster = await Cluster.of([...rest, 'd'], { copies, notices: false })
   const key = keyOf(cluster, { isOwned: false })
   cluster.partition(['d'], rest)
@@ -78,7 +78,7 @@ test('whoever has begun to leave when its turn comes to stand in keeps nothing',
   assert.equal(cluster.records('d').drained(), true)
 })
 
-test('whoever has handed records over keeps nothing of them, also if their new owners had more', async () => {
+test('handed-off records are deleted, even if their new owners had newer versions', async () => {
   await using cluster = await Cluster.of([...rest, 'd'], { copies: 2, gossip: false })
   const ring = ringOf(cluster.peer('d').membership.view())
   const all = Array.from({ length: 20 }, (_, index) => `key/${index}`)

@@ -58,7 +58,7 @@ test('a first machine that has no layout yet does not wait for a sleeper that ha
   assert.equal(await cluster.get('a', 'k'), '1')
 })
 
-test('a vote that cannot be moved yet stays, and so does the majority that worked', async () => {
+test('while a vote cannot be moved, the existing majority keeps working', async () => {
   await using cluster = await open('abc')
   await cluster.stop('b')
   await cluster.declare('c', 'sometimes')

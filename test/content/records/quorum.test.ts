@@ -1,9 +1,9 @@
-// The tally of calls, to exhaustion: every way in which small groups of owners and stand-ins can answer, fail or stay silent.
+// Quorum decisions, tested for every way in which small groups of owners and stand-ins can answer, fail or stay silent.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { countOf, decide, majorityOf, needOf, type Plan, type Tally } from '../../../src/content/records/quorum.ts'
 import type { Liveness } from '../../../src/core/member.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
-import { countOf, decide, majorityOf, needOf, type Plan, type Tally } from '../../../src/content/records/quorum.ts'
 
 const peers = (names: string) => [...names] as PeerId[]
 type Fate = 'answers' | 'fails' | 'silent'
@@ -37,7 +37,7 @@ function play(
   assert.fail('a call goes on for ever')
 }
 
-test('a call ends with what can be had, whoever answers, fails or stays silent', () => {
+test('a call gets the available answers, whichever members answer, fail or stay silent', () => {
   for (const asksAll of [false, true])
     for (const standIns of [[], peers('x'), peers('xy')])
       for (const need of [1, 2, 3])
@@ -83,7 +83,7 @@ test('while a hand-off runs, both groups must have their quorum', () => {
   }
 })
 
-test('a read asks no more than it needs, a write asks all owners; the dead are asked by the patient alone', () => {
+test('a read asks only the owners it needs, a write all; only patient calls ask dead ones', () => {
   const liveness = new Map<string, Liveness>([['b', 'dead']])
   const livenessOf = (peer: PeerId) => liveness.get(peer) ?? 'alive'
   const group = { owners: peers('abc'), need: 2 }
@@ -96,7 +96,7 @@ test('a read asks no more than it needs, a write asks all owners; the dead are a
   assert.deepEqual(decide({ ...all, isPatient: true }, nothing).ask, peers('acb'))
 })
 
-test('levels', () => {
+test('each level requires the right number of answers', () => {
   assert.deepEqual([1, 2, 3, 4, 5].map(majorityOf), [1, 2, 2, 3, 3])
   assert.deepEqual(
     ['one', 'quorum', 'all', 2].map((level) => needOf(level as 'one', 3)),

@@ -1,4 +1,4 @@
-// Records on a cluster in memory: what callers are promised when all is well, and when members are away.
+// The guarantees of records on a cluster in memory, with all members online and with some offline.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseVersion } from '../../../src/content/records/encoding.ts'
@@ -45,7 +45,7 @@ test('writes that did not see each other become siblings; one that saw both repl
   assert.deepEqual(values(await cluster.run(cluster.records('a').get('k', { r: 'all' }))), ['3'])
 })
 
-test('puts without a context replace what is there', async () => {
+test('a put without a context replaces the current version', async () => {
   await using cluster = await Cluster.of(['a', 'b', 'c', 'd', 'e'])
   for (const value of ['1', '2', '3', '4']) await cluster.run(cluster.records('e').put('k', bytes(value)))
   assert.deepEqual(values(await cluster.run(cluster.records('a').get('k', { r: 'all' }))), ['4'])
@@ -61,7 +61,7 @@ test('a removed key has no winner, and the removal is a version', async () => {
   assert.deepEqual((await cluster.run(cluster.records('c').list(''))).entries, [])
 })
 
-test('a peer alone writes, and says one of three; the others get it when they are back', async () => {
+test('an isolated write reports one of three copies, and reaches the others later', async () => {
   await using cluster = await Cluster.of(['a', 'b', 'c', 'd'])
   cluster.partition(['a'], ['b', 'c', 'd'])
   for (const key of ['k1', 'k2', 'k3', 'k4', 'k5']) {
@@ -90,7 +90,7 @@ test('a peer alone writes, and says one of three; the others get it when they ar
   }
 })
 
-test('a refusal names what was tried, and advises only what was not', async () => {
+test('a refusal names the operation, and suggests only options not yet tried', async () => {
   await using cluster = await Cluster.of(['a', 'b', 'c'], { notices: true })
   cluster.partition(['a'], ['b', 'c'])
   const records = cluster.records('a')
@@ -141,7 +141,7 @@ test('of strict callers with one version exactly one wins', async () => {
   }
 })
 
-test('a minority compares and sets nothing; the majority goes on without the primary', async () => {
+test('compare-and-set fails in a minority, and works in a majority without the primary', async () => {
   await using cluster = await Cluster.of(['a', 'b', 'c'])
   for (const lone of ['a', 'b', 'c']) {
     const others = ['a', 'b', 'c'].filter((name) => name !== lone)
@@ -180,7 +180,7 @@ test('a new member gets its share, and only then is it deleted elsewhere', async
   assert.ok(cluster.records('d').status().keys > 5)
 })
 
-test('each key has as many owners as are wanted now, and none of them is lost on the way', async () => {
+test('changing `copies` changes the number of owners without losing a key', async () => {
   await using cluster = await Cluster.of(['a', 'b', 'c', 'd'], { copies: 1 })
   const keys = Array.from({ length: 40 }, (_, index) => `key/${index}`)
   for (const key of keys) await cluster.run(cluster.records('a').put(key, bytes(key), { w: 'all' }))
@@ -199,7 +199,7 @@ test('each key has as many owners as are wanted now, and none of them is lost on
   }
 })
 
-test('who follows knows what is here, and forgets what goes to others', async () => {
+test('a follower is notified of local records and of their hand-off', async () => {
   await using cluster = await Cluster.of(['a', 'b', 'c'], { copies: 2 })
   const known = new Map<string, Set<string>>()
   const follow = (name: string) => {
@@ -244,7 +244,7 @@ test('a member that leaves hands everything over', async () => {
   }
 })
 
-test('everybody who watches hears of every version, once', async () => {
+test('every watcher receives every version once', async () => {
   await using cluster = await Cluster.of(['a', 'b', 'c', 'd', 'e'])
   const heard = new Map<string, Found[]>()
   for (const name of cluster.peers.keys()) {
@@ -302,7 +302,7 @@ test('bad input gets a clear error', async () => {
   })
 })
 
-test('a write that others hold and its issuer lost in a crash is not taken for replaced by what the issuer writes next', async () => {
+test('a replicated write that its issuer lost in a crash is not replaced by its next write', async () => {
   await using cluster = await Cluster.of(['a', 'b', 'c'])
   const first = await cluster.run(cluster.records('a').put('k', bytes('1'), { w: 'all' }))
   // What is written to the disk of `a` takes long enough for the others to be done.
@@ -321,7 +321,7 @@ test('a write that others hold and its issuer lost in a crash is not taken for r
     assert.deepEqual(values(await cluster.run(cluster.records(name).get('k', { r: 'all' }))), ['2', '3'])
 })
 
-test('the same after a disk that failed for a while; a store closed in order goes on in its generation', async () => {
+test('a write lost in a disk failure is not replaced either; a clean close keeps the generation', async () => {
   await using cluster = await Cluster.of(['a', 'b', 'c'])
   const first = await cluster.run(cluster.records('a').put('k', bytes('1'), { w: 'all' }))
   cluster.peer('a').table.fail = new Error('the disk is full')

@@ -27,7 +27,7 @@ test('a repeated compare-and-set takes one request to each voter, and all replic
   assert.deepEqual([...'abc'].map(cluster.stored), ['next', 'next', 'next'])
 })
 
-test('it is gossiped only if a member has not stored it', async () => {
+test('a compare-and-set is gossiped only if a member has not stored it', async () => {
   await using cluster = await open('abc')
   await cluster.settled()
   let news = 0
@@ -70,7 +70,7 @@ for (const [names, fail] of [['abcde'], ['abc', new Error('the disk is full')]])
     assert.deepEqual([...'ab'].map(cluster.stored), ['first', 'first'])
   })
 
-test('a new owner copies a vote that was on its way to the disk when the layout changed', async (t) => {
+test('a new owner copies a vote that was being committed when the layout changed', async (t) => {
   await using cluster = await open('abc')
   const required = t.mock.method(LayoutStore.prototype, 'require')
   const b = cluster.peer('b')

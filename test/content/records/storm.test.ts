@@ -1,4 +1,4 @@
-// Some storms, and what a wiped disk, a crash and a broken rule do.
+// Randomized fault runs (see storm.ts), and the effects of a wiped disk, a crash and a deliberately broken rule.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { realRules } from '../../../src/content/records/rules.ts'
@@ -12,7 +12,7 @@ for (const seed of [1, 2, 3, 4]) {
   })
 }
 
-test('a storm shows when the last writer wins by the clock', async () => {
+test('a storm detects a planted last-writer-wins rule', async () => {
   const last = (set: SiblingSet): SiblingSet => {
     const latest = set.siblings.toSorted((a, b) => b.write.atMs - a.write.atMs)[0]
     return { ...set, siblings: latest ? [latest] : [] }
@@ -21,7 +21,7 @@ test('a storm shows when the last writer wins by the clock', async () => {
   assert.notDeepEqual(await storm({ seed: 1, rules }), [])
 })
 
-test('a hand-off that asks nobody loses what only the old owner had', async () => {
+test('a hand-off without confirmations loses records that only the old owner had', async () => {
   const lost = async (rules: typeof realRules) => {
     await using cluster = await Cluster.of(['a', 'b', 'c'], { copies: 1, rules })
     const keys = Array.from({ length: 30 }, (_, index) => `key/${index}`)
@@ -36,7 +36,7 @@ test('a hand-off that asks nobody loses what only the old owner had', async () =
   assert.ok((await lost({ ...realRules, groups: (present) => [present], confirmers: () => [] })) > 0)
 })
 
-test('a wiped disk is filled again, and does not vouch for anything before', async () => {
+test('a wiped store is refilled, and does not vote until then', async () => {
   await using cluster = await Cluster.of(['a', 'b', 'c'])
   await cluster.crash('c')
   const put = await cluster.run(cluster.records('a').put('k', bytes('1'), { ifVersion: 'none' }))
@@ -56,7 +56,7 @@ test('a wiped disk is filled again, and does not vouch for anything before', asy
   assert.deepEqual(values(await cluster.run(cluster.records('b').get('k', { r: 'all' }))), ['2'])
 })
 
-test('a member that was invited and knows of nobody yet is not alone, and decides nothing', async () => {
+test('an invited member that knows no others yet does not act as a cluster of one', async () => {
   await using cluster = await Cluster.of(['a', 'b'])
   await cluster.run(cluster.records('a').put('k', bytes('1'), { strict: true }))
   const c = await cluster.add('c', [])
@@ -75,7 +75,7 @@ test('a member that was invited and knows of nobody yet is not alone, and decide
   assert.deepEqual(values(await cluster.run(cluster.records('a').get('other', { r: 'all' }))), ['2'])
 })
 
-test('after a crash no dot comes twice, and what was acknowledged is there', async () => {
+test('after a crash no dot repeats, and acknowledged writes remain', async () => {
   await using cluster = await Cluster.of(['a'])
   const versions = new Set<string>()
   for (let turn = 0; turn < 4; turn++) {
@@ -94,7 +94,7 @@ test('after a crash no dot comes twice, and what was acknowledged is there', asy
   assert.equal(versions.size, 8)
 })
 
-test('a forged record, a stranger and noise get an error and change nothing', async () => {
+test('forged records, non-members and malformed requests are refused and change nothing', async () => {
   await using cluster = await Cluster.of(['a', 'b', 'c'])
   await cluster.run(cluster.records('a').put('k', bytes('1'), { w: 'all' }))
   const peer = cluster.peer('b')

@@ -1,5 +1,6 @@
-// A storm over a cluster in memory: clients read and write a few keys while links are cut, answers are lost and peers crash;
-// then all heals, and the books are compared with what every replica has. One seed gives one run.
+// A randomized fault run on a cluster in memory: clients read and write a few keys while links are cut, answers are
+// lost and peers crash. Then all faults end, and the recorded operations are compared with every replica. The seed
+// determines the run.
 import { sleep } from '../../../src/base/clock.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import type { Rules } from '../../../src/content/records/rules.ts'

@@ -1,10 +1,10 @@
 // Strict operations, policies and quorum reads while the membership changes, on a cluster in memory.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { partitionOf } from '../../../src/core/keyspace.ts'
 import { ringOf } from '../../../src/content/placement/ring.ts'
 import { renewStore } from '../../../src/content/records/dots.ts'
 import { kinds, rowsOf } from '../../../src/content/records/rows.ts'
+import { partitionOf } from '../../../src/core/keyspace.ts'
 import { bytes, Cluster, values } from './cluster.ts'
 
 const unavailable = { code: 'QUORUM_UNAVAILABLE' }

@@ -1,4 +1,4 @@
-// Removals over weeks: they go in the end, and what was removed does not come back, whoever was away.
+// Tombstones over weeks: they are eventually deleted, and removed keys stay removed whichever member was offline.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { bytes, Cluster, values } from './cluster.ts'
@@ -10,7 +10,7 @@ async function removeAll(cluster: Cluster, by: string): Promise<void> {
   for (const key of keys) await cluster.run(cluster.records(by).remove(key))
 }
 
-test('a removal is deleted after thirty days, when all owners have it', async () => {
+test('a tombstone is deleted after thirty days, when all owners have it', async () => {
   await using cluster = await Cluster.of(['a', 'b', 'c'])
   for (const key of keys) await cluster.run(cluster.records('a').put(key, bytes('x'), { w: 'all' }))
   await removeAll(cluster, 'b')
@@ -39,7 +39,7 @@ test('an owner that is away keeps tombstones alive, and gets them when it is bac
     for (const key of keys) assert.equal((await cluster.run(cluster.records(name).get(key))).winner, undefined, name)
 })
 
-test('a member that lost its part of the ring while it was away does not bring back what was removed', async () => {
+test('a member that lost its partitions while away does not resurrect removed keys', async () => {
   await using cluster = await Cluster.of(['a', 'b', 'c', 'd'], { copies: 2 })
   for (const key of keys) await cluster.run(cluster.records('a').put(key, bytes('x'), { w: 'all' }))
   await cluster.settled()

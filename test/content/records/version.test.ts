@@ -1,12 +1,18 @@
-// Versions against an oracle that knows every event: what a set of siblings should hold is computed there from the whole
-// history that its holder has heard of, without dots or vectors.
+// Checks sibling sets against an oracle, which computes the expected siblings from all events that a replica has
+// received, without dots or version vectors.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decode, encode } from '@ipld/dag-cbor'
 import fc from 'fast-check'
-import { limits } from '../../../src/core/limits.ts'
-import type { PeerId } from '../../../src/core/peer.ts'
-import { decodeSet, decodeWrite, encodeSet, parseVersion, signWrites, versionText } from '../../../src/content/records/encoding.ts'
+import {
+  decodeSet,
+  decodeWrite,
+  encodeSet,
+  parseVersion,
+  signWrites,
+  versionText,
+} from '../../../src/content/records/encoding.ts'
+import { recordLimits } from '../../../src/content/records/limits.ts'
 import { realRules } from '../../../src/content/records/rules.ts'
 import { Verifier } from '../../../src/content/records/verifier.ts'
 import {
@@ -22,6 +28,7 @@ import {
   versionOf,
   type Write,
 } from '../../../src/content/records/version.ts'
+import type { PeerId } from '../../../src/core/peer.ts'
 import { simulatedSigner } from '../../../src/lab/sim/proofs.ts'
 
 const key = 'k'
@@ -90,7 +97,7 @@ function play(steps: Step[], duplicates: boolean): { holders: Holder[]; oracle: 
 
 const ids = (set: SiblingSet) => set.siblings.map(({ write }) => write.id)
 
-test('a holder shows exactly what nobody it has heard of has replaced', () => {
+test('a replica shows exactly the writes that no write known to it has replaced', () => {
   fc.assert(
     fc.property(fc.array(stepOf, { maxLength: 14 }), (steps) => {
       const { holders, oracle } = play(steps, false)
@@ -101,7 +108,7 @@ test('a holder shows exactly what nobody it has heard of has replaced', () => {
 })
 
 // A second dot of a write is known for what it is by those who have seen the first replaced: together they know it all.
-test('writes that were issued twice do not come back once all holders have met', () => {
+test('writes that were issued twice stay replaced once all replicas have merged', () => {
   fc.assert(
     fc.property(fc.array(stepOf, { maxLength: 14 }), (steps) => {
       const { holders, oracle } = play(steps, true)
@@ -127,7 +134,7 @@ test('merging is commutative, associative and idempotent, down to the bytes', ()
   )
 })
 
-test('a second dot of a write whose replacement was heard of before its first dot does not bring it back', () => {
+test('a second dot does not resurrect a write whose replacement arrived before its first dot', () => {
   const first = write('w1', versionOf(emptySet))
   const here = issue(emptySet, first, { store: 's0', count: 1 })
   const there = issue(emptySet, first, { store: 's2', count: 1 })
@@ -141,7 +148,7 @@ test('a second dot of a write whose replacement was heard of before its first do
     assert.deepEqual(ids(set), ['w3'])
 })
 
-test('a write that is issued twice is one, even when its second dot comes after it was replaced', () => {
+test('a write issued twice counts once, even if its second dot arrives after it was replaced', () => {
   const first = write('w1', versionOf(emptySet))
   const here = issue(emptySet, first, { store: 's1', count: 1 })
   const there = issue(emptySet, first, { store: 's2', count: 1 })
@@ -166,7 +173,7 @@ test('a store that forgot a partition issues under another id, and hides nothing
   assert.deepEqual(ids(merge(set, blind)), ['w1', 'w2'])
 })
 
-test('what is shown first does not depend on who shows it, and a value goes before a removal', () => {
+test('the display order is the same everywhere, with values before tombstones', () => {
   const context = versionOf(emptySet)
   const gone = signWrites(signer, [{ key, value: undefined, id: 'z', context, atMs: 9 }])[0]!
   const old = signWrites(signer, [{ key, value: new Uint8Array(1), id: 'a', context, atMs: 1 }])[0]!
@@ -180,7 +187,7 @@ test('what is shown first does not depend on who shows it, and a value goes befo
   )
 })
 
-test('sets and versions come back from their bytes as they were', () => {
+test('sets and versions survive an encoding round trip', () => {
   fc.assert(
     fc.property(fc.array(stepOf, { maxLength: 12 }), (steps) => {
       for (const { set } of play(steps, true).holders) {
@@ -193,7 +200,7 @@ test('sets and versions come back from their bytes as they were', () => {
   )
 })
 
-test('garbage is refused with an error of ours, and so is a forged write', () => {
+test('malformed bytes and forged writes are refused with a coded error', () => {
   const refused = (run: () => unknown) => {
     try {
       run()
@@ -220,7 +227,7 @@ test('garbage is refused with an error of ours, and so is a forged write', () =>
 })
 
 test('writes that share a signature are each proven by it, and no other write is', () => {
-  const parts = Array.from({ length: limits.recordsSignedTogether }, (_, index) => ({
+  const parts = Array.from({ length: recordLimits.signedTogether }, (_, index) => ({
     key: `${key}${index}`,
     value: Uint8Array.of(index),
     id: `w${index}`,

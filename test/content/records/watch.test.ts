@@ -3,8 +3,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { silentLog } from '../../../src/base/log.ts'
-import { limits } from '../../../src/core/limits.ts'
+import { recordLimits } from '../../../src/content/records/limits.ts'
 import { Names, watchNames } from '../../../src/content/records/names.ts'
+import { limits } from '../../../src/core/limits.ts'
 import { Cluster } from './cluster.ts'
 
 const members = ['a', 'b', 'c', 'd', 'watcher']
@@ -30,7 +31,7 @@ function reading(changes) {
   return heard
 }
 
-test('whatever is lost, the reader ends with the latest value of each name that has changed', async () => {
+test('despite lost notifications, the reader gets the latest value of each changed name', async () => {
   const steps = fc.array(fc.record({ name: fc.nat(9), removes: fc.boolean(), isCut: fc.boolean() }), { minLength: 12 })
   const property = fc.asyncProperty(steps, fc.boolean(), async (steps, initial) => {
     await using world = await started()
@@ -66,7 +67,7 @@ test('a reader that falls behind by more than the queue holds gets every name, a
   await using world = await started()
   const changes = world.watch(false)
   const first = changes.next()
-  const count = Math.ceil((1.5 * limits.watchedBytes) / limits.recordValueBytesMax)
+  const count = Math.ceil((1.5 * recordLimits.watchedBytes) / limits.recordValueBytesMax)
   for (let at = 0; at < count; at++) await world.set(`feed/${at}`, 'x'.repeat(limits.recordValueBytesMax))
   await world.cluster.clock.advance(60_000)
   const heard = reading(changes)
@@ -78,7 +79,7 @@ test('a reader that falls behind by more than the queue holds gets every name, a
   assert.equal(listing.mock.callCount(), 0)
 })
 
-test('an old version that is reported after the first listing is not the last word', async (t) => {
+test('an old version reported after the first listing makes the watch deliver the current one', async (t) => {
   await using world = await started()
   const { cluster } = world
   await world.set('feed/x', 'old')

@@ -1,6 +1,7 @@
-// The coordinator of a pin or group is the first owner of its record that is alive. It asks members to hold it, records them as
-// holders, releases the surplus ones, and ends expired pin requests. This class schedules that: each step takes the pins that are
-// due, gets a decision for each from decide.ts, and has round.ts execute them together.
+// The coordinator of a pin or group is the first owner of its record that is alive. It asks members to hold the
+// content, records them as holders, releases surplus holders, and ends expired pin requests. This class schedules that
+// work: each step takes the pins that are due, gets a decision for each from decide.ts, and has round.ts execute them
+// together. A pin is *settled* when nothing is left to do for it. *Small* pins (see `isSmall`) are handled in batches.
 
 import { abortable } from '../../../base/abort.ts'
 import { SleepWatch } from '../../../base/sleep.ts'
@@ -11,9 +12,10 @@ import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
 import { ringOf } from '../../placement/ring.ts'
 import type { ClusterTime } from '../cluster-time.ts'
-import { mayEndWishes } from '../expiry.ts'
+import { mayEndRequests } from '../expiry.ts'
 import { isGroupKey } from '../group-keys.ts'
-import type { Told } from '../messages.ts'
+import { pinTimes } from '../limits.ts'
+import type { KeyedProgress } from '../messages.ts'
 import { copiesOf, firstEndOf, isTrash, type Pin, pinOf } from '../pin.ts'
 import type { PinRecord, PinsSettings } from '../ports.ts'
 import { isSmall, smallPins } from '../small-pins.ts'
@@ -40,34 +42,48 @@ export interface CoordinatorDeps extends ActivityDeps, RoundDeps, ClusterState {
   passed: Pick<PassedTime, 'expiredBeforeMs'>
 }
 
+/**
+ * The most ungrouped pins that one step takes from those newly due; it takes as many again from `#leftOver`. A step
+ * over 100,000 pins would block this peer until others declared it dead, and its return would make all pins due again.
+ */
+const pinsPerStep = 1_000
+
 export class Coordinator extends WakeableWorker {
   readonly name = 'keeping copies'
-  /** Owners of each record. */
+  /** The number of owners of each record. */
   copies: number
   readonly #deps: CoordinatorDeps
   readonly #trashMs: number
   readonly #sleep: SleepWatch
   /** Every record that this machine owns, whichever owner coordinates it. */
   readonly #pins = new Map<string, TrackedPin>()
-  /** Keys for the next step; keys that are decided on at growing intervals until they settle; keys that wait for an audit. */
+  /**
+   * Sets of record keys. `#due`: to be decided in the next step. `#unsettled`: decided again at growing intervals.
+   * `#unproven`: a holder waits for its first audit.
+   */
   #due = new Set<string>()
   readonly #unsettled = new Set<string>()
   readonly #unproven = new Set<string>()
-  /** New small pins, which become due together, and when the next of them may. */
+  /** Keys that were due when a step was full. */
+  readonly #leftOver = new Set<string>()
+  /** New small pins that wait to be handled as one batch, and the earliest time of the next batch. */
   readonly #gathered: string[] = []
   #gatherUntilMs = Number.NEGATIVE_INFINITY
   readonly #queues = new Map<PeerId, QueuePosition>()
   /** When the unsettled small pins were last due. */
-  #backlogAtMs = Number.NEGATIVE_INFINITY
-  #unsettledEveryMs: number = times.pinsUnsettledMs
+  #smallDueAtMs = Number.NEGATIVE_INFINITY
+  #unsettledEveryMs: number = pinTimes.unsettledMs
   /** Monotonic times: when the unsettled pins were last due, and when all were. */
   #unsettledAtMs = Number.NEGATIVE_INFINITY
   #sweptAtMs: number | undefined
   /** Cluster time of the next expiry of a pin request. */
   #nextEndMs = Number.POSITIVE_INFINITY
-  /** At the last step: the incarnations of the present members, and everything else that changes plans. */
+  /**
+   * As of the last step: the incarnation number of each online member, which changes when the member returns, and a
+   * fingerprint of the other cluster state that affects plans.
+   */
   #present = new Map<PeerId, number>()
-  #epoch = ''
+  #clusterFingerprint = ''
   onUnproven: () => void = () => {}
 
   constructor(deps: CoordinatorDeps, { copies, trashMs = 0 }: Pick<PinsSettings, 'copies' | 'trashMs'>) {
@@ -75,18 +91,18 @@ export class Coordinator extends WakeableWorker {
     this.#deps = deps
     this.copies = copies
     this.#trashMs = trashMs
-    this.#sleep = new SleepWatch(deps.clock, times.driverSleptMs, { isPolled: true })
+    this.#sleep = new SleepWatch(deps.clock, pinTimes.coordinatorSleptMs, { isPolled: true })
   }
 
   status(): string {
-    const { votes, seesMost, mayAdd } = this.#deps.presence
-    if (!seesMost && !mayAdd)
+    const { votes, seesMajority, mayAdd } = this.#deps.presence
+    if (!seesMajority && !mayAdd)
       return `sees ${votes.seen} of ${votes.joined} members, and changes nothing until it sees more`
     const short = this.#unsettled.size
     return short === 0 ? 'every pin that it manages has its copies' : `pins that still lack copies: ${short}`
   }
 
-  /** Takes in the current value of a record that this machine owns. */
+  /** Tracks the current value of a record that this machine owns, and schedules a decision on it. */
   follow(record: PinRecord): void {
     const [{ key, context, siblings }, pin, known] = [record, pinOf(record), this.#pins.get(record.key)]
     if (!pin) {
@@ -101,8 +117,8 @@ export class Coordinator extends WakeableWorker {
     else if (this.#gathered.push(key) === 1) this.wake()
   }
 
-  /** Takes in the progress that a member has sent unasked. */
-  reported(from: PeerId, progress: readonly Told[]): void {
+  /** Records the progress that a holder has sent on its own initiative. */
+  reported(from: PeerId, progress: readonly KeyedProgress[]): void {
     const nowMs = this.#deps.clock.monotonicMs()
     const answers = progress.map(({ key }) => this.#pins.get(key)?.answers.get(from))
     const accepted = answers.flatMap((answer) => (answer?.isQueued ? answer.advancedAtMs : []))
@@ -115,7 +131,10 @@ export class Coordinator extends WakeableWorker {
     }
   }
 
-  /** Somebody may be waiting for fewer copies than are wanted, and a copy counts only once it is recorded. */
+  /**
+   * Records a small pin's holders early when its status is queried: the caller may be waiting for fewer copies than are
+   * wanted, and a copy counts only once it is recorded.
+   */
   askedAbout(key: string): void {
     const tracked = this.#pins.get(key)
     if (!tracked) return
@@ -126,13 +145,13 @@ export class Coordinator extends WakeableWorker {
     this.recheck(key)
   }
 
-  /** Decides on a pin now, and often for a while. */
+  /** Makes a pin due now, and resets the polling of unsettled pins to its shortest interval. */
   recheck(key: string): void {
     this.#changed(key)
     this.wake()
   }
 
-  /** Groups with a holder that waits for its first audit, since the last call. */
+  /** Returns and clears the list of groups with a holder that waits for its first audit. */
   takeUnproven(): TrackedPin[] {
     const keys = [...this.#unproven]
     this.#unproven.clear()
@@ -144,14 +163,23 @@ export class Coordinator extends WakeableWorker {
   }
 
   coordinated(): Iterable<TrackedPin> {
-    return this.#pins.values().filter((tracked) => this.coordinates(tracked))
+    const { membership, presence } = this.#deps
+    const view = membership.view()
+    // Like `coordinates`, but with the ring and the online members looked up once, since there may be very many pins.
+    const [ring, seen] = [
+      ringOf(view),
+      new Set(view.members.flatMap(({ peer }) => (presence.seesPeer(peer) ? peer : []))),
+    ]
+    const isFirst = (partition: number): boolean =>
+      ring.owners(partition, this.copies).find((peer) => seen.has(peer)) === membership.self
+    return [...this.#pins.values()].filter((one) => (one.pin.group ? this.coordinates(one) : isFirst(one.partition)))
   }
 
   coordinates({ partition, key }: TrackedPin): boolean {
     return this.coordinatorOf(partition, key) === this.#deps.membership.self
   }
 
-  /** Members of releases without groups do not coordinate them. Undefined if no owner is alive. */
+  /** The first online owner of a key, if any. For a group, members whose software is too old for groups are skipped. */
   coordinatorOf(partition: number, key: string): PeerId | undefined {
     const { presence, upgrades } = this.#deps
     return this.ownersOf(partition).find(
@@ -163,12 +191,15 @@ export class Coordinator extends WakeableWorker {
     return ringOf(this.#deps.membership.view()).owners(partition, this.copies)
   }
 
-  /** True if it has fewer copies than wanted, or is not settled. */
+  /**
+   * True if a pin has fewer copies than wanted, or is not settled. Always false for a pin that is split into groups.
+   */
   isShort(tracked: TrackedPin): boolean {
     const { key, pin, answers } = tracked
     if (pin.set) return false
+    const nowMs = this.#deps.clock.monotonicMs()
     const held = [...answers.keys()].filter(
-      (peer) => this.confirms(tracked, peer) && this.#deps.presence.seesPeer(peer),
+      (peer) => isConfirmed(tracked, peer, nowMs) && this.#deps.presence.seesPeer(peer),
     )
     return (!isTrash(pin) && held.length < copiesOf(pin)) || this.#unsettled.has(key)
   }
@@ -186,7 +217,7 @@ export class Coordinator extends WakeableWorker {
     return possibleHolders(this.#deps, pin, full)
   }
 
-  /** For content that is larger than any member. */
+  /** Advice to the user about content that is larger than any member's capacity. */
   get spreadAdvice(): string {
     const pending = this.#deps.upgrades.pending()
     return pending.length > 0 ? upgradeText('spreading it', pending) : "raise 'capacity' on some machines"
@@ -201,16 +232,17 @@ export class Coordinator extends WakeableWorker {
     this.#noticeSleep()
     await this.#deps.presence.update()
     this.#noticeMembers()
-    const mayExpire = await mayEndWishes(this.#deps, this.copies, signal)
-    // A clock that no other confirms might find expiries that are still to come.
+    const mayExpire = await mayEndRequests(this.#deps, this.copies, signal)
+    // Unless another member's clock confirms the time, a fast local clock could expire requests early.
     if (mayExpire) this.#noticeExpiries()
-    const decisions = this.#decide(this.#takeDue(), mayExpire)
-    this.#learn(await abortable(execute(this.#deps, decisions, signal), signal))
+    const decisions = this.#decide(this.#bounded(this.#takeDue()), mayExpire)
+    this.#applyOutcome(await abortable(execute(this.#deps, decisions, signal), signal))
+    if (this.#leftOver.size > 0) return { next: 'later', delayMs: 1 }
     if (this.#due.size > 0) return { next: 'now' }
     if (this.#gathered.length > 0)
       return { next: 'later', delayMs: Math.max(1, this.#gatherUntilMs - this.#deps.clock.monotonicMs()) }
-    if (this.#unsettled.size === 0) return { next: 'later', delayMs: times.pinsPollMs, idleMs: times.idlePollMs }
-    return { next: 'later', delayMs: Math.min(this.#unsettledEveryMs, times.pinsPollMs) }
+    if (this.#unsettled.size === 0) return { next: 'later', delayMs: pinTimes.pollMs, idleMs: times.idlePollMs }
+    return { next: 'later', delayMs: Math.min(this.#unsettledEveryMs, pinTimes.pollMs) }
   }
 
   #takeDue(): Set<string> {
@@ -229,17 +261,37 @@ export class Coordinator extends WakeableWorker {
     }
     if (nowMs - this.#unsettledAtMs >= this.#unsettledEveryMs) {
       this.#unsettledAtMs = nowMs
-      this.#unsettledEveryMs = Math.min(2 * this.#unsettledEveryMs, times.pinsUnsettledMostMs)
+      this.#unsettledEveryMs = Math.min(2 * this.#unsettledEveryMs, pinTimes.unsettledMostMs)
       for (const key of this.#unsettledDue(nowMs)) due.add(key)
     }
     return due
   }
 
-  /** Small pins wait a millisecond for each pin of the backlog, so deciding on them takes a bounded share of the time. */
+  /**
+   * Limits a step to `pinsPerStep` newly due pins, plus as many that were postponed. Groups are never postponed, and
+   * small pins are postponed first.
+   */
+  #bounded(due: Set<string>): Set<string> {
+    const isLast = (key: string): boolean => !this.#pins.has(key) || isSmall(this.#pins.get(key)!.pin)
+    const whole = due.size > pinsPerStep ? [...due].filter((key) => !isGroupKey(key)) : []
+    const { first = [], last = [] } = Object.groupBy(whole, (key) => (isLast(key) ? 'last' : 'first'))
+    for (const key of [...first, ...last].slice(pinsPerStep)) {
+      due.delete(key)
+      this.#leftOver.add(key)
+    }
+    for (const key of this.#leftOver.values().take(pinsPerStep)) due.add(key)
+    for (const key of due) this.#leftOver.delete(key)
+    return due
+  }
+
+  /**
+   * The unsettled pins to check. The interval for small pins is at least 1 ms per unsettled pin, so that a large
+   * backlog takes a bounded share of the time.
+   */
   #unsettledDue(nowMs: number): Iterable<string> {
-    if (nowMs - this.#backlogAtMs < this.#unsettled.size)
+    if (nowMs - this.#smallDueAtMs < this.#unsettled.size)
       return this.#unsettled.values().filter((key) => this.#pins.has(key) && !isSmall(this.#pins.get(key)!.pin))
-    this.#backlogAtMs = nowMs
+    this.#smallDueAtMs = nowMs
     return this.#unsettled
   }
 
@@ -260,7 +312,7 @@ export class Coordinator extends WakeableWorker {
     for (const key of due) {
       const tracked = this.#pins.get(key)
       if (!tracked) continue
-      // If this machine takes over later, it asks again.
+      // Forget the answers for a pin that another owner coordinates. If this machine takes over, it asks again.
       const decision = this.coordinates(tracked) ? decide(tracked, input) : { isSettled: true, forgetsAnswers: true }
       this.#remember(tracked, decision)
       if (decision.write || decision.ask?.size || decision.release?.length) decisions.set(tracked, decision)
@@ -278,29 +330,32 @@ export class Coordinator extends WakeableWorker {
     this.onUnproven()
   }
 
-  #learn({ asked, changed, refused, failed, isMoving }: Outcome): void {
-    for (const { peer, answered } of asked) this.#deps.presence.asked(peer, { answered })
-    // Its record may have moved to other owners meanwhile.
+  #applyOutcome({ asked, changed, refused, failed, isMoving }: Outcome): void {
+    for (const { peer, answered } of asked) this.#deps.presence.noteAsked(peer, { answered })
+    // Skip keys whose records have moved to other owners meanwhile.
     for (const key of failed) if (this.#pins.has(key)) this.#unsettled.add(key)
     for (const key of refused) this.#due.add(key)
     for (const key of changed) this.#changed(key)
-    if (isMoving) this.#unsettledEveryMs = times.pinsUnsettledMs
+    if (isMoving) this.#unsettledEveryMs = pinTimes.unsettledMs
   }
 
   #changed(key: string): void {
     this.#due.add(key)
-    this.#unsettledEveryMs = times.pinsUnsettledMs
+    this.#unsettledEveryMs = pinTimes.unsettledMs
   }
 
-  /** On some systems the monotonic clock goes on during sleep. All proofs would then seem too old, and all copies be made again. */
+  /**
+   * Deducts the time that this machine has slept from the age of all proofs. On some systems the monotonic clock keeps
+   * running during sleep, so they would otherwise seem too old, and all copies would be made again.
+   */
   #noticeSleep(): void {
     const { lateMs = 0 } = this.#sleep.take() ?? {}
-    if (lateMs < times.driverSleptMs) return
+    if (lateMs < pinTimes.coordinatorSleptMs) return
     for (const tracked of this.#pins.values()) noteSleep(tracked, lateMs)
     this.#deps.presence.woke()
   }
 
-  /** A settled pin is seldom decided on, and an expiry must not wait for that. */
+  /** Makes pins with an expired request due. A settled pin is otherwise checked too seldom to expire on time. */
   #noticeExpiries(): void {
     const nowMs = this.#deps.time.nowMs()
     if (nowMs < this.#nextEndMs) return
@@ -312,22 +367,25 @@ export class Coordinator extends WakeableWorker {
     }
   }
 
-  /** A member that returns may have lost its copies, so its earlier answers do not count. */
+  /**
+   * Makes all pins due if the cluster has changed. Forgets the answers of members that have returned, because they may
+   * have lost their copies.
+   */
   #noticeMembers(): void {
     const { membership, presence, upgrades } = this.#deps
     const present = new Map<PeerId, number>()
     for (const member of membership.members()) if (presence.isHere(member)) present.set(member.peer, member.incarnation)
     const back = [...present].flatMap(([peer, incarnation]) => (this.#present.get(peer) === incarnation ? [] : peer))
-    const epoch = [
+    const fingerprint = [
       viewKey(membership.view()),
       upgrades.outdatedCount,
       presence.mayAdd,
-      presence.seesMost,
+      presence.seesMajority,
       present.size,
     ].join()
-    const isChanged = epoch !== this.#epoch || back.length > 0
+    const isChanged = fingerprint !== this.#clusterFingerprint || back.length > 0
     this.#present = present
-    this.#epoch = epoch
+    this.#clusterFingerprint = fingerprint
     for (const tracked of isChanged ? this.#pins.values() : []) {
       for (const peer of back) forgetAnswers(tracked, peer)
       this.#changed(tracked.key)

@@ -1,15 +1,15 @@
-// Decides the next step for one pin or group: whom to ask, whom to release, and what to write into its record. It changes nothing
-// and sends nothing; coordinator.ts executes the decision. plan.ts chooses the holders.
+// Decides the next step for one pin or group: whom to ask, whom to release, and what to write into its record. It
+// changes nothing and sends nothing; coordinator.ts executes the decision. plan.ts chooses the holders.
 
 import type { CopyEvent } from '../../../core/copy-log.ts'
-import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
-import { hasExpiredWish, mayBeRemoved } from '../expiry.ts'
+import { hasExpiredRequest, mayBeRemoved } from '../expiry.ts'
+import { pinLimits, pinTimes } from '../limits.ts'
 import type { HoldRequest } from '../messages.ts'
 import { copiesOf, encodePin, isTrash, type Pin } from '../pin.ts'
 import { isSmall, smallPins } from '../small-pins.ts'
-import { afterEnds, type Deadline } from '../trash.ts'
+import { afterExpiry, type Deadline } from '../trash.ts'
 import { holderChanges, removalOfAll } from './holder-changes.ts'
 import type { Plan, Standing } from './plan.ts'
 import { type ClusterState, planFor, possibleHolders, provenHolders, standingOf } from './situation.ts'
@@ -21,7 +21,9 @@ export interface DecisionInput extends ClusterState {
   /** Cluster time and proven time, by which pin requests expire. */
   deadline: Deadline
   trashMs: number
-  /** False while this machine is cut off. It may know an old record, which would name former holders if it were written again. */
+  /**
+   * False while this machine is cut off. Its record may be outdated, and rewriting it would bring back former holders.
+   */
   mayExpire: boolean
   queues?: ReadonlyMap<PeerId, QueuePosition>
 }
@@ -50,11 +52,11 @@ export interface Decision {
 
 export function decide(tracked: TrackedPin, input: DecisionInput): Decision {
   const [{ pin, answers, released }, { deadline, presence }] = [tracked, input]
-  if (hasExpiredWish(input, pin, deadline))
+  if (hasExpiredRequest(input, pin, deadline))
     return input.mayExpire
-      ? { write: afterEnds(pin, deadline.nowMs, input.trashMs, deadline.provenMs) }
+      ? { write: afterExpiry(pin, deadline.nowMs, input.trashMs, deadline.provenMs) }
       : { isSettled: false }
-  if (pin.wishes.length === 0) return decideEnded(tracked, input)
+  if (pin.pinRequests.length === 0) return decideEnded(tracked, input)
   if (isTrash(pin)) {
     // Members with a complete copy keep it, and the others stop fetching.
     const involved = [...new Set([...pin.holders, ...answers.keys()])]
@@ -64,7 +66,10 @@ export function decide(tracked: TrackedPin, input: DecisionInput): Decision {
   return pin.set ? { isSettled: true } : decideRequested(tracked, input)
 }
 
-/** Every member that may have a copy is released. Then the record loses its holders, and much later it is removed. */
+/**
+ * Decides for a pin that has no requests left. First every member that may have a copy is released, then the holders
+ * are removed from the record, and much later the record is deleted.
+ */
 function decideEnded({ key, pin, answers, released, isSplit }: TrackedPin, input: DecisionInput): Decision {
   const { presence, deadline } = input
   const involved = new Set([...pin.holders, ...pin.ended.map(({ by }) => by), ...answers.keys()])
@@ -79,7 +84,7 @@ function decideEnded({ key, pin, answers, released, isSplit }: TrackedPin, input
 function decideRequested(tracked: TrackedPin, input: DecisionInput): Decision {
   const [{ pin, answers, released }, { presence, nowMs }] = [tracked, input]
   const plan = planFor(input, tracked, { nowMs })
-  // A member that had no space is asked again, but not counted on: copies would seem to be missing each time.
+  // A member that had no space is asked again, but left out of the main plan, or each retry would show a missing copy.
   const retries = answers.values().some((answer) => isWorthAsking(answer, nowMs))
   const toAdd = [...plan.toAdd, ...(retries ? planFor(input, tracked, { nowMs, isOptimistic: true }).toAdd : [])]
   const { length } = plan.target
@@ -118,7 +123,7 @@ function isReportExpected({ answers }: TrackedPin, peer: PeerId, { nowMs, queues
   const { atMs, advancedAtMs } = answer
   // The member has gone on to later pins, so this one's report may have been lost.
   if (queue && queue.acceptedAtMs > atMs) return nowMs - atMs < smallPins.silenceMs
-  // One that has confirmed that the pin is still queued is slow, and has not lost its report.
+  // Wait longer for a member that has confirmed that the pin is still queued: it is slow, and no report was lost.
   const silenceMs = smallPins.silenceMs + 10 * Math.max(0, atMs - advancedAtMs)
   const heardAtMs = Math.max(atMs, queue?.reportedAtMs ?? atMs)
   return nowMs - heardAtMs < silenceMs && nowMs - atMs < smallPins.answerCountsMs
@@ -128,7 +133,10 @@ function awaitsAudit({ answers }: TrackedPin, peer: PeerId): boolean {
   return answers.get(peer)?.awaitsProof === true && answers.get(peer)?.failedAudits === 0
 }
 
-/** `refreshes`: confirmed holders are asked too, so that they know that they are still counted on. */
+/**
+ * Builds hold requests for the members that need one. With `refreshes`, confirmed holders get one too, so that they
+ * know that their copies are still needed.
+ */
 function requestsTo(
   peers: readonly PeerId[],
   tracked: TrackedPin,
@@ -137,14 +145,16 @@ function requestsTo(
   const { key, pin, answers } = tracked
   const confirmed = pin.holders.filter((peer) => isConfirmed(tracked, peer, nowMs))
   const requests = new Map<PeerId, HoldRequest>()
+  let encoded: Uint8Array | undefined
   for (const peer of peers) {
     const answer = answers.get(peer)
-    const isRecent = answer !== undefined && nowMs - answer.atMs < times.pinsUnsettledMs / 2
+    const isRecent = answer !== undefined && nowMs - answer.atMs < pinTimes.unsettledMs / 2
     if (isRecent || awaitsAudit(tracked, peer) || (confirmed.includes(peer) && !refreshes)) continue
-    const from = [...confirmed, ...pin.wishes.map(({ by }) => by)].slice(0, limits.pinSourcesMax)
+    const from = [...confirmed, ...pin.pinRequests.map(({ by }) => by)].slice(0, pinLimits.sourcesMax)
     const again = answer?.state === 'held' && answer.failedAudits > 0
     const others = confirmed.filter((other) => other !== peer).length
-    requests.set(peer, { key, pin: encodePin(pin), others, from, again })
+    encoded ??= encodePin(pin)
+    requests.set(peer, { key, pin: encoded, others, from, again })
   }
   return requests
 }
@@ -164,10 +174,10 @@ function nextRecord(
   const holders = [...new Set([...pin.holders.filter((peer) => !plan.toRemove.includes(peer)), ...accepted])].sort()
   const proven = provenHolders(input, tracked, holders, nowMs)
   const unrecordedAtMs = proven.join() === (pin.proven ?? []).join() ? undefined : (tracked.unrecordedAtMs ?? nowMs)
-  // Proofs that arrive together are recorded together. One that no longer holds is removed at once.
+  // New proofs are batched into one write. A proof that has become invalid is removed at once.
   const isRefuted = pin.proven?.some((peer) => !proven.includes(peer))
   const isDue =
-    unrecordedAtMs !== undefined && (plan.isHeld || isRefuted || nowMs - unrecordedAtMs >= times.pinsUnsettledMs)
+    unrecordedAtMs !== undefined && (plan.isHeld || isRefuted || nowMs - unrecordedAtMs >= pinTimes.unsettledMs)
   // The first holders of a small pin are recorded with their proofs, in one write.
   const mayWait = pin.holders.length === 0 && plan.target.some((peer) => answers.get(peer)?.isQueued)
   const isChanged = (accepted.length > 0 && !mayWait) || plan.toRemove.length > 0 || isSplit

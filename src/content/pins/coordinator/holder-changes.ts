@@ -1,4 +1,5 @@
-// Why a write adds or removes each holder of a record, for the log of copies. Pure.
+// Works out which holders a write to a pin's record adds or removes, and why. The resulting events are logged, and
+// shown by `potluck activity --verbose`. Pure.
 import type { AdditionReason, CopyEvent, RemovalReason } from '../../../core/copy-log.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { setOfKey } from '../group-keys.ts'

@@ -1,24 +1,26 @@
-// Chooses the holders of one pin or group. Pure. The targets are the first members in its placement order that can hold it, spread
-// over the zones. A target that is not a holder yet is added. A holder that is no longer a target is removed only when every target
-// has a confirmed copy, so moving never reduces the copies. A coordinator that sees at most half of the voters may be the one that
-// is cut off: it removes no holder, and adds none until the absent voters are past their grace time.
-import { limits } from '../../../core/limits.ts'
+// Chooses the holders of one pin or group. Pure. The *targets* are the first members in its placement order that can
+// hold it, spread over the zones. A target that is not a holder yet is added. A holder that is no longer a target is
+// removed only when every target has a confirmed copy, unless it is full or has left, so moving never reduces the
+// copies. A coordinator that sees at most half of the voters may itself be cut off. It removes no holder, and until the
+// absent voters are past their grace period it adds only `preferred` members and the `server`.
+
 import type { PeerId } from '../../../core/peer.ts'
 import { type Candidate, chooseHolders, isEven } from '../choose.ts'
+import { pinLimits } from '../limits.ts'
 
 /** A member as a possible holder of this pin. */
 export interface Standing {
-  /** Confirmed: every block is there, durably, and it answers. */
+  /** The member is online and has confirmed a complete, durable copy. */
   holds: boolean
-  /** Away for longer than the grace time, or a member no more: not counted, and to be replaced. */
+  /** The member has left, or is away beyond its grace period. Its copy does not count and is replaced. */
   gone: boolean
-  /** A member no more: what it has does not come back. */
+  /** The member has left the cluster, so its copy will not return. */
   left: boolean
-  /** It has no space for it, and so has no copy. */
+  /** The member has no space for the pin, and so has no copy. */
   full: boolean
-  /** Cannot take it, or could not prove that it has it: skipped while others can. */
+  /** The member cannot take the pin, or failed to prove its copy. It is skipped while others can hold it. */
   unfit: boolean
-  /** Asleep, and without the latest revision. It keeps its place and catches up when it wakes. */
+  /** The member is asleep and lacks the latest revision. It stays a target, and catches up when it wakes. */
   lags?: boolean
 }
 
@@ -28,21 +30,23 @@ export interface Situation {
   copies: number
   /** The members that may hold this pin, in its placement order. */
   walk: readonly Candidate[]
-  /** Members of the walk that keep the content anyway: they hold it even if enough others do, and even in a minority. */
+  /** Members that store the content anyway. They become holders even beyond `copies`, and even without a majority. */
   preferred?: readonly PeerId[]
   /** Only for a folder: true for a member whose presence is `always`. */
   staysOn?: ((peer: PeerId) => boolean) | undefined
   standing: (peer: PeerId) => Standing
   /** True while the coordinator sees more than half of the voters. */
   sees: boolean
-  /** Without `sees`: the absent voters are past their grace, so copies are added and none is dropped. */
+  /**
+   * Applies if `sees` is false: the absent voters are past their grace period, so copies may be added but not removed.
+   */
   mayAdd?: boolean
 }
 
 export interface Plan {
   /** The members that should hold it, in placement order. */
   target: readonly PeerId[]
-  /** The target that passes a folder's changes between the machines at home. */
+  /** The always-on target through which the machines at home exchange a folder's changes (see `homeServerOf`). */
   server?: PeerId
   /** Targets to ask, and to record once they accept. */
   toAdd: readonly PeerId[]
@@ -72,7 +76,7 @@ export function planPin(situation: Situation): Plan {
 function targetOf(situation: Situation): { target: PeerId[]; server: PeerId | undefined } {
   const { named, copies, walk, preferred = [], standing } = situation
   const able = walk.filter(({ peer }) => canHold(standing(peer)))
-  // What went to others while a member slept stays there when it wakes, unless that member adds a zone.
+  // Copies that went to other members while a sleeper was off stay there when it wakes, unless it adds a zone.
   const holding = able.filter(({ peer }) => named.includes(peer))
   const isPassedOver = ({ peer, zone, sleeps, isStorage }: Candidate): boolean =>
     sleeps === true &&
@@ -84,7 +88,7 @@ function targetOf(situation: Situation): { target: PeerId[]; server: PeerId | un
   target.push(...keptElsewhere(situation, holding, target))
   const server = homeServerOf(situation, able, target)
   if (server && !target.includes(server)) target.push(server)
-  // New content does not stay on one machine until another wakes.
+  // If sleeping targets lag, add members that are awake, so that new content is not left on a single machine.
   const missing = Math.min(2, copies) - target.filter((peer) => !standing(peer).lags).length
   if (missing <= 0) return { target, server }
   const spare = able.filter(({ peer }) => !target.includes(peer) && !standing(peer).lags)
@@ -93,8 +97,9 @@ function targetOf(situation: Situation): { target: PeerId[]; server: PeerId | un
 }
 
 /**
- * The machine at home that stays on and holds a folder without having it open, as a NAS does. Machines that open the folder never
- * displace it, even if that exceeds `copies`: without it, laptops that are awake in turn would depend on the other house.
+ * Chooses a member that is not off-site and stays on, such as a NAS, to hold a folder that it does not have open.
+ * Machines that open the folder never displace this member, even if that exceeds `copies`. Otherwise laptops that are
+ * never awake together could exchange changes only through an off-site machine.
  */
 function homeServerOf(situation: Situation, able: readonly Candidate[], target: readonly PeerId[]): PeerId | undefined {
   const { named, copies, walk, preferred = [], staysOn } = situation
@@ -109,15 +114,17 @@ function homeServerOf(situation: Situation, able: readonly Candidate[], target: 
   return candidates.find((peer) => named.includes(peer)) ?? candidates[0]
 }
 
-/** A test for storage machines, and for members in a zone where nobody has the content open. */
+/**
+ * Returns a predicate for off-site members: storage machines, and those in a zone where nobody has the content open.
+ */
 function elsewhereIn({ walk, preferred = [] }: Situation): (member: Candidate) => boolean {
   const homes = new Set(walk.flatMap(({ peer, zone }) => (preferred.includes(peer) ? [zone] : [])))
   return ({ zone, isStorage }) => isStorage || (homes.size > 0 && !homes.has(zone))
 }
 
 /**
- * Holders outside the target that keep their copies all the same. A copy on a storage machine, or in a zone where nobody has the
- * content open, gives way to another such copy and to the first one at home, and never to one more.
+ * Off-site holders (see `elsewhereIn`) that keep their copies although they were not chosen. An off-site copy may be
+ * replaced by another off-site copy or by the first copy at home, but never by a further copy at home.
  */
 function keptElsewhere(situation: Situation, holding: readonly Candidate[], target: readonly PeerId[]): PeerId[] {
   const { walk, copies } = situation
@@ -131,25 +138,25 @@ function keptElsewhere(situation: Situation, holding: readonly Candidate[], targ
 export interface OnRing extends Omit<Situation, 'walk'> {
   /** The first `most` members in the placement order. */
   candidates: (most: number) => readonly Candidate[]
-  /** Members that pinned it for others to hold. */
-  gaveAway: ReadonlySet<PeerId>
+  /** Members that offloaded the pin, and so should not hold it. */
+  offloaders: ReadonlySet<PeerId>
 }
 
-/** Plans over as much of the ring's walk as it takes. */
-export function planOnRing({ candidates, gaveAway, ...situation }: OnRing): Plan {
+/** Plans with the first few candidates of the ring, and with all of them only if those are not enough. */
+export function planOnRing({ candidates, offloaders, ...situation }: OnRing): Plan {
   const { copies, named, standing } = situation
-  const mayHold = ({ peer }: Candidate) => !gaveAway.has(peer)
+  const mayHold = ({ peer }: Candidate) => !offloaders.has(peer)
   // The first candidates cover all zones, and are nearly always enough.
-  const first = candidates(limits.pinCandidatesFirst)
+  const first = candidates(pinLimits.candidatesFirst)
   const plan = planPin({ ...situation, walk: first.filter(mayHold) })
   const zonesOf = (some: readonly Candidate[]) => some.map(({ zone }) => zone)
   const chosen = first.filter(({ peer }) => plan.target.includes(peer))
   const isEnough =
-    first.length < limits.pinCandidatesFirst || (chosen.length >= copies && isEven(zonesOf(chosen), zonesOf(first)))
+    first.length < pinLimits.candidatesFirst || (chosen.length >= copies && isEven(zonesOf(chosen), zonesOf(first)))
   const whole = isEnough ? plan : planPin({ ...situation, walk: candidates(Number.POSITIVE_INFINITY).filter(mayHold) })
-  // While it has no holder, the machine that pinned it still has its own copy.
+  // A plan without targets is acceptable while no holder has a copy: the machine that pinned the content still has it.
   if (whole.target.length > 0 || !named.some((peer) => standing(peer).holds)) return whole
-  // A member that offloaded it takes it back, or its last holder could never leave. One that has a copy is preferred.
+  // Fall back on a member that offloaded the pin, preferably one with a copy, or the last holder could never leave.
   const able = candidates(Number.POSITIVE_INFINITY).filter((one) => !mayHold(one) && canHold(standing(one.peer)))
   const taker = able.find(({ peer }) => standing(peer).holds) ?? able[0]
   return taker ? planPin({ ...situation, copies: 1, walk: [taker] }) : whole

@@ -1,5 +1,5 @@
-// The reports that coordinators give about their pins, and how other members ask for them. Many keys go into one message. If an owner
-// does not coordinate a key, or does not answer, the next owner is asked.
+// The reports that coordinators give about their pins, and how other members ask for them. Many keys go into one
+// message. If an owner does not coordinate a key, or does not answer, the next owner is asked.
 
 import type { Abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -10,7 +10,8 @@ import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
 import { formatSize, formatTime } from '../../../core/units.ts'
 import type { Context } from '../context.ts'
-import type { Cause, CoordinatorReport, ReportedHolder, Told } from '../messages.ts'
+import { pinLimits } from '../limits.ts'
+import type { Cause, CoordinatorReport, KeyedProgress, ReportedHolder } from '../messages.ts'
 import { copiesOf, encodePin, type Pin } from '../pin.ts'
 import type { Presence } from '../presence.ts'
 import { keptText } from '../safety/verdict.ts'
@@ -20,13 +21,13 @@ import type { TrackedPin } from './tracked-pin.ts'
 
 export type ReportDeps = Pick<Context, 'presence' | 'peers' | 'log'> & { coordinator: Coordinator }
 
-/** A key that no owner reports on is left out. */
+/** Gets the coordinator's report for each key. A key that no owner reports on is left out. */
 export async function askCoordinators(
   { coordinator, presence, peers, log }: ReportDeps,
   keys: Iterable<string>,
   { signal }: Abortable = {},
 ): Promise<Map<string, CoordinatorReport>> {
-  const told = new Map<string, CoordinatorReport>()
+  const reported = new Map<string, CoordinatorReport>()
   let open = [...keys]
   const asked = new Map<string, Set<PeerId>>(open.map((key) => [key, new Set()]))
   while (open.length > 0) {
@@ -36,11 +37,11 @@ export async function askCoordinators(
     for (const [peer, list] of byPeer) for (const key of list) asked.get(key)!.add(peer)
     const ask = async ([peer, list]: [PeerId, string[]]) => {
       for (let at = 0; at < list.length; ) {
-        const part = list.slice(at, at + limits.pinsPerMessage)
+        const part = list.slice(at, at + pinLimits.perMessage)
         const answer = await peers.ask(peer, { kind: 'tell', keys: part, isDetailed: true }, 'told', { signal })
-        for (const [index, one] of answer.reports.entries()) if (one && part[index]) told.set(part[index], one)
-        // What did not fit comes after all that did, and is asked for again.
-        const last = part.findLastIndex((key) => told.has(key))
+        for (const [index, one] of answer.reports.entries()) if (one && part[index]) reported.set(part[index], one)
+        // An answer that reaches the size limit omits the trailing reports, so continue after the last one received.
+        const last = part.findLastIndex((key) => reported.has(key))
         at += last === -1 ? part.length : last + 1
       }
     }
@@ -52,23 +53,23 @@ export async function askCoordinators(
     )
     await Promise.all(asking)
     const before = open
-    open = open.filter((key) => !told.has(key) && byPeer.size > 0)
+    open = open.filter((key) => !reported.has(key) && byPeer.size > 0)
     if (byPeer.size === 0 || open.length === 0) break
     if (open.length === before.length && [...asked.values()].every(({ size }) => size >= limits.copiesMax)) break
   }
-  return told
+  return reported
 }
 
 /** Sends a holder's progress. A coordinator that is not reached learns it with its next request. */
-export async function tellCoordinators(
+export async function reportToCoordinators(
   { peers, log }: Pick<ReportDeps, 'peers' | 'log'>,
   coordinator: Coordinator,
-  all: readonly Told[],
+  all: readonly KeyedProgress[],
 ): Promise<void> {
-  const tell = async ([peer, some]: [PeerId | undefined, Told[]]): Promise<void> => {
+  const tell = async ([peer, some]: [PeerId | undefined, KeyedProgress[]]): Promise<void> => {
     try {
       if (peer)
-        for (const progress of chunksOf(some, limits.pinsPerMessage))
+        for (const progress of chunksOf(some, pinLimits.perMessage))
           await peers.ask(peer, { kind: 'report', progress }, 'noted')
     } catch (error) {
       log.debug(`${peer} was not told of ${some.length} copies: ${sentenceOf(error)}`)
@@ -82,7 +83,7 @@ export async function tellCoordinators(
   )
 }
 
-/** Undefined unless this machine coordinates the key. */
+/** Builds the report on a pin or group. Undefined unless this machine coordinates it. */
 export function reportOn(
   { coordinator, presence }: Pick<ReportDeps, 'coordinator' | 'presence'>,
   key: string,
@@ -90,7 +91,7 @@ export function reportOn(
   const tracked = coordinator.get(key)
   if (!tracked || !coordinator.coordinates(tracked)) return undefined
   const pin = encodePin(tracked.pin)
-  // Its groups are reported one by one, and a release checks them.
+  // A pin that is split into groups has no holders itself. Its groups are checked separately before a copy is released.
   if (tracked.pin.set) return { ...nothingKnown, pin, enough: true }
   const plan = coordinator.plan(tracked)
   const peers = new Set([...tracked.pin.holders, ...plan.target, ...tracked.answers.keys()])
@@ -141,7 +142,8 @@ function holderOf(
   if (!answer && presence.isUnresponsive(peer, { hasCopy: false }))
     return { peer, state: 'failing', doneBytes: 0, why: 'it is online, but does not answer requests about pins' }
   if (!answer) return { peer, state: 'asked', doneBytes: 0, why: undefined }
-  // Its report has crossed its release. It is neither asked nor audited at once, so it would seem to be fetching for good.
+  // The member's progress report arrived after it was released. It will not be asked or audited soon, so it would be
+  // shown as fetching indefinitely.
   const isPending = answer.state === 'fetching' || (answer.awaitsProof && answer.failedAudits === 0)
   if (isPending && tracked.released.has(peer) && !isNamed && !target.includes(peer)) return undefined
   const { doneBytes, why } = answer
@@ -186,7 +188,7 @@ function whyNot(
   if (held >= possible && !isTooLarge && holders.length === held) return onAll
   // Other groups of the same content may have fewer copies, so only their summary gives a count.
   const away = (why: string) => ({ cause: 'away', why: why + (pin.group ? '' : keptText(kept)) }) as const
-  if (!presence.seesMost && !presence.mayAdd) {
+  if (!presence.seesMajority && !presence.mayAdd) {
     const { joined, seen } = presence.votes
     if (joined < presence.counted.joined)
       return away('the other machines wait for those that stay on before they make more copies')
@@ -203,13 +205,16 @@ function whyNot(
       `${reason.peer} is ${presence.sleeps(reason.peer) ? 'asleep' : 'away'}; another gets a copy if it stays away`,
     )
   if (reason) return { cause: 'failing', why: `${reason.peer}: ${reason.why}` }
-  // Members that had no room may be asked again; until then that is what the pin waits for.
+  // Nothing is in the way if there are enough targets and one is at work. Otherwise a lack of space is reported, even
+  // though full members will be asked again later.
   const isMoving = holders.some(({ state }) => state === 'fetching' || state === 'asked')
   if (plan.target.length >= Math.min(copies, pin.group ? possible : copies) && isMoving) return undefined
   const full = holders.filter(({ state }) => state === 'full').length
   if (isTooLarge) return tooLarge(pin, coordinator)
   if (full > 0) {
-    const unused = pin.wishes.some(({ offload }) => offload) ? ', and the machine that offloaded it is not used' : ''
+    const unused = pin.pinRequests.some(({ offload }) => offload)
+      ? ', and the machine that offloaded it is not used'
+      : ''
     const why = `${full} ${full === 1 ? 'member has' : 'members have'} no room for it${unused}; 'potluck doctor' there shows whether its capacity is reached or a disk is full or missing; or add a machine, or unpin what is not needed`
     return { cause: 'room', why }
   }
@@ -230,7 +235,10 @@ export function tooLarge(
   }
 }
 
-/** The copies, with the proven ones of absent members; 0 while no present member has one. */
+/**
+ * `absent`: the offline holders that have proven their copies and are expected back. `copiesWithAway`: their copies
+ * plus those of online members, or 0 if no online member has one.
+ */
 function keptBy(
   tracked: TrackedPin,
   holders: ReportedHolder[],
@@ -238,7 +246,8 @@ function keptBy(
 ): { copiesWithAway: number; absent: PeerId[] } {
   const held = holders.filter(({ state }) => state === 'held').length
   const open = tracked.pin.series?.others.filter((peer) => presence.seesPeer(peer)) ?? []
-  // A laptop with a folder is still a copy after a long weekend, although another member has one by then if it can.
+  // A machine that has the folder open counts beyond its grace period, as a laptop should after a long weekend,
+  // although its copy may have been replaced by then.
   const isExpected = (peer: PeerId) =>
     !presence.isGone(peer) ||
     (tracked.pin.group?.placement.preferred.includes(peer) && presence.awayMs(peer) < times.folderAwayMs)
@@ -251,7 +260,7 @@ function keptBy(
 const wantedText = (copies: number) => (copies === 1 ? '1 copy is wanted' : `${copies} copies are wanted`)
 
 function onAllText(pin: Pin, possible: number): string {
-  // Of a shared folder those that have it open have a copy too.
+  // If the pin belongs to a folder, the machines that have the folder open also have a copy.
   const having = pin.series?.others.length ?? 0
   const most = possible + having
   return `${wantedText(copiesOf(pin) + having)}, and ${most} ${most === 1 ? 'member' : 'members'} can hold it; others follow when more join`

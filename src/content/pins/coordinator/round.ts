@@ -1,11 +1,11 @@
-// Executes the decisions of one step. Each member gets its requests in few messages, the pins with the fewest copies first, and then
-// the records are written. What fails is decided on again in a later step.
+// Executes the decisions of one coordinator step. Requests to each member are batched, with the pins that have the
+// fewest copies first. Then the records are written. A pin whose request or write fails is retried in a later step.
 
 import { sentenceOf } from '../../../base/errors.ts'
 import { chunksOf } from '../../../base/parallel.ts'
-import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Context } from '../context.ts'
+import { pinLimits } from '../limits.ts'
 import type { HolderProgress, HoldRequest } from '../messages.ts'
 import { encodePin } from '../pin.ts'
 import { smallPins } from '../small-pins.ts'
@@ -17,7 +17,7 @@ export interface Outcome {
   asked: { peer: PeerId; answered: boolean }[]
   /** Keys for which a member's state has changed. */
   changed: Set<string>
-  /** Keys that a member has refused again, so that the next one is to be asked. */
+  /** Keys that a member has refused again on a retry, so that another member should be asked. */
   refused: Set<string>
   /** Keys for which a member could not be asked, or whose record could not be written. */
   failed: Set<string>
@@ -85,7 +85,10 @@ async function ask({ peers, clock, log, outcome, signal }: Round, peer: PeerId, 
   }
 }
 
-/** A report that came during the request may be newer than its answer. A failure or a claim that it contradicts is asked about again. */
+/**
+ * A report that arrived during a request may be newer than the answer. If it contradicts a `held` or `failing` answer,
+ * the member counts as fetching, so that it is asked again.
+ */
 function unlessOvertaken(answer: HolderProgress, report: HolderProgress | undefined): HolderProgress {
   const isContradicted =
     answer.state === 'held'
@@ -96,9 +99,9 @@ function unlessOvertaken(answer: HolderProgress, report: HolderProgress | undefi
 
 /** As many requests, from an index on, as fit into one message. */
 function fitting(list: readonly Asked[], from: number): Asked[] {
-  let roomBytes = limits.pinBytesPerMessage
+  let roomBytes = pinLimits.bytesPerMessage
   const part: Asked[] = []
-  for (const one of list.slice(from, from + limits.pinsPerMessage)) {
+  for (const one of list.slice(from, from + pinLimits.perMessage)) {
     roomBytes -= one.request.pin.byteLength
     if (roomBytes < 0 && part.length > 0) break
     part.push(one)
@@ -109,7 +112,7 @@ function fitting(list: readonly Asked[], from: number): Asked[] {
 async function release(round: Round, peer: PeerId, list: { tracked: TrackedPin }[]): Promise<void> {
   const { peers, clock, log, outcome, signal } = round
   try {
-    for (const part of chunksOf(list, limits.pinsPerMessage)) {
+    for (const part of chunksOf(list, pinLimits.perMessage)) {
       await peers.ask(peer, { kind: 'release', keys: part.map(({ tracked }) => tracked.key) }, 'noted', { signal })
       for (const { tracked } of part) {
         noteReleased(tracked, peer, clock.monotonicMs())
@@ -121,7 +124,7 @@ async function release(round: Round, peer: PeerId, list: { tracked: TrackedPin }
   }
 }
 
-/** A record that has changed since the decision is left as it is. */
+/** Writes or removes a record, unless it has changed since the decision. */
 async function write(
   { records, copyLog, log, outcome, signal }: Round,
   { tracked, write, changes = [], context }: Write,

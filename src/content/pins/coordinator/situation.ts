@@ -1,5 +1,5 @@
 // Turns what a coordinator knows about members and one pin into the input of the pure planner (plan.ts).
-// Whole pins follow the ring; groups follow the walk of groups/placement.ts.
+// Ungrouped pins get their placement order from `walkOfPin`, and groups from groups/placement.ts.
 import type { RingMember, View } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Membership } from '../../../core/ports.ts'
@@ -12,14 +12,14 @@ import type { Upgrades } from '../upgrades.ts'
 import { type Plan, planOnRing, planPin, type Standing } from './plan.ts'
 import { isConfirmed, isUnfit, type TrackedPin } from './tracked-pin.ts'
 
-/** Only read. */
+/** The cluster state that planning reads. Planning never changes it. */
 export interface ClusterState {
   membership: Membership
   presence: Presence
   upgrades: Pick<Upgrades, 'isOutdated'>
 }
 
-/** `nowMs` is monotonic. `isOptimistic`: as if the members that failed long ago could hold it now. */
+/** `nowMs` is monotonic. With `isOptimistic`, members whose failure is old enough for a retry count as usable. */
 type When = { nowMs: number; isOptimistic?: boolean }
 
 const membersOfView = new WeakMap<View, ReadonlyMap<PeerId, RingMember>>()
@@ -28,30 +28,34 @@ export function planFor(deps: ClusterState, tracked: TrackedPin, when: When): Pl
   const { key, pin } = tracked
   const { membership, presence, upgrades } = deps
   const view = membership.view()
-  const gaveAway = offloadersOf(pin)
+  const offloaders = offloadersOf(pin)
   const standing = (peer: PeerId): Standing => standingOf(deps, tracked, peer, when)
-  const { seesMost: sees, mayAdd } = presence
+  const { seesMajority: sees, mayAdd } = presence
   const situation = { named: pin.holders, copies: copiesOf(pin), standing, sees, mayAdd }
   if (!pin.group) {
     const candidates = (most: number) => walkOfPin(view, key, pin, most)
-    return planOnRing({ ...situation, candidates, gaveAway })
+    return planOnRing({ ...situation, candidates, offloaders })
   }
   const outdated = new Set(view.members.map(({ peer }) => peer).filter((peer) => upgrades.isOutdated(peer)))
   const placed = { key, group: pin.group, copies: situation.copies }
   const staysOn = isOfPin(key) ? undefined : (peer: PeerId): boolean => membership.member(peer)?.presence === 'always'
-  const plan = planPin({ ...situation, staysOn, ...walkOfGroup(view, { ...placed, except: gaveAway.union(outdated) }) })
+  const plan = planPin({
+    ...situation,
+    staysOn,
+    ...walkOfGroup(view, { ...placed, except: offloaders.union(outdated) }),
+  })
   if (plan.target.length > 0 || !pin.holders.some((peer) => standing(peer).holds)) return plan
-  // Only excluded members are left. One of them takes it, or the last holder could never leave.
+  // Only excluded members are left. One of them takes the group, or the last holder could never leave the cluster.
   const { walk } = walkOfGroup(view, { ...placed, except: outdated })
   const holding = walk.filter(({ peer }) => standing(peer).holds)
   return planPin({ ...situation, copies: 1, walk: holding.length > 0 ? holding : walk })
 }
 
-/** The first members in the order for a whole pin. */
+/** The first `most` members in the placement order of an ungrouped pin. */
 export function walkOfPin(
   view: View,
   key: string,
-  pin: Pick<Pin, 'wishes' | 'series' | 'isBalanced'>,
+  pin: Pick<Pin, 'pinRequests' | 'series' | 'isBalanced'>,
   most: number,
 ): RingMember[] {
   if (pin.isBalanced)
@@ -80,7 +84,9 @@ export function possibleHolders(
   return membership.view().members.filter(mayHold).length
 }
 
-/** Those of the holders that have confirmed it, now or according to the record, and have not said otherwise since. */
+/**
+ * The holders whose copy is confirmed now, or is proven according to the record and has not been contradicted since.
+ */
 export function provenHolders(
   { presence }: ClusterState,
   tracked: TrackedPin,
@@ -107,9 +113,9 @@ export function standingOf(
   const answer = tracked.answers.get(peer)
   const others = holders.some((other) => other !== peer && isConfirmed(tracked, other, nowMs))
   const isNamed = holders.includes(peer)
-  // A named holder lacks what was appended to a group after it went away.
+  // A recorded holder of a group lacks whatever was appended after it went offline.
   const mayHaveCopy = isNamed && (!group || proven?.includes(peer) || isConfirmed(tracked, peer, nowMs))
-  // Holders of a damaged group take turns at the last free space, and each has some of it.
+  // If no member has a complete copy of a group, even a full holder may have a needed part, so it is not removed.
   const mayHavePart = group !== undefined && !others && !group.placement.excluded.includes(peer)
   const isBehind = !mayHaveCopy && presence.isAwayForLong(peer)
   const lags = isBehind && presence.sleeps(peer) && (isNamed || group?.placement.preferred.includes(peer) === true)
@@ -122,7 +128,7 @@ export function standingOf(
     unfit:
       (answer !== undefined && isUnfit(answer, nowMs, { isOptimistic, others })) ||
       presence.isUnresponsive(peer, { hasCopy: isNamed }) ||
-      // A member that may have a copy is waited for. A new copy goes to one that is here.
+      // A member that may have a copy is waited for. A new copy goes to an online member.
       (isBehind && !lags),
   }
 }

@@ -1,43 +1,43 @@
-// What a coordinator knows about one pin or group: its record, and what each member last answered. Only the functions of this file
-// change it. None of it is stored: another owner that takes over asks again.
+// What a coordinator knows about one pin or group: its record, and what each member last answered. Only the functions
+// of this file change it. None of it is stored: another owner that takes over asks again.
 
 import { partitionOf } from '../../../core/keyspace.ts'
-import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
+import { pinLimits, pinTimes } from '../limits.ts'
 import { hasNewNotice, type Notice } from '../locks/notices.ts'
 import type { HolderProgress } from '../messages.ts'
 import { decodePin, type Pin } from '../pin.ts'
 import { isSmall } from '../small-pins.ts'
 
-/** Times are monotonic, here and below. */
+/** A member's last answer about a pin. All times in this file are monotonic. */
 export interface HolderAnswer extends Readonly<HolderProgress> {
   readonly atMs: number
   readonly bytesPerSecond: number
-  /** When its fetch last made progress. */
+  /** When the member's fetch last made progress. */
   readonly advancedAtMs: number
-  /** When it last passed an audit; before the first one, when it began to claim the copy. */
+  /** When the member last passed an audit; before its first audit, when it first reported a complete copy. */
   readonly provenAtMs: number
-  /** Audits in a row that it did not pass. */
+  /** The number of consecutive failed audits. */
   readonly failedAudits: number
-  /** It claims a revision of a group, and has not been audited for that one yet. */
+  /** The member reports having a revision of a group for which it has not been audited yet. */
   readonly awaitsProof?: boolean
-  /** It has accepted a small pin, and will report when it has the copy. */
+  /** The member has accepted a small pin (see `isSmall`), and will report when it has the copy. */
   readonly isQueued?: boolean
-  /** It has proven an earlier revision. */
+  /** The member has proven an earlier revision of the group. */
   readonly hadEarlier?: boolean
-  /** The locks in the last request that it has answered. */
+  /** The locks in the last request that the member has answered. */
   readonly toldLocks?: readonly Notice[]
 }
 
 interface TrackedRecord {
   readonly pin: Pin
-  /** The version of the record, and whether several values make it up. */
+  /** The version of the record, and whether it has siblings. */
   readonly context: string
   readonly isSplit: boolean
 }
 
-/** The part that each decision hands to the next. */
+/** The timestamps that are carried over from one decision (decide.ts) to the next. */
 export interface Timers {
   /** When the holders were last asked again although the pin was settled. */
   readonly settledAtMs?: number | undefined
@@ -65,13 +65,17 @@ export function track(key: string, record: TrackedRecord): TrackedPin {
   return { key, partition: partitionOf(key), ...record, auditedAtMs: never, answers: new Map(), released: nobody }
 }
 
-/** After a new manifest or a new lock, earlier answers no longer count, and the members are asked again. */
+/**
+ * Stores a new value of the record. If a group has a new manifest or lock, earlier answers no longer count, and the
+ * members are asked again.
+ */
 export function noteRecord(tracked: TrackedPin, record: TrackedRecord, nowMs: number): void {
-  const [before, { cid, group, wishes }] = [tracked.pin, record.pin]
-  // A member that was released is told again when the pin ends, and may be asked again before that.
-  const released = before.wishes.length + wishes.length > 0 ? nobody : tracked.released
-  // The holders of a small pin need to hear only of other pin requests.
-  const isKnown = isSmall(record.pin) && JSON.stringify(before.wishes) === JSON.stringify(wishes)
+  const [before, { cid, group, pinRequests }] = [tracked.pin, record.pin]
+  // Forget the released members, unless the pin had ended already. They may be needed again, and must be told again
+  // when the pin ends.
+  const released = before.pinRequests.length + pinRequests.length > 0 ? nobody : tracked.released
+  // The holders of a small pin need the new record only if its pin requests have changed.
+  const isKnown = isSmall(record.pin) && JSON.stringify(before.pinRequests) === JSON.stringify(pinRequests)
   change(tracked, { ...record, released, settledAtMs: isKnown ? tracked.settledAtMs : undefined })
   if (!group || (before.cid === cid && !hasNewNotice(group.locks, before.group?.locks))) return
   for (const answer of tracked.answers.values()) {
@@ -82,14 +86,14 @@ export function noteRecord(tracked: TrackedPin, record: TrackedRecord, nowMs: nu
   }
 }
 
-/** A member that is asked to hold it is no longer released. */
+/** Stores a decision's timers, and removes the members that it asks to hold the pin from `released`. */
 export function noteDecision(tracked: TrackedPin, timers: Timers, asked: readonly PeerId[]): void {
   change(tracked, timers)
   if (asked.some((peer) => tracked.released.has(peer)))
     change(tracked, { released: tracked.released.difference(new Set(asked)) })
 }
 
-/** `asked`: the record in the request, if this answers one. */
+/** Stores a member's answer or progress report. For an answer, `asked` is the encoded record that the request had. */
 export function noteAnswer(
   tracked: TrackedPin,
   peer: PeerId,
@@ -117,25 +121,30 @@ export function noteAnswer(
     bytesPerSecond: state === 'fetching' && bytes > 0 && seconds > 0 ? bytes / seconds : 0,
     advancedAtMs: before?.state === state && bytes <= 0 ? before.advancedAtMs : nowMs,
     provenAtMs: before?.state === 'held' ? before.provenAtMs : nowMs,
-    // A member that fetches claims nothing, and its next claim is audited again.
+    // Reset the count when the member no longer reports a complete copy. Its next copy is audited again.
     failedAudits: state === 'held' ? (before?.failedAudits ?? 0) : 0,
     ...(group && { awaitsProof: state === 'held' && isUnaudited === true, hadEarlier: before?.hadEarlier === true }),
   })
 }
 
-/** After an answer that no report has overtaken. Any other progress may be the last that is heard without asking. */
+/**
+ * Marks a small pin as queued at a member, which will report when it is done. Call it only if no report overtook the
+ * answer; otherwise no further report may come.
+ */
 export function noteQueued({ pin, answers }: TrackedPin, peer: PeerId): void {
   const answer = answers.get(peer)
   if (isSmall(pin) && answer?.state === 'fetching' && answer.doneBytes === 0) change(answer, { isQueued: true })
 }
 
-/** Of one member, or of all. */
+/** Forgets the answer of one member, or of all members if `peer` is undefined. */
 export function forgetAnswers(tracked: TrackedPin, peer?: PeerId): void {
   if (peer === undefined) answersOf(tracked).clear()
   else answersOf(tracked).delete(peer)
 }
 
-/** A failure is remembered, or the same member would be chosen again at once. */
+/**
+ * Marks a member as released and forgets its answer. A failure is kept, or the member would be chosen again at once.
+ */
 export function noteReleased(tracked: TrackedPin, peer: PeerId, nowMs: number): void {
   change(tracked, { released: new Set([...tracked.released, peer]) })
   const answer = tracked.answers.get(peer)
@@ -154,13 +163,16 @@ export function noteAuditFailed(answer: HolderAnswer): void {
   change(answer, { failedAudits: answer.failedAudits + 1 })
 }
 
-/** Members could neither prove nor report anything while this machine slept, so that time is not held against them. */
+/** Deducts the time that this machine slept from the age of proofs and progress, since none could arrive meanwhile. */
 export function noteSleep({ answers }: TrackedPin, sleptMs: number): void {
   for (const answer of answers.values())
     change(answer, { provenAtMs: answer.provenAtMs + sleptMs, advancedAtMs: answer.advancedAtMs + sleptMs })
 }
 
-/** True for a member that claims a complete copy, and has proven it lately. A new claim for a whole pin counts as a proof. */
+/**
+ * True for a member that reports a complete copy and has proven it recently. For an ungrouped pin, the first such
+ * report counts as a proof.
+ */
 export function isConfirmed({ answers }: TrackedPin, peer: PeerId, nowMs: number): boolean {
   const last = answers.get(peer)
   return last?.state === 'held' && last.failedAudits === 0 && !last.awaitsProof && !isUnproven(last, nowMs)
@@ -171,12 +183,12 @@ function isUnproven({ state, provenAtMs }: HolderAnswer, nowMs: number): boolean
 }
 
 function isStuck({ state, advancedAtMs }: HolderAnswer, nowMs: number): boolean {
-  return state === 'fetching' && nowMs - advancedAtMs > times.holdStuckMs
+  return state === 'fetching' && nowMs - advancedAtMs > pinTimes.holdStuckMs
 }
 
 /**
- * True for a member that is skipped while others can hold the pin. `isOptimistic`: old failures are ignored. `others`: another
- * member has a copy, so a failure to fetch is this member's own.
+ * True for a member that is skipped while others can hold the pin. `isOptimistic`: old failures are ignored. `others`:
+ * another member has a copy, so a failure to fetch is this member's own.
  */
 export function isUnfit(
   answer: HolderAnswer,
@@ -185,14 +197,14 @@ export function isUnfit(
 ): boolean {
   const { state, atMs, failedAudits } = answer
   if (isUnproven(answer, nowMs)) return true
-  const isForgiven = isOptimistic && nowMs - atMs >= times.holderRetryMs
-  const isRefuted = failedAudits >= limits.auditsFailedMax
+  const isForgiven = isOptimistic && nowMs - atMs >= pinTimes.holderRetryMs
+  const isRefuted = failedAudits >= pinLimits.auditsFailedMax
   return !isForgiven && (isRefuted || state === 'full' || (state === 'failing' && others) || isStuck(answer, nowMs))
 }
 
 /** True if the member failed so long ago that it is asked again. */
 export function isWorthAsking(answer: HolderAnswer, nowMs: number): boolean {
   const { state, atMs, failedAudits } = answer
-  const hasFailed = state === 'full' || state === 'failing' || failedAudits >= limits.auditsFailedMax
-  return (hasFailed || isStuck(answer, nowMs)) && nowMs - atMs >= times.holderRetryMs
+  const hasFailed = state === 'full' || state === 'failing' || failedAudits >= pinLimits.auditsFailedMax
+  return (hasFailed || isStuck(answer, nowMs)) && nowMs - atMs >= pinTimes.holderRetryMs
 }

@@ -1,10 +1,13 @@
-// What a holder tells an admin about its custody and its snapshots.
-// serve.ts refuses other roles.
+// A holder's answers about the content that it has in custody, and about the past folder states in its journal
+// (journal.ts). Only admins may ask; serve.ts refuses other roles.
 import type { Custody } from './custody.ts'
 import type { Snapshot } from './formats.ts'
 import { custodyLimits, custodyTimes } from './limits.ts'
 
-/** The earliest manifests come first, so that later rewrites cannot crowd them out. */
+/**
+ * The journal's states of a folder that are nearest to `atMs`, and the manifests in custody that may list their blocks.
+ * Both lists are truncated. The earliest manifests come first, so that later rewrites cannot crowd them out.
+ */
 export function snapshotsAt(
   custody: Custody,
   { set, atMs }: { set: string; atMs: number },
@@ -27,7 +30,7 @@ export function custodyOf(
 ): { isKept: boolean; copies: number; label: string | undefined } {
   const keys = new Set(custody.entries().map((entry) => entry.key))
   const found = Array.from(keys, (one) => custody.observed(one)).flatMap((seen) => (seen?.pin === key ? [seen] : []))
-  // Index groups have more copies than their pin.
+  // Report the lowest number, because index groups, which hold the blocks with links, have more copies than their pin.
   const [least] = found.sort((a, b) => a.copies - b.copies)
   return { isKept: least !== undefined, copies: least?.copies ?? 0, label: least?.label }
 }

@@ -1,6 +1,6 @@
-// Custody: roots that this machine keeps although the records no longer ask for them. Any member can forge a record, so in a
-// cluster with restricted roles a holder does not free content on a record's word. This file takes roots into custody and
-// stores them; sweeper.ts ends their custody.
+// Custody: roots that this machine keeps although the records no longer ask for them. Any member can forge a record, so
+// in a cluster where not everybody is an admin, a record alone never makes a holder free content. This file takes roots
+// into custody, and stores an *entry* for each; sweeper.ts ends their custody.
 
 import { equals } from 'multiformats/bytes'
 import { CID } from 'multiformats/cid'
@@ -16,7 +16,7 @@ import { compareManifests } from '../groups/manifest.ts'
 import type { Pin } from '../pin.ts'
 import type { PinsDeps } from '../ports.ts'
 import { type CustodyEntry, entries, type Observed, observations, rowsBelow, wholeMs } from './formats.ts'
-import { Journal } from './journal.ts'
+import { SnapshotJournal } from './journal.ts'
 import { custodyLimits, custodyTimes } from './limits.ts'
 import { compareRanks, isSafeMove, observe, parseCid, rankOf } from './rules.ts'
 
@@ -30,16 +30,16 @@ export interface Copy {
   isHeld: boolean
 }
 
-/** Of the row, and of the named root. */
+/** The prefix of an entry's table key, which is also the name under which the store keeps its root. */
 const prefix = 'custody/'
 const observedPrefix = 'observed/'
 const nameOf = ({ key, root }: Pick<CustodyEntry, 'key' | 'root'>): string => `${prefix}${key} ${root}`
 
 export class Custody {
-  readonly journal: Journal
+  readonly journal: SnapshotJournal
   readonly #deps: CustodyDeps
   readonly #turns = new TurnsByKey<string>()
-  /** By key, removed blocks that an entry of the present time bucket keeps. */
+  /** By record key, the removed blocks that are already protected by an entry from the current `bucketMs` interval. */
   readonly #recent = new Lru<string, { bucket: number; blocks: ReadonlySet<string> }>(
     custodyLimits.recentBlocks,
     ({ blocks }) => blocks.size + 1,
@@ -49,10 +49,13 @@ export class Custody {
 
   private constructor(deps: CustodyDeps) {
     this.#deps = deps
-    this.journal = new Journal(deps.table)
+    this.journal = new SnapshotJournal(deps.table)
   }
 
-  /** Releases before 0.4.0 wrote a row before its root, and deleted it before its root. A crash of theirs is repaired here. */
+  /**
+   * Opens custody, restoring the root of any entry that lacks one and releasing roots without an entry. Before 0.4.0
+   * the two were written separately, so a crash could leave only one.
+   */
   static async open(deps: CustodyDeps): Promise<Custody> {
     const { table, named } = deps
     const custody = new Custody(deps)
@@ -67,7 +70,10 @@ export class Custody {
     return this.#deps.rights.isRestricted
   }
 
-  /** A record that was observed stays so while every member is an admin, or its last snapshot would seem to be the latest. */
+  /**
+   * True if changes of this record are observed. Observation continues after every member has become an admin, or the
+   * last state in the journal would wrongly appear to be current.
+   */
   tracks(key: string): boolean {
     return this.#deps.rights.hasRoles && (this.isActive || this.observed(key) !== undefined)
   }
@@ -105,14 +111,14 @@ export class Custody {
         ? []
         : isComplete
           ? this.journal.changes(key, { subject, rank: after.rank }, nowMs)
-          : this.journal.heard(key, { subject, rank: rankOf(pin) }, nowMs)
+          : this.journal.outdatedWrites(key, { subject, rank: rankOf(pin) }, nowMs)
       if (!before || !equals(observations.encode(before), observations.encode(after))) writes.push(put(key, after))
       if (writes.length > 0) await this.#deps.table.write(writes)
       if (!before) this.onChange(key)
     })
   }
 
-  /** Keeps a manifest if `next`, which replaces it, lacks any of its live blocks. */
+  /** Takes a group's manifest into custody if `next`, which replaces it, lacks any of its live blocks. */
   async beforeReplace(copy: Copy, next: CID): Promise<void> {
     if (!this.isActive || copy.root.equals(next)) return
     await this.#turns.run(copy.key, async () => {
@@ -127,7 +133,7 @@ export class Custody {
     })
   }
 
-  /** Keeps a root that is released, unless enough other machines have just proven it. */
+  /** Takes a copy that is being released into custody, unless enough other machines have just proven theirs. */
   async beforeDrop(copy: Copy, provers: readonly PeerId[]): Promise<void> {
     const { key } = copy
     if (!this.tracks(key)) return

@@ -1,5 +1,6 @@
-// What custody stores on a holder's disk and in the records of the cluster.
-// Shapes and keys only; rules.ts has the decisions.
+// The formats and keys of the data that custody stores on a holder's disk and in the cluster's records; rules.ts has
+// the logic. The *subject* of a folder's group is the root of the folder state that the group's record names.
+
 import { limits } from '../../../core/limits.ts'
 import {
   count,
@@ -14,6 +15,7 @@ import {
   text,
 } from '../../../core/shapes.ts'
 import { PinsError } from '../errors.ts'
+import { pinLimits } from '../limits.ts'
 import { custodyLimits } from './limits.ts'
 
 const refuse = (what: string): PinsError => new PinsError('PIN_INVALID', `a peer or the disk gave ${what} for custody`)
@@ -22,22 +24,26 @@ const encoding = <T>(shape: Shape<T>): Message<T> => message(shape, { bytesMax: 
 const time = count('time')
 const cid = text('CID', limits.cidCharactersMax)
 const key = text('key', limits.recordKeyBytesMax)
-const wishId = text('wish', limits.pinWishIdCharactersMax)
+const requestId = text('pin request', pinLimits.requestIdCharactersMax)
 
 /** Orders the manifests of a group. Zero for a whole pin. */
 const rank = row('rank', { revision: count('revision'), rewrites: count('number of rewrites') })
 export type Rank = TypeOf<typeof rank>
 export const lowestRank: Rank = { revision: 0, rewrites: 0 }
 
-/** What a holder has seen of a record. Unlike the record, no other machine can take any of it back. */
+/** The history of a record as a holder has seen it. It is stored locally, so no other machine can rewrite it. */
 const observed = row('observation', {
-  /** The highest number that it was asked under. */
+  /** The highest number of copies that the record has ever asked for. */
   copies: count('number of copies'),
-  wishes: list('list of wishes', row('wish', { id: wishId, seenMs: time }), custodyLimits.wishesMax + 1),
-  /** The key of the pin that this is, or that it is a group of, and the pin's label. Both as they were seen first. */
+  pinRequests: list(
+    'list of pin requests',
+    row('pin request', { id: requestId, seenMs: time }),
+    custodyLimits.requestsMax + 1,
+  ),
+  /** The key of the pin (for a group, of its parent pin) and the pin's label, as they were first seen. */
   pin: maybe(key),
   label: maybe(text('name', limits.pinLabelCharactersMax)),
-  /** The highest of the manifests that were complete here. */
+  /** The highest rank of any manifest that was complete here. */
   rank,
   /** When the record was first seen. */
   sinceMs: time,
@@ -45,7 +51,7 @@ const observed = row('observation', {
 export type Observed = TypeOf<typeof observed>
 export const observations = encoding(observed)
 
-/** A root that would have been released at `atMs`. */
+/** A root in custody. Without custody, it would have been released at `atMs`. */
 const entry = row('entry', { key, root: cid, rank, atMs: time, isHeld: flag })
 export type CustodyEntry = TypeOf<typeof entry>
 export const entries = encoding(entry)
@@ -56,15 +62,20 @@ const span = row('span', {
   rank,
   sinceMs: time,
   untilMs: maybe(time),
-  /** When a later subject was first heard of. It may have taken long to become complete here. */
+  /** When the holder first learned of a later subject, which may have become complete here much later. */
   outdatedMs: maybe(time),
-  /** It ended because a rewrite removed the subject. No later state was seen then. */
+  /**
+   * True if the span ended because a rewrite of the group cleared its subject, and not because a later state arrived.
+   */
   isCleared: flag,
 })
 export type Span = TypeOf<typeof span>
 export const spans = encoding(span)
 
-/** `knownMs`: until when, at most the time that was asked for, the holder knows of no later subject. */
+/**
+ * A span as it is reported to an admin; unrelated to the snapshots that users take. `knownMs` is the latest time, up to
+ * the requested one, at which the holder knew of no newer subject.
+ */
 export const snapshot = row('snapshot', { key, subject: cid, sinceMs: time, knownMs: time })
 export type Snapshot = TypeOf<typeof snapshot>
 
@@ -72,12 +83,12 @@ export type Snapshot = TypeOf<typeof snapshot>
 const release = row('release', {
   atMs: time,
   notBeforeMs: time,
-  /** Covers manifests of a lower rank, other than `root`. */
+  /** The release covers manifests of a lower rank than this, except `root`. */
   rank,
   root: maybe(cid),
-  /** If present, it covers everything that was held for these wishes. */
-  wishes: maybe(list('list of wishes', wishId, limits.membersMax + limits.pinEndedWishesMax)),
-  /** The pin that the admin removed. A pin's record may name the groups of another. */
+  /** If present, the release instead covers everything that was held for these pin requests. */
+  pinRequests: maybe(list('list of pin requests', requestId, limits.membersMax + pinLimits.endedRequestsMax)),
+  /** The key of the pin that the admin removed. Holders check it, since a record could name another pin's groups. */
   pin: maybe(key),
 })
 export type Release = TypeOf<typeof release>
@@ -85,18 +96,18 @@ export const releases = encoding(release)
 
 export const durations = encoding(row('duration', { ms: time }))
 
-/** What a holder has seen of a folder's retention. */
+/** A folder's retention period: the one that an admin has stated, and the longest that any member has claimed. */
 const period = row('period', { statedMs: maybe(time), longestMs: time })
 export type Period = TypeOf<typeof period>
 export const periods = encoding(period)
 
 /** Only admins can write below this prefix. */
 export const releasePrefix = 'release/'
-/** False for a key that a member made too long for that. Its custody ends with the period. */
+/** False for a key too long to fit behind `releasePrefix`. Its custody ends only when the period expires. */
 export const isReleasable = (key: string): boolean => Buffer.byteLength(releasePrefix + key) <= limits.recordKeyBytesMax
 export const statedPeriodKey = (set: string): string => `${releasePrefix}period/${set}`
 export const endedKey = (set: string): string => `${releasePrefix}ended/${set}`
-/** Any member can write it, so only its longest value counts. */
+/** The key of the retention period that members claim. Any member can write it, so only its longest value counts. */
 export const claimedPeriodKey = (set: string): string => `period/${set}`
 
 /** The range of a table's rows that start with a prefix. */

@@ -1,5 +1,6 @@
-// Custody as the rest of the program uses it: admins write releases and periods, and ask the holders what they have kept.
-// Nothing is written or asked in a cluster without roles, except to release locks.
+// The interface to custody for the rest of the program. Admins publish retention periods and *releases*, which are
+// records that let holders end custody, and ask the holders what they have kept. In a cluster without roles, only
+// releases of locks are written, and nothing is asked.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -29,19 +30,19 @@ import {
 import { custodyTimes } from './limits.ts'
 import { parseCid, rankOf, valuesOf } from './rules.ts'
 
-/** The most trustworthy first. `members`: at least two of them report the same subject. */
+/** Who has reported a folder state, the most trustworthy first. `members`: a member, confirmed by another machine. */
 export const sources = ['admin', 'storage', 'members', 'member'] as const
 export type Source = (typeof sources)[number]
 
 export interface Snapshots {
   bySource: Record<Source, Snapshot[]>
-  /** Manifests in custody that may list their blocks. */
+  /** Manifests in custody that may list the blocks of these states. */
   manifests: CID[]
 }
 
 const trusted: readonly Role[] = ['admin', 'storage', 'member']
 
-export class History {
+export class CustodyHistory {
   readonly #deps: GroupsContext
 
   constructor(deps: GroupsContext) {
@@ -54,7 +55,7 @@ export class History {
     return rights.hasRoles && may(rights, self, 'releaseCustody')
   }
 
-  /** An admin's user has chosen a folder's retention period. From any other machine it is only a claim. */
+  /** Publishes the retention period that a user chose for a folder. Unless this is an admin, it is only a claim. */
   async statePeriod(set: string, keepMs: number, options: Abortable): Promise<void> {
     if (!this.mayRelease) return await this.claimPeriod(set, keepMs, options)
     await this.#write(statedPeriodKey(set), durations.encode({ ms: wholeMs(keepMs) }), options)
@@ -69,20 +70,20 @@ export class History {
     await records.put(record.key, durations.encode({ ms: wholeMs(keepMs) }), { ...options, context: record.context })
   }
 
-  /** After a purge: releases all manifests of a set that are older than these, and its groups that have ended. */
+  /** After a purge: releases the manifests of a set that are older than those in `current`, and its ended groups. */
   async releaseEarlier(set: string, current: ReadonlyMap<string, GroupPin>, options: Abortable): Promise<void> {
     if (!this.mayRelease) return
     const all = new Map([...(await this.#deps.groups.list(set, options)), ...current])
     await this.#writeAll(all.keys(), options, (key) => {
       const pin = all.get(key)!
-      if (pin.wishes.length === 0) return this.#ending(pin, 0)
+      if (pin.pinRequests.length === 0) return this.#ending(pin, 0)
       return current.has(key)
-        ? { ...this.#ending(pin, 0), wishes: undefined, rank: rankOf(pin), root: pin.cid }
+        ? { ...this.#ending(pin, 0), pinRequests: undefined, rank: rankOf(pin), root: pin.cid }
         : 'keep'
     })
   }
 
-  /** Ends the governance locks and holds that these records have. Holders accept it only from an admin. */
+  /** Ends the governance-mode locks and legal holds of these groups. Holders accept that only from an admin. */
   async releaseLocks(
     groups: ReadonlyMap<string, GroupPin>,
     { isReplaced, ...options }: Abortable & { isReplaced: boolean },
@@ -93,12 +94,12 @@ export class History {
     })
   }
 
-  /** The same for all groups of a folder that has none any more. */
+  /** Like `releaseLocks`, for all groups of a folder that no longer has any locks. */
   async releaseAllLocks(set: string, options: Abortable): Promise<void> {
     await this.releaseLocks(await this.#deps.groups.list(set, options), { ...options, isReplaced: false })
   }
 
-  /** Releases a folder's groups for the time when they leave the trash. */
+  /** Marks a folder as removed, and releases its groups with effect from the end of the trash period. */
   async releaseFolder(set: string, options: Abortable): Promise<void> {
     if (!this.mayRelease) return
     const { groups, trashMs, clock } = this.#deps
@@ -107,7 +108,7 @@ export class History {
     await this.#writeAll(all.keys(), options, (key) => this.#ending(all.get(key)!, trashMs))
   }
 
-  /** The folder is back from the trash. */
+  /** Withdraws the releases of a folder that was restored from the trash. */
   async retainFolder(set: string, options: Abortable): Promise<void> {
     if (!this.mayRelease) return
     await this.#writeAll((await this.#deps.groups.list(set, options)).keys(), options, () => undefined)
@@ -136,12 +137,12 @@ export class History {
     return true
   }
 
-  /** The pin is back from the trash. */
+  /** Withdraws the releases of a pin that was restored from the trash. */
   async retainPin(cid: CID, pin: Pin, options: Abortable): Promise<void> {
     if (this.mayRelease) await this.#writeAll(await this.#keysOfPin(cid, pin, options), options, () => undefined)
   }
 
-  /** What the holders of a folder's groups saw at a time. Empty unless this machine is an admin. */
+  /** Asks the holders which state a folder had at `atMs`. Empty unless `mayRelease` is true. */
   async snapshots(set: string, atMs: number, options: Abortable): Promise<Snapshots> {
     const answers = await this.#askAll({ kind: 'snapshots', set, atMs: wholeMs(atMs) }, 'snapshots', options)
     const manifests = new Set(answers.flatMap(({ answer }) => answer.manifests))
@@ -159,7 +160,7 @@ export class History {
     }
   }
 
-  /** The machines that have some of a pin in custody, and how the most trustworthy one knew it. */
+  /** The machines that have part of a pin in custody, with the copies and label that the most trusted one reports. */
   async custodians(
     cid: CID,
     options: Abortable,
@@ -170,7 +171,7 @@ export class History {
     return first && { peers: having.map(({ peer }) => peer), copies: first.copies, label: first.label }
   }
 
-  /** The most trustworthy first. Machines that do not answer are left out. */
+  /** Asks this machine and all online members, and returns the answers that arrive, the most trusted role first. */
   async #askAll<K extends Answer['kind']>(
     request: Request,
     kind: K,
@@ -195,14 +196,14 @@ export class History {
     return [pinKey(cid), ...groups.filter(isOfPin)]
   }
 
-  #ending({ wishes, ended }: Pin, delayMs: number): Release {
+  #ending({ pinRequests, ended }: Pin, delayMs: number): Release {
     const atMs = wholeMs(this.#deps.clock.nowMs())
-    const ids = [...wishes, ...ended].map(({ id }) => id)
+    const ids = [...pinRequests, ...ended].map(({ id }) => id)
     const notBeforeMs = delayMs > 0 ? atMs + delayMs : 0
-    return { atMs, notBeforeMs, rank: lowestRank, root: undefined, wishes: ids, pin: undefined }
+    return { atMs, notBeforeMs, rank: lowestRank, root: undefined, pinRequests: ids, pin: undefined }
   }
 
-  /** `releaseOf` returns undefined to withdraw the release of a record. */
+  /** Writes a release for each key. `releaseOf` returns undefined to withdraw it, or 'keep' to leave it unchanged. */
   async #writeAll(
     keys: Iterable<string>,
     options: Abortable,

@@ -1,5 +1,6 @@
-// The snapshots of a holder: which state of a folder each of its groups named at which time, by this machine's clock.
-// It also records when the machine was out of touch, because it cannot vouch for those times.
+// A holder's journal of past folder states. Each group's record names a state, its *subject*, and a *span* says from
+// when until when it did so, by this machine's clock. Spans are reported as `Snapshot`s, which are unrelated to those
+// that users take. The journal also records *absences*, when this machine was out of touch and may have missed states.
 import type { Table, TableOperation } from '../../../core/ports.ts'
 import { prefixOfSet } from '../group-keys.ts'
 import { durations, type Rank, rowsBelow, type Snapshot, type Span, spans } from './formats.ts'
@@ -14,9 +15,12 @@ const padded = (ms: number): string => String(ms).padStart(16, '0')
 const openRow = (key: string): string => `${prefix}${key} open`
 const keyOfRow = (row: string): string => row.slice(prefix.length, row.lastIndexOf(' '))
 
-export class Journal {
+export class SnapshotJournal {
   readonly #table: Table
-  /** A later presence than the stored one. A crash loses it, and the time since that one then counts as an absence. */
+  /**
+   * When this machine was last in touch with the cluster, if that time is not stored yet. After a crash, the time since
+   * the stored value counts as an absence.
+   */
   #unstoredMs: number | undefined
 
   constructor(table: Table) {
@@ -41,8 +45,15 @@ export class Journal {
     return [...writes, { put: `${prefix}${key} ${padded(open.sinceMs)}`, value }]
   }
 
-  /** The writes that record that a later subject exists. A holder that cannot fetch it must not vouch for the present one. */
-  heard(key: string, { subject, rank }: { subject: string | undefined; rank: Rank }, nowMs: number): TableOperation[] {
+  /**
+   * The writes that mark the open span as outdated because a later subject exists. Even if the holder cannot fetch the
+   * later state, it must no longer report the earlier one as current.
+   */
+  outdatedWrites(
+    key: string,
+    { subject, rank }: { subject: string | undefined; rank: Rank },
+    nowMs: number,
+  ): TableOperation[] {
     const bytes = this.#table.get(openRow(key))
     const open = bytes && spans.decode(bytes)
     if (!open || open.outdatedMs !== undefined || !subject || subject === open.subject) return []
@@ -79,7 +90,10 @@ export class Journal {
     if (writes.length > 0) await this.#table.write(writes)
   }
 
-  /** Called regularly while this machine is in touch with a cluster that has restricted roles. */
+  /**
+   * Records that this machine is in touch with the cluster, and any absence since the last call. Call it regularly
+   * while custody is active. With `isIdle`, it writes to the disk only after an absence.
+   */
   async notePresence(nowMs: number, { isIdle = false }: { isIdle?: boolean } = {}): Promise<void> {
     const lastMs = this.#presentMs()
     if (isIdle && nowMs - lastMs <= custodyTimes.absenceMs) {
@@ -108,7 +122,7 @@ export class Journal {
     return this.#unstoredMs ?? (bytes ? durations.decode(bytes).ms : 0)
   }
 
-  /** The time itself, or the start of the absence that includes it. */
+  /** The last time, up to `atMs`, at which this machine was in touch with the cluster. */
   #lastPresentMs(atMs: number): number {
     const [next] = this.#table.range({ ...rowsBelow(absencePrefix), from: absencePrefix + padded(atMs), limit: 1 })
     if (next) return Math.min(atMs, durations.decode(next[1]).ms)

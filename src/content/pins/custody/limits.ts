@@ -1,5 +1,5 @@
-// The limits and times of custody and snapshots, each with its reason.
-// They apply only in a cluster that has restricted roles.
+// The limits and durations of custody (custody.ts) and of its journal of folder states (journal.ts). Custody applies
+// only in a cluster where not every member is an admin.
 import { times } from '../../../core/times.ts'
 
 const minuteMs = 60_000
@@ -7,31 +7,39 @@ const hourMs = 60 * minuteMs
 const dayMs = 24 * hourMs
 
 export const custodyLimits = {
-  /** Wishes that a holder remembers by ID for one record. Further ones are remembered by their time alone. */
-  wishesMax: 32,
-  /** Snapshots, and manifests, in one answer. */
+  /** Pin requests that a holder remembers by ID for one record. Of any further ones, it keeps only the latest time. */
+  requestsMax: 32,
+  /** The most folder states, and the most manifests, in one answer to an admin. */
   answeredMax: 2_048,
-  /** Removed blocks that are remembered, so that removing them again adds no entry. About 20 MB. */
+  /**
+   * Removed blocks that are remembered, so that removing them again takes no further root into custody. About 20 MB.
+   */
   recentBlocks: 262_144,
-  /** Copies that other machines must prove before a move needs no custody, unless all of them are admins. One may lie. */
+  /**
+   * A moved copy is freed without custody only if at least this many other machines have proven theirs, because a
+   * single one could be dishonest. The minimum does not apply if they are all admins.
+   */
   provenCopiesMin: 2,
 } as const
 
 export const custodyTimes = {
-  /** The shortest period for a folder whose retention no admin has stated. */
+  /** The minimum duration of custody for a folder whose retention period no admin has stated. */
   folderMs: times.folderKeepMs,
-  /** Removals of the same block within this time share an entry, which therefore lasts this much longer. */
+  /** Removals of the same block within this interval share one root in custody, which is kept this much longer. */
   bucketMs: hourMs,
   /** How far the clocks of an admin and a holder may differ. */
   skewMs: hourMs,
   /** How often a holder notes that it is in touch with the cluster, and the silence that counts as an absence. */
   presenceMs: 2 * minuteMs,
   absenceMs: 5 * minuteMs,
-  /** How often all entries are compared with their releases and periods, in case a notification was missed. */
+  /** How often all roots in custody are checked for expiry and for an admin's release, in case an event was missed. */
   sweepMs: hourMs,
   /** How long a machine may take to say what it has in custody. */
   askMs: 10_000,
-  /** The resolution of the journal by the age of an entry. Each step divides the next, so thinning is final. */
+  /**
+   * Up to the age `ageMs`, the journal keeps one state per `stepMs`. Each step divides the next, so a state that was
+   * dropped is never needed at a coarser resolution.
+   */
   resolutions: [
     { ageMs: 10 * minuteMs, stepMs: 1_000 },
     { ageMs: 2 * dayMs, stepMs: minuteMs },

@@ -9,7 +9,7 @@ import { addPin } from '../adding.ts'
 import type { Parts } from '../parts.ts'
 import { restore } from '../removing.ts'
 
-/** See `Pins.restore`. A pin in the trash may have forged manifests too. */
+/** See `Pins.restore`. It also rescues a pin that was found in the trash, because its manifests may be forged. */
 export async function restoreAsAdmin(parts: Parts, cid: CID, options: Abortable): Promise<boolean> {
   if (!(await restore(parts, cid, options))) return await rescuePin(parts, cid, options)
   await rescuePin(parts, cid, options).catch((error: unknown) => {
@@ -19,7 +19,10 @@ export async function restoreAsAdmin(parts: Parts, cid: CID, options: Abortable)
   return true
 }
 
-/** False if no machine that answers has any of it in custody. Throws what fetching and pinning throw. */
+/**
+ * Fetches content from the machines that have it in custody, and pins it with new groups. False if no machine that
+ * answers has any of it. Throws what fetching and pinning throw.
+ */
 async function rescuePin(parts: Parts, cid: CID, { signal }: Abortable): Promise<boolean> {
   const { history, groups, store, fetcher, coordinator } = parts
   const found = await history.custodians(cid, { signal })

@@ -1,5 +1,5 @@
-// Ends custody: frees roots and snapshots whose period has passed by this machine's clock, or that an admin has released.
-// It sends nothing in a cluster that has never had a restricted role or a lock.
+// Ends custody: frees the roots and journal entries whose retention period has passed in proven time, or that an admin
+// has released. It also expires locks. It sends nothing in a cluster that has neither roles nor locks.
 
 import { sentenceOf } from '../../../base/errors.ts'
 import type { StepResult, Worker } from '../../../base/worker.ts'
@@ -102,7 +102,7 @@ export class CustodySweeper implements Worker, Disposable {
     this.#stops.push(records.watch(releasePrefix, onRelease))
   }
 
-  /** Copies from before the first restricted role. */
+  /** Observes every local copy, including those made before the cluster had a restricted role. */
   async #observeAll(): Promise<void> {
     const { custody, holdings } = this.#deps
     await Promise.all([
@@ -111,7 +111,9 @@ export class CustodySweeper implements Worker, Disposable {
     ])
   }
 
-  /** Deletes the periods of other sets than these, and absences that are older than every period. */
+  /**
+   * Deletes the stored retention periods of folders not in `sets`, and the journal's absences older than every period.
+   */
   async #forgetFolders(sets: ReadonlySet<string>): Promise<void> {
     const { table, custody } = this.#deps
     let longestMs: number = custodyTimes.folderMs
@@ -146,14 +148,14 @@ export class CustodySweeper implements Worker, Disposable {
         found.some((release) => isReleased(release, entry, latest, nowMs)),
       )
       if (hasExpired || wasReleased) {
-        room.letGo()
+        room.noteReleased()
         room.collect()
       }
     }
     await custody.forgetIfUnused(key, () => Boolean(holdings.get(key) ?? holdings.ownPin(key)))
   }
 
-  /** What was seen is stored, because a member can make a record disappear. */
+  /** Reads a folder's retention period. The values are also stored locally, because a member can delete a record. */
   async #readPeriod(set: string, signal: AbortSignal): Promise<number> {
     const { records, rights, table } = this.#deps
     const bytes = table.get(periodPrefix + set)

@@ -1,5 +1,5 @@
-// Finds out which blocks of a set no member that is here can serve, so that a status can name the files that are gone.
-// It asks only about the blocks of groups without a proven holder, and about those already declared missing.
+// Finds out which blocks of a set no online member can serve, so that a status can name the files that are gone. It
+// asks only about the blocks of groups without a proven holder, and about those already declared missing.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import type { Random } from '../../../base/random.ts'
@@ -11,7 +11,7 @@ import type { Groups } from './groups.ts'
 import type { Contents } from './manifest.ts'
 import { sortedPeers } from './record.ts'
 
-/** Undefined if every block can be had. */
+/** Returns a lookup for the unavailable blocks of these groups; undefined if every block is available. */
 export async function lossesOf(
   { groups, random }: { groups: Groups; random: Random },
   states: readonly GroupState[],
@@ -19,7 +19,7 @@ export async function lossesOf(
 ): Promise<Losses | undefined> {
   const { down = [], healthy = [] } = Object.groupBy(states, (state) => (isDown(state) ? 'down' : 'healthy'))
   const damaged = [...down, ...healthy.filter(({ pin }) => pin?.group.missing)]
-  const peers = damaged.flatMap(({ pin }) => (pin ? [...pin.holders, ...pin.wishes.map(({ by }) => by)] : []))
+  const peers = damaged.flatMap(({ pin }) => (pin ? [...pin.holders, ...pin.pinRequests.map(({ by }) => by)] : []))
   const { away, absent } = probedLosses(groups, sortedPeers(peers), options)
   const contentsOf = async ({ pin }: GroupState): Promise<Contents | undefined> => {
     const contents = pin && (await groups.contents(pin, options))
@@ -33,7 +33,8 @@ export async function lossesOf(
     const suspects = [...(contents?.missing ?? []), ...(down.includes(state) ? (contents?.live ?? []) : [])]
     for (const cid of await absent(suspects.map(({ cid }) => cid))) gone.set(cid)
   }
-  // The caller asks for plaintext, which may have another sealed name than the one that is gone.
+  // In a private folder, `gone` has encrypted CIDs and the caller has plaintext ones. One block can have several
+  // encrypted forms, so ask the members about each block.
   if (groups.isSealed && (gone.size > 0 || !areManifestsKnown)) return { away, absent }
   if (areManifestsKnown)
     return gone.size === 0 ? undefined : { away, absent: async (blocks) => blocks.filter((cid) => gone.has(cid)) }
@@ -43,7 +44,10 @@ export async function lossesOf(
   return { away, absent: (blocks) => absent(blocks.filter((cid) => !held.has(cid))) }
 }
 
-/** Asks all members for each block. `away` begins with those of `peers` that are away, and gains members that do not answer. */
+/**
+ * Returns a lookup that asks the members about each block. Its `away` list starts with the offline members among
+ * `peers`. When blocks are not found, the members that did not answer are added.
+ */
 export function probedLosses(groups: Groups, peers: Iterable<PeerId>, options: Abortable): Losses {
   const away = [...new Set(peers)].filter((peer) => groups.isAway(peer))
   const absent = async (blocks: readonly CID[]): Promise<CID[]> => {

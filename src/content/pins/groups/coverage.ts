@@ -1,6 +1,7 @@
-// Makes sure that every block of a folder's state is listed in a group. The author of a change appends its blocks at once.
-// Other machines only check that, and adopt the blocks if the author has not done it after a while. A block that no machine
-// has is listed as missing, so that the state still counts as examined and the loss is on record.
+// Makes sure that every block of a folder's state is listed in a group; the state is then *covered*. The author of a
+// change appends its blocks to the groups. Other machines only check the result, and *adopt* (append) the blocks if the
+// author has not done so after a while. A block that no online machine has is listed as missing, so that the state can
+// still be covered and the loss is recorded.
 import type { CID } from 'multiformats/cid'
 import { BlockIndex } from '../../../core/block-index.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -17,17 +18,17 @@ export interface Cover extends Omit<Append, 'kind' | 'subject'> {
   fetch: (blocks: CID[]) => Promise<void>
   /** Machines that probably have the blocks. */
   sources: readonly PeerId[]
-  /** False once the folder has a newer state: blocks of the old one may have been collected for good reason. */
+  /** False once the folder has a newer state. Absent blocks may then have been garbage-collected, and are not lost. */
   isLatest: () => boolean
-  /** Told of appended blocks that are only in the user's files. */
+  /** Called with the appended blocks that exist only in the user's files. */
   onReferenced?: (key: string, entries: readonly Entry[]) => void
   /** Runs when all blocks are in groups, before the state counts as covered. */
   onGrouped?: (() => Promise<void>) | undefined
 }
 
-/** True if all of the state is in groups now; it is then the set's covered state. */
+/** Checks or appends the blocks of a state. If all are in groups, marks the state as covered and returns true. */
 export async function coverState(set: LiveSet, root: CID, how: Cover): Promise<boolean> {
-  // An author appends the root last.
+  // The root is appended last, so a check is pointless until the root is in a group.
   if (how.role === 'check' && !set.groupOf(root)) return false
   return await new Coverage(set, root, how).run()
 }
@@ -40,15 +41,15 @@ class Coverage {
     data: { entries: [], bytes: 0 },
     index: { entries: [], bytes: 0 },
   }
-  /** In a batch or in `#absent`. */
+  /** The blocks that are already in a batch or in `#absent`. */
   readonly #queued: BlockIndex
   readonly #missing: BlockIndex
   readonly #groupBytes: number
   #absent: { cid: CID; kind: Kind }[] = []
   /** Some block is in no group. */
   #hasGap = false
-  /** Some node is in a group and cannot be read now, so nothing below it was checked. */
-  #isBlind = false
+  /** The blocks below some node were not checked, because the node could not be read during the walk. */
+  #hasUnchecked = false
 
   constructor(set: LiveSet, root: CID, how: Cover) {
     this.#set = set
@@ -70,7 +71,7 @@ class Coverage {
     const isRootDue = !this.#hasGap && !set.groupOf(root) && rootBytes !== undefined
     if (isRootDue) this.#batches.index.entries.push(entryOf(root, rootBytes))
     await this.#flush('index', isRootDue ? root : undefined)
-    if (this.#hasGap || this.#isBlind || !set.groupOf(root)) return false
+    if (this.#hasGap || this.#hasUnchecked || !set.groupOf(root)) return false
     if (this.#how.onGrouped) await this.#how.onGrouped()
     await set.setCovered(root)
     return true
@@ -79,7 +80,7 @@ class Coverage {
   #visit(cid: CID, found: Kind | 'unreadable'): Promise<void> | undefined {
     const { role } = this.#how
     if (this.#set.groupOf(cid)) {
-      this.#isBlind ||= found === 'unreadable'
+      this.#hasUnchecked ||= found === 'unreadable'
       return undefined
     }
     if (this.#queued.has(cid) || cid === this.#root) return undefined
@@ -111,7 +112,7 @@ class Coverage {
     const batch = this.#batches[kind].entries
     this.#batches[kind] = { entries: [], bytes: 0 }
     let entries = sealing && batch.length > 0 ? await sealing.seal(batch, this.#how) : batch
-    // A file may have changed since it was scanned.
+    // Sealing omits blocks that cannot be read, as when a file has changed since it was scanned.
     this.#hasGap ||= entries.length < batch.length
     const subject = root && sealing ? (this.#hasGap ? undefined : entries.at(-1)?.cid) : root
     while (entries.length > 0) {
@@ -138,8 +139,8 @@ class Coverage {
     let lost: Entry[] = []
     for (const { cid, kind } of absent) {
       if (readable.has(cid)) {
-        // The links of a node that has only just come have not been followed.
-        this.#isBlind ||= kind === 'index'
+        // The walk has not followed the links of a node that was fetched just now.
+        this.#hasUnchecked ||= kind === 'index'
         await this.#add(cid, kind)
       } else if (this.#missing.has(cid)) continue
       else if (nowhere.has(cid) && this.#how.isLatest()) lost.push(entryOf(cid, 0))
@@ -151,7 +152,7 @@ class Coverage {
       lost = lost.slice((await this.#set.append('missing', lost, { ...this.#how, kind: 'index' })).count)
   }
 
-  /** Fetches those of the blocks that some member has. Returns the ones that no member who is here has. */
+  /** Fetches the blocks that some member has. Returns those that no online member has, provided that all answered. */
   async #obtain(blocks: CID[]): Promise<ReadonlySet<CID>> {
     const { groups, readable } = this.#set.deps
     const { sources, signal, fetch } = this.#how

@@ -1,5 +1,5 @@
-// Implements `FolderSet`, which documents the methods: what a folder's groups prove about its copies, writes and blocks.
-// grouping.ts is the worker that changes the groups.
+// Implements `FolderSet`, mostly by querying a folder's groups for their blocks and proven copies. folder-set.ts
+// documents the methods and terms, and grouping.ts has the worker that changes the groups.
 
 import { CID } from 'multiformats/cid'
 import type { Replication } from '../../../api/pins.ts'
@@ -104,7 +104,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
     const { lost, isOutdated } = await this.#lostFiles.find(states, options)
     const unproven = { ...withoutCopies(summary), ...(lost && { lost }) }
     if (lost?.files) return { ...unproven, state: 'unavailable' }
-    // The losses must be those of the same state.
+    // If losses were found, the summary is valid only if the folder's state has not changed during the search.
     const isProven = isCovered && !isOutdated && (!lost || cid === state.cid)
     const why = opened.isPaused ? 'it is paused here, and its last changes have no copies' : this.worker.failure
     if (!isProven && why !== undefined) return { ...unproven, state: 'waiting', why, cause: 'failing' }
@@ -199,7 +199,8 @@ export class FolderGroups extends LiveSet implements FolderSet {
     const plain = blocks.map(({ cid, bytes }) => entryOf(cid, bytes?.byteLength ?? readable.sizeOf(cid) ?? 0))
     const entries = (await sealing?.seal(plain, options)) ?? plain
     if (entries.length < plain.length) return undefined
-    // Equal content that is written twice must not be released with its first commit.
+    // Random bytes make the manifests unique. Otherwise two commits of the same content would share a manifest, and
+    // releasing the first would release the second too.
     const basis = random.bytes(8)
     const built = chunksOf(entries, groupLimits.blocksMax).map((live) =>
       buildManifest({ ...noContents, live }, basis, this.isSealed),
@@ -269,10 +270,11 @@ export class FolderGroups extends LiveSet implements FolderSet {
     const isNewest = top?.names.equals(this.#folder.state.state.top?.names)
     if (top && isNewest && !this.mayHaveShrunk) this.#recent.note(top.names, [...provers.values()])
     const weakIndex = weak.filter(({ pin }) => pin?.group.kind !== 'data')
-    // Waiting does not help a group that no machine has. The root is in no group while the index is being built again.
+    // Wait until the index groups (blocks with links) are proven, except those that no machine has. Also wait while the
+    // root is in no group, which means that the index groups are being rebuilt.
     const isReady = weakIndex.every((one) => one.report && isDown(one)) && this.groupOf(covered) !== undefined
     const missing = new Set(this.ungrouped().map(keyOfBlock))
-    // The record may count machines that have gone away since.
+    // Confirm the proofs again, because a record may list machines that have gone offline since.
     const unconfirmed = lazy(async () => {
       const cases = Array.from(provers, ([key, provers]) => ({ key, provers, needed: count }))
       const confirmed = new Set((await groups.justified(cases, options)).map(({ key }) => key))

@@ -1,5 +1,7 @@
-// Keeps a folder's groups in step with its state on this machine: after each change, all blocks of the new state are looked
-// up in the groups, and this machine appends those that it wrote. It also keeps its own role in their placement up to date.
+// Keeps a folder's groups in step with its state on this machine: after each change, all blocks of the new state are
+// looked up in the groups, and this machine appends those that it wrote. A state is *covered* once all its blocks are
+// in groups. If a change's author does not append its blocks in time, another machine *adopts* (appends) them. Each
+// machine also records in the groups whether it is a preferred or excluded holder.
 
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -23,7 +25,7 @@ const roles: Record<Keeps, Role> = { all: 'preferred', files: 'excluded', nothin
 
 export class Grouping extends WakeableWorker {
   readonly name: string
-  /** Told when a state has been found completely in groups. */
+  /** Notified when all blocks of a state have been found in groups. */
   readonly covered: Listeners<void>
   readonly #folder: ReplicatedFolder
   readonly #deps: FolderDeps
@@ -35,14 +37,17 @@ export class Grouping extends WakeableWorker {
   #uncovered: { sinceMs: number; quietMs: number; isUrgent?: boolean } | undefined
   #appendedAtMs = Number.NEGATIVE_INFINITY
   #refreshedAtMs = Number.NEGATIVE_INFINITY
-  /** The store has lost a block. The manifests are read again, and the state too unless this machine repairs it as a holder. */
+  /**
+   * The store has lost a block. The manifests are read again, and the state too unless this machine repairs it as a
+   * holder.
+   */
   #isDamaged = false
   /** A state that this machine groups in place of its author. */
   #standsInFor: CID | undefined
   #isAdapted = false
-  /** The conversion of a folder that is held whole waits for its holders. */
+  /** True while the first grouping of a folder that is held as whole pins waits for absent holders. */
   #isDeferred: boolean
-  /** Until then, writes of the last process may be ungrouped. */
+  /** True once this process has covered a state. Until then, writes of the previous process may be ungrouped. */
   #hasCovered = false
   /** Newly appended blocks that are only in the user's files. */
   #recent: { key: string; entry: Entry }[] = []
@@ -115,7 +120,7 @@ export class Grouping extends WakeableWorker {
     }
   }
 
-  /** Returns when to go on. */
+  /** Returns the delay until the next step, in milliseconds. */
   async #work(signal: AbortSignal): Promise<number> {
     const { state, ids } = this.#folder
     const { clock } = this.#deps
@@ -134,7 +139,7 @@ export class Grouping extends WakeableWorker {
       return (await this.#cover({ isAuthor: false, isRecovering: false }, signal)) ?? groupTimes.maintainMs
     await this.#dropDestroyed(signal)
     const isRecovering = await this.#upkeep.recover(signal)
-    // Between changes, because the root of a write is kept before its state is.
+    // Read between changes of the folder, because a write's root is stored before its state is.
     const written = state.roots.written().size > 0 ? await state.between(async () => state.roots.written()) : new Map()
     const coverMs = await this.#cover({ isAuthor: written.size > 0 && !this.#hasCovered, isRecovering }, signal)
     this.#hasCovered ||= coverMs === undefined
@@ -146,7 +151,10 @@ export class Grouping extends WakeableWorker {
     return Math.min(coverMs ?? upkeepMs, upkeepMs, this.#set.isCurrent ? upkeepMs : groupTimes.adoptMs)
   }
 
-  /** A holder that is away could not prove the first groups, and a spare member would fetch the whole folder in its place. */
+  /**
+   * True if the first grouping must wait for an offline holder. That holder could not prove the new groups, so a spare
+   * member would fetch the whole folder in its place.
+   */
   async #awaitsHolder(signal: AbortSignal): Promise<boolean> {
     const { membership, upgrades, groups } = this.#deps
     const { others, state } = this.#folder
@@ -166,7 +174,7 @@ export class Grouping extends WakeableWorker {
     this.#refreshedAtMs = this.#deps.clock.monotonicMs()
   }
 
-  /** Undefined if the state is covered now; otherwise when to try again. */
+  /** Tries to cover the current state. Returns undefined on success, otherwise the milliseconds until a retry. */
   async #cover(
     { isAuthor, isRecovering }: { isAuthor: boolean; isRecovering: boolean },
     signal: AbortSignal,
@@ -197,7 +205,7 @@ export class Grouping extends WakeableWorker {
           : isOwn || isAuthor || isAlone || cid === this.#standsInFor
             ? 'author'
             : 'check'
-    // A later commit does not take the urgency from an earlier change.
+    // Once an ungrouped change is urgent, a later commit must not postpone it.
     this.#uncovered.isUrgent ||= !this.#folder.state.isCommitted || this.#set.isSealed
     const { isUrgent } = this.#uncovered
     const pauseMs = this.#appendedAtMs + (isUrgent ? groupTimes.appendEveryMs : groupTimes.appendStagedMs) - nowMs
@@ -210,12 +218,12 @@ export class Grouping extends WakeableWorker {
     if (await coverState(this.#set, cid, this.#coverOf(cid, state, role, signal))) {
       this.#uncovered = undefined
       this.#authored = authored
-      this.covered.tell()
+      this.covered.emit()
       await this.#upkeep.covered(state, before, isOwn, signal)
       return undefined
     }
     if (isDelayed) {
-      // The patience with the author begins at the checkpoint, which wakes this worker.
+      // The wait for the author to append starts at the checkpoint, which wakes this worker.
       this.#uncovered = undefined
       return groupTimes.maintainMs
     }
@@ -262,7 +270,10 @@ export class Grouping extends WakeableWorker {
     return { stamp: 0, series: options.id, setBytes, ...places, preferred, excluded, copies: hooks.copies() }
   }
 
-  /** Each machine sets its own role. The first also sets the number of copies, and the size that decides about metadata. */
+  /**
+   * Updates the groups' placement. Each machine sets its own role. The machine of rank 0 also sets the number of
+   * copies, and the folder size that determines whether index groups get extra copies.
+   */
   async #align(signal: AbortSignal): Promise<void> {
     const { membership, groups, hooks } = this.#deps
     const { roots, state } = this.#folder.state
@@ -283,7 +294,10 @@ export class Grouping extends WakeableWorker {
     }
   }
 
-  /** An edit destroys the bytes of a lean file. If no holder has fetched them by then, all would wait for them in vain. */
+  /**
+   * Declares blocks missing that an edit of a lean file has overwritten before any holder fetched them. The holders
+   * would otherwise wait for them forever.
+   */
   async #dropDestroyed(signal: AbortSignal): Promise<void> {
     const { local, readable } = this.#deps
     const { gone = [], here = [] } = Object.groupBy(
@@ -295,7 +309,7 @@ export class Grouping extends WakeableWorker {
     this.#recent = here
   }
 
-  /** This machine's place among those that are here and work on the folder; machines with all of it come first. */
+  /** This machine's position among the online machines that sync the folder. Those that store all of it come first. */
   #rank(): number {
     const { membership, presence } = this.#deps
     const order = (peer: PeerId, keeps: Keeps = 'all'): string => `${Number(keeps !== 'all')} ${peer}`

@@ -1,5 +1,5 @@
-// The groups of the cluster as any member reaches them: their records, their drivers' reports, their manifests, and which
-// members have a block. Pins (pin-sets.ts) and folders (live-set.ts) are built on this.
+// Access to the cluster's groups from any member: their records, their coordinators' reports, their manifests, and
+// which members have a block. Pins (pin-sets.ts) and folders (live-set.ts) are built on this.
 
 import { CID } from 'multiformats/cid'
 import { equals } from 'uint8arrays/equals'
@@ -8,7 +8,6 @@ import { codeOf } from '../../../base/errors.ts'
 import { chunksOf, eachOf } from '../../../base/parallel.ts'
 import type { Block } from '../../../core/block.ts'
 import { isSealed } from '../../../core/block.ts'
-import { limits } from '../../../core/limits.ts'
 import type { RingMember } from '../../../core/member.ts'
 import type { PeerId, PeerInfo } from '../../../core/peer.ts'
 import type { BlockReader, Lease } from '../../../core/ports.ts'
@@ -18,10 +17,11 @@ import { askCoordinators } from '../coordinator/reports.ts'
 import { PinsError } from '../errors.ts'
 import type { Probed } from '../folder-set.ts'
 import { prefixOfSet } from '../group-keys.ts'
+import { pinLimits } from '../limits.ts'
 import type { HeldRevision } from '../messages.ts'
 import { decodePinOf, encodePin, type GroupPin, isGroup, mergePins, type Pin, pinOf } from '../pin.ts'
 import type { PinRecord, PinRecords, PinsSettings } from '../ports.ts'
-import { anySample, askForProof } from '../proof.ts'
+import { askForProof, randomSample } from '../proof.ts'
 import { isJustified, type Justification } from '../safety/deletion.ts'
 import type { GroupState } from '../safety/verdict.ts'
 import type { Sealing } from '../sealing.ts'
@@ -48,7 +48,7 @@ export class Groups {
     this.#fixedBytes = groupBytes
   }
 
-  /** The same, except that `probe` takes the plaintext CIDs of a private folder, and asks for their sealed names. */
+  /** An instance whose `probe` takes the plaintext CIDs of a private folder, and asks for their sealed names. */
   sealed(sealing: Sealing): Groups {
     return new Groups({ ...this.#deps, sealing }, { groupBytes: this.#fixedBytes })
   }
@@ -90,7 +90,10 @@ export class Groups {
     })
   }
 
-  /** Reads a record before a write. A peer that reaches nobody writes beside what others have; the values are merged when they meet. */
+  /**
+   * Reads a record before a write. Without a quorum it returns an empty record, so the write becomes a sibling that is
+   * merged later.
+   */
   read(key: string, options: Abortable): Promise<PinRecord> {
     return this.#deps.records.get(key, options).catch((error: unknown) => {
       if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
@@ -110,7 +113,7 @@ export class Groups {
     const after = change(before)
     if (!after || (before && equals(encodePin(before), encodePin(after)))) return before
     await records.put(key, encodePin(after), { context: record.context, signal })
-    if (after.wishes.length === 0) this.#deps.release([key])
+    if (after.pinRequests.length === 0) this.#deps.release([key])
     return after
   }
 
@@ -132,7 +135,7 @@ export class Groups {
     )
   }
 
-  /** Asks their drivers. A report on an earlier revision than the known one is not used. */
+  /** Asks the groups' coordinators for reports. A report on an earlier revision than the known one is ignored. */
   async states(known: ReadonlyMap<string, GroupPin | undefined>, options: Abortable = {}): Promise<GroupState[]> {
     const reports = await askCoordinators(this.#deps, known.keys(), options)
     return Array.from(known, ([key, ours]): GroupState => {
@@ -144,7 +147,10 @@ export class Groups {
     })
   }
 
-  /** Those of the deletions that are justified now. Each machine that one of them relies on is asked once whether it is here. */
+  /**
+   * Returns the deletions that enough proven copies justify now. Each member with such a copy is asked once, to check
+   * that it is online and undamaged.
+   */
   async justified<T extends Justification>(cases: readonly T[], { signal }: Abortable = {}): Promise<T[]> {
     const { presence, peers, clock } = this.#deps
     const here = new Set(cases.flatMap(({ provers }) => provers).filter((peer) => presence.seesPeer(peer)))
@@ -160,7 +166,7 @@ export class Groups {
     return promising.filter((one) => isJustified(one, answering))
   }
 
-  /** True if there are cases, and all are justified now. */
+  /** True if `cases` is not empty and `justified` accepts all of them. */
   async areJustified(cases: readonly Justification[], options: Abortable = {}): Promise<boolean> {
     const isPromising = cases.length > 0 && cases.every((one) => isJustified(one, new Set(one.provers)))
     return isPromising && (await this.justified(cases, options)).length === cases.length
@@ -168,11 +174,11 @@ export class Groups {
 
   /** True if a member passes an audit of random blocks below a root now. For content that no group lists. */
   async proves(peer: PeerId, root: CID, { signal }: Abortable): Promise<boolean> {
-    const samples = Array.from({ length: limits.pinsAudited }, () => anySample(this.#deps, root, [peer], signal))
+    const samples = Array.from({ length: pinLimits.audited }, () => randomSample(this.#deps, root, [peer], signal))
     return (await askForProof(this.#deps, peer, await Promise.all(samples), signal)) === 'proven'
   }
 
-  /** Asks this peer, then the members in `first`, then all others that are here, until each block is found. */
+  /** Asks this peer, then the members in `first`, then all other online members, until each block is found. */
   async probe(blocks: readonly CID[], options: Abortable & { first?: readonly PeerId[] } = {}): Promise<Probed> {
     const { sealing } = this.#deps
     if (!sealing || blocks.every(isSealed)) return await this.#probe(blocks, options)
@@ -219,8 +225,8 @@ export class Groups {
     { lease, signal }: Abortable & { lease?: Lease } = {},
   ): Promise<T | undefined> {
     const root = CID.parse(pin.cid)
-    const first = [...pin.wishes.map(({ by }) => by), ...pin.holders]
-    // A fetch would search for half a minute.
+    const first = [...pin.pinRequests.map(({ by }) => by), ...pin.holders]
+    // Probe first: fetching a block that no member has would search for half a minute.
     if ((await this.probe([root], { first, signal })).absent.length > 0) return undefined
     await using session = this.#deps.fetcher.session(root, lease, {
       hints: this.reachable(first),
@@ -230,12 +236,15 @@ export class Groups {
     return await work(session, root)
   }
 
-  /** True if every member that is here has answered, and together they lack some node of a group's manifest. */
+  /** True if every online member has answered, and together they lack some node of a group's manifest. */
   async isManifestLost(pin: GroupPin, options: Abortable = {}): Promise<boolean> {
     return (await this.contents(pin, options)) === 'lost'
   }
 
-  /** A group's manifest. It never waits for a node that no member has; `lost` if all that are here have said so. */
+  /**
+   * Reads a group's manifest without waiting for unavailable nodes. Returns `lost` if all online members have answered
+   * that they lack a node, and undefined after any other failure.
+   */
   async contents(
     pin: Pick<GroupPin, 'cid' | 'holders'>,
     options: Abortable = {},
@@ -256,7 +265,7 @@ export class Groups {
     return contents ?? (isLost ? 'lost' : undefined)
   }
 
-  /** The revisions of a group that its holders have completed, each once. `isComplete`: all that are here have answered. */
+  /** The distinct revisions of a group that its holders have completed. `isComplete`: all online holders answered. */
   async heldRevisions(
     key: string,
     { holders }: GroupPin,
@@ -276,7 +285,7 @@ export class Groups {
     return { revisions: [...distinct.values()], isComplete: !answers.includes(undefined) }
   }
 
-  /** The same with their manifests, for a group whose newest manifest cannot be had. */
+  /** Like `heldRevisions`, with the manifests' contents. For a group whose newest manifest is unavailable. */
   async heldContents(
     key: string,
     pin: GroupPin,
@@ -292,7 +301,7 @@ export class Groups {
     return { held, isComplete: isComplete && !read.includes(undefined) }
   }
 
-  /** Asks the members for their free space, and chooses where new content goes. `except`: members that need no choosing. */
+  /** Asks the members for their free space, and chooses where new content goes. `except`: members to leave out. */
   async places(
     { except, ...content }: Parameters<typeof initialPlaces>[1] & { except: readonly PeerId[] },
     { signal }: Abortable = {},
@@ -312,7 +321,7 @@ export class Groups {
     return initialPlaces(members, content)
   }
 
-  /** Those of these members that are here, other than this peer. Default: of all members. */
+  /** The online members among `peers` (default: all members), other than this peer. */
   reachable(peers: Iterable<PeerId> = this.#deps.membership.members().map(({ peer }) => peer)): PeerInfo[] {
     const { membership, presence } = this.#deps
     return [...new Set(peers)].flatMap((peer) => {
@@ -323,7 +332,7 @@ export class Groups {
     })
   }
 
-  /** All members that are here, other than this peer. */
+  /** All online members, other than this peer. */
   here(): PeerId[] {
     return this.reachable().map(({ peer }) => peer)
   }

@@ -4,28 +4,33 @@ const MiB = 1024 * 1024
 const hourMs = 3_600_000
 
 export const groupLimits = {
-  /** Bounds what one failed audit rereads, and the memory for one manifest. */
+  /** The size of one group. It bounds what a failed audit rereads, and the memory for one manifest. */
   blocksMax: 16_384,
   bytesMax: 1024 * MiB,
   /** A group holds at least the largest block. */
   bytesMin: 2 * MiB,
-  /** A group is at most this fraction of a typical member, so that little space is left unusable. */
+  /** A group is at most 1/N of the median member's capacity, so that little space is left unusable. */
   partsOfMember: 16,
-  /** Entries in a page, and pages in a shelf. An append rewrites one of each, about 3.5 KB with the root. */
+  /** Entries per manifest page, and pages per shelf. An append rewrites one of each, about 3.5 KB with the root. */
   fanOut: 32,
   /** Pages that are fetched at a time. */
   pagesAtOnce: 32,
-  /** Blocks that a recovery reads at a time: enough to hide the disk. */
+  /** Blocks that a recovery reads at a time: enough to hide the disk's latency. */
   blocksReadAtOnce: 8,
-  /** Copies of the metadata of spread content: without it no file can be found, whoever still has its data. */
+  /**
+   * Copies of the index (metadata) groups of content that is too large for its holders to keep whole. Without these
+   * groups no file can be found, even if its data survives.
+   */
   indexCopies: 8,
-  /** Up to this many members, whole pins are placed as groups are. It costs a hash per member, and helps less with more. */
+  /**
+   * Up to this many members, whole pins are placed as groups are. It costs a hash per member, and helps less with more.
+   */
   balancedMembersMax: 32,
   /** Blocks in one question about which of them a member has. */
   blocksProbed: 4_096,
   /** Ungrouped blocks that are looked for and fetched together. */
   blocksAdopted: 256,
-  /** Of an append whose plaintext may have been pushed. It exceeds the size of a checkpoint. */
+  /** The largest append whose pushed plaintext a receiver encrypts itself. It exceeds the size of a checkpoint. */
   resealedBytesMax: 16 * 2 ** 20,
   /** Groups of one pin: a petabyte. */
   groupsMax: 1_048_576,
@@ -35,13 +40,16 @@ export const groupLimits = {
   basisBytesMax: MiB,
   /** Records that are written at a time. */
   writesAtOnce: 16,
-  /** An offloading add has about three groups on disk at a time, each at most this fraction of the free space. */
+  /** An offloading add has about three groups on disk at a time, each at most 1/N of the free space. */
   partsOfFreeSpace: 8,
-  /** Released local copies that are worth a garbage collection. */
+  /** Bytes of released local copies that are worth a garbage collection. */
   collectBytes: 32 * MiB,
   /** Newly grouped blocks of a lean folder that are checked after each edit, which may have destroyed them. */
   recentMax: 1_024,
-  /** Half-empty groups of one kind that a machine has in a folder before it appends to one without asking the members. */
+  /**
+   * Half-empty groups of one kind that a machine may have in a folder. From then on it reuses one even if not all
+   * members have confirmed its record.
+   */
   openGroupsMax: 32,
   /** Superseded metadata that is not worth a compaction. */
   indexGarbageBytes: 8 * MiB,
@@ -50,7 +58,7 @@ export const groupLimits = {
 export const groupTimes = {
   /** Groups of an add that was interrupted expire after this time. A running add renews them. */
   stagedMs: 24 * hourMs,
-  /** How often drivers are asked while a local copy waits for proofs, at first and at most. */
+  /** How often coordinators are asked while a local copy waits for proofs, at first and at most. */
   releaseFirstMs: 1_000,
   releaseMostMs: 60_000,
   /** How often groups are compared with their pin or folder, in case a change was missed. */
@@ -59,34 +67,36 @@ export const groupTimes = {
   provideMs: 5_000,
   /** A group's holders are audited at most this often. Each revision is proven once in any case. */
   auditMs: 900_000,
-  /** How soon members of unknown release are asked again, at first and at most. */
+  /** The first and longest delay before a member is asked again for its software version. */
   upgradesFirstMs: 1_000,
   upgradesMostMs: 600_000,
   /** How long a member may take to say which blocks it has. */
   probeMs: 10_000,
-  /** A member of unknown release that is here and does not answer is asked again for this long. */
+  /** A member of unknown software version that is online and does not answer is asked again for this long. */
   handshakeMs: 3_000,
   /** The machines that confirmed a commit count for this long while its groups are being proven. */
   recentCopiesMs: 10_000,
-  /** The same for its free space; a member that is slower is assumed to have room. */
+  /** How long a member may take to report its free space. A slower member is assumed to have room. */
   roomMs: 1_000,
   /** How long members may take to confirm the groups of an earlier run. After that a new group is begun. */
   confirmMs: 1_000,
-  /** A jump of the clock after which they are asked again: the machine may have been restored with its memory. */
+  /**
+   * After a clock jump this large, groups are confirmed again: the machine may have been restored from a VM snapshot.
+   */
   jumpMs: 60_000,
   /** How long a member waits before it fetches a large folder that is new to it. */
   openingMs: 10_000,
   /** A folder that changes continuously appends at most this often. */
   appendEveryMs: 1_000,
-  /** The same for changes that a majority has staged; less than other machines wait for them. */
+  /** Replaces `appendEveryMs` for changes that a majority already stores. It must be less than `adoptMs`. */
   appendStagedMs: 3_000,
   /** How long a machine waits for the author of a change to group it, for each machine ahead of it. */
   adoptMs: 5_000,
-  /** The same while the author keeps making progress. */
+  /** The longest extra wait for an author that keeps appending, before another machine groups the change. */
   adoptMostMs: 120_000,
   /** How often missing blocks, stuck groups and garbage are looked for. */
   maintainMs: 20_000,
-  /** Between retiring blocks and releasing them, so that writers that still refer to them are heard. */
+  /** Delay between retiring blocks and releasing them, so that changes which still refer to them can arrive. */
   retiredMs: 2_000,
   /** The pause between compactions for each block of a folder: about a thousand times what walking it takes. */
   compactMsPerBlock: 20,

@@ -1,5 +1,5 @@
-// Which group of a folder lists which block, in memory. For a private folder the blocks are those of the plaintext, so it does not
-// matter under which key a block was sealed. live-set.ts keeps it in step with the manifests.
+// Which group of a folder lists which block, in memory. For a private folder the blocks are those of the plaintext, so
+// it does not matter under which key a block was sealed. live-set.ts keeps it in step with the manifests.
 
 import type { CID } from 'multiformats/cid'
 import type { Random } from '../../../base/random.ts'
@@ -10,7 +10,7 @@ import type { Contents } from './manifest.ts'
 
 /** The block was live once, and is not any more. */
 const unlisted = 0
-/** Any holder can add groups whose labels name keys that do not exist. */
+/** Bounds the set of unknown keys, because any holder can add groups whose labels name keys that do not exist. */
 const unreadableKeysMax = 1_024
 
 interface LiveIndexDeps {
@@ -31,7 +31,7 @@ export class LiveIndex {
     this.#deps = deps
   }
 
-  /** False also once entries can be read that could not when they were added. */
+  /** False if the index must be built. That includes when a key has arrived for entries that were unreadable. */
   get isBuilt(): boolean {
     return this.#blocks !== undefined && !this.#unreadable.values().some((entry) => this.#deps.sealing?.plainOf(entry))
   }
@@ -76,7 +76,10 @@ export class LiveIndex {
   }
 }
 
-/** The entries with the CIDs of their plaintext. Undefined if a label cannot be read, unless that entry may stay sealed. */
+/**
+ * The entries with the CIDs of their plaintext. If a label cannot be decrypted, returns undefined, or with `orSealed`
+ * leaves that entry's CID sealed.
+ */
 export function plainEntries(
   { sealing }: Pick<LiveIndexDeps, 'sealing'>,
   entries: readonly Entry[],
@@ -87,7 +90,7 @@ export function plainEntries(
   return orSealed || plain.every(({ cid }, at) => cid !== entries[at]!.cid) ? plain : undefined
 }
 
-/** A manifest's basis. One that cannot be decrypted is given as it is, and matches no state. */
+/** Decrypts a manifest's `basis` (see manifest.ts). On failure, returns it unchanged, so it matches no state. */
 export function openBasis({ sealing }: Pick<LiveIndexDeps, 'sealing'>, basis: Uint8Array): Uint8Array {
   return sealing?.openBytes(basis) ?? basis
 }

@@ -1,6 +1,7 @@
-// The groups of a folder, as one machine knows them. The machine follows their records, keeps their manifests, and indexes
-// their blocks, so that it can tell which blocks of a new state are in no group yet and append those to its own groups.
-// coverage.ts decides what to append, and maintenance.ts what to rewrite.
+// The groups of a folder, as one machine knows them. The machine follows their records, keeps their manifests, and
+// indexes their blocks, so that it can tell which blocks of a new state are in no group yet and append those to its own
+// groups. coverage.ts decides what to append, and maintenance.ts what to rewrite. The *covered* state is the last one
+// whose blocks were all found in groups.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -35,7 +36,7 @@ import type { SetBuilderDeps } from './set-builder.ts'
 import { newGroup, Tails } from './tails.ts'
 
 export interface LiveSetDeps extends SetBuilderDeps {
-  /** Of a private folder. Its manifests list sealed blocks, while this set's methods take and give plaintext CIDs. */
+  /** Set for a private folder. Its manifests list sealed blocks, while this set's methods use plaintext CIDs. */
   sealing?: Sealing
 }
 
@@ -67,14 +68,14 @@ export class LiveSet implements StoredSet {
   readonly #stops = new Map<string, () => void>()
   /** Groups whose record is newer than the manifest that is kept here, or has ended. */
   readonly #stale = new Set<string>()
-  /** Groups whose record is on its way to its driver. */
+  /** Groups whose record is on its way to its coordinator. */
   readonly #publishing = new Set<string>()
   readonly #index: LiveIndex
   readonly #tails: Tails
   /** Called when another machine has changed a manifest or a placement. */
   onChange: () => void = () => {}
   /** Gets each record as it was read, before it is merged. */
-  onNoted: (key: string, told: GroupPin, isNewVersion: boolean) => void = () => {}
+  onNoted: (key: string, received: GroupPin, isNewVersion: boolean) => void = () => {}
 
   constructor(deps: LiveSetDeps, id: string) {
     this.deps = deps
@@ -84,7 +85,10 @@ export class LiveSet implements StoredSet {
     this.follow(id)
   }
 
-  /** A folder that was shared twice under one name has several sets. This machine writes only to its own. */
+  /**
+   * Starts watching a set's records. A folder that was shared twice under one name has several sets, and this machine
+   * creates groups only in its own.
+   */
   follow(id: string): void {
     if (this.#stops.has(id)) return
     const { groups, local } = this.deps
@@ -122,21 +126,21 @@ export class LiveSet implements StoredSet {
     return [...this.#stale].some((key) => this.deps.local.get(key) && (this.records.get(key)?.group.rewrites ?? 1) > 0)
   }
 
-  note(key: string, told: GroupPin, isNewVersion = false): void {
+  note(key: string, received: GroupPin, isNewVersion = false): void {
     const known = this.records.get(key)
-    const pin = (known ? { ...mergePins(known, told), holders: told.holders } : told) as GroupPin
-    const isEnded = pin.wishes.length === 0
-    if (!isEnded && compareRevisions(pin, told) > 0) this.unrecorded.add(key)
+    const pin = (known ? { ...mergePins(known, received), holders: received.holders } : received) as GroupPin
+    const isEnded = pin.pinRequests.length === 0
+    if (!isEnded && compareRevisions(pin, received) > 0) this.unrecorded.add(key)
     else this.unrecorded.delete(key)
-    this.onNoted(key, told, isNewVersion)
+    this.onNoted(key, received, isNewVersion)
     if (isEnded) this.records.delete(key)
     else this.records.set(key, pin)
     const local = this.deps.local.get(key)
     const isStale = isEnded ? local !== undefined : !local || compareRevisions(pin, local.pin) > 0
-    const isNews =
+    const hasChanged =
       (isStale && (isEnded || pin.cid !== known?.cid)) || pin.group.placement.stamp !== known?.group.placement.stamp
     if (isStale) this.#stale.add(key)
-    if (isNews && (known || !isEnded)) this.onChange()
+    if (hasChanged && (known || !isEnded)) this.onChange()
   }
 
   async refresh(options: Abortable & { unreached?: Set<PeerId> }): Promise<void> {
@@ -180,7 +184,7 @@ export class LiveSet implements StoredSet {
     return [...this.missing.values()].flat().flatMap(({ cid }) => (this.groupOf(cid) ? [] : [cid]))
   }
 
-  /** Reads the manifests that have changed. One that nobody can give now stays as it was known. */
+  /** Reads the manifests that have changed. If one is unavailable, its previous revision stays in use. */
   async sync({ signal }: Abortable): Promise<void> {
     const { local, log } = this.deps
     for (const key of [...this.#stale]) {
@@ -220,7 +224,10 @@ export class LiveSet implements StoredSet {
     return (await this.deps.sealing?.stateOf(subject, earlier, options)) ?? subject
   }
 
-  /** Appends as many of the entries as fit into one group, and returns how many. Live blocks must be here, and sealed. */
+  /**
+   * Appends as many of the entries as fit into one group, and returns how many. Live blocks must be stored locally and,
+   * for a private folder, already sealed.
+   */
   async append(section: 'live' | 'missing', entries: readonly Entry[], how: Append): Promise<Appended> {
     const { groups, store, time, self, random, sealing } = this.deps
     const { kind, subject, label, signal } = how
@@ -264,7 +271,10 @@ export class LiveSet implements StoredSet {
     return { key, count }
   }
 
-  /** A writer may go away before anybody has the manifest that its record names. The same append rebuilds that manifest. */
+  /**
+   * Tries to rebuild a manifest that could not be fetched. A writer may go offline before any member has fetched the
+   * manifest that its record names. Repeating the same append here reproduces that manifest.
+   */
   async #repeatAppend(entries: readonly Entry[], { kind, basis, signal }: Append): Promise<Appended | undefined> {
     const { local, store } = this.deps
     for (const key of [...this.#stale]) {
@@ -285,7 +295,9 @@ export class LiveSet implements StoredSet {
     return undefined
   }
 
-  /** Replaces a group's manifest. `isChecked`: the caller knows that the covered state needs none of the removed blocks. */
+  /**
+   * Replaces a group's manifest. `isChecked`: the caller knows that the covered state needs none of the removed blocks.
+   */
   async rewrite(
     key: string,
     contents: Contents & { basis: Uint8Array },
@@ -305,7 +317,11 @@ export class LiveSet implements StoredSet {
     const pin = { ...before, cid: built.root.toString(), sizeBytes: bytesOf(live), proven: [], group }
     const blocks = new Map(built.blocks.map((block) => [keyOfBlock(block.cid), block]))
     const reader = { get: async (cid: CID) => blocks.get(keyOfBlock(cid)) ?? (await store.get(cid)) }
-    const difference = await this.#since(key, (from) => compareManifests(reader, from, built.root, { signal }), signal)
+    const difference = await this.#compareWithLocal(
+      key,
+      (from) => compareManifests(reader, from, built.root, { signal }),
+      signal,
+    )
     await this.#apply(key, difference, isChecked, () => this.#store(key, pin, built, { isAppend: false, signal }))
     await this.#publish(key, pin, signal)
   }
@@ -317,16 +333,19 @@ export class LiveSet implements StoredSet {
     using lease = store.lease('manifest')
     const read = (from: CID | undefined): Promise<Difference | undefined> =>
       groups.withManifest(pin, (reader, root) => compareManifests(reader, from, root, { signal }), { lease, signal })
-    const difference = await this.#since(key, read, signal)
+    const difference = await this.#compareWithLocal(key, read, signal)
     if (!difference) return false
     await this.#sealKnown(difference.added.live, { signal })
-    // A later append than this machine's own comes from a copy of its home.
+    // If another machine has appended to this machine's group, it is using a copy of this home directory.
     const isMine = known?.isMine === true && pin.group.revision === known.pin.group.revision
     await this.#apply(key, difference, false, () => local.set(key, pin, { isMine }))
     return true
   }
 
-  /** A pushed edit is here as plaintext, and its directories were computed here. Holders must not depend on its author for their ciphertext. */
+  /**
+   * Encrypts new blocks whose plaintext is already here, from a pushed edit or because this machine computed the
+   * directories. Holders then do not depend on the author for the ciphertext.
+   */
   async #sealKnown(added: readonly Entry[], options: Abortable): Promise<void> {
     const { sealing, readable, store } = this.deps
     if (!sealing || bytesOf(added) > groupLimits.resealedBytesMax) return
@@ -337,7 +356,7 @@ export class LiveSet implements StoredSet {
   }
 
   /** Compares with the manifest that is kept here, or with none if that one is damaged. */
-  async #since<T>(
+  async #compareWithLocal<T>(
     key: string,
     compare: (from: CID | undefined) => Promise<T>,
     signal: AbortSignal | undefined,
@@ -354,7 +373,10 @@ export class LiveSet implements StoredSet {
     return await compare(undefined)
   }
 
-  /** The covered state is forgotten before a manifest without some of its blocks becomes durable. */
+  /**
+   * Saves a changed manifest and updates the index. If blocks were removed, the covered state is cleared first, unless
+   * `isChecked`.
+   */
   async #apply(
     key: string,
     { added, removed }: Difference,
@@ -370,7 +392,10 @@ export class LiveSet implements StoredSet {
     this.#index.add(key, added)
   }
 
-  /** The manifests and the whole state are read again. With `manifestsOnly`, the state is only if one of them is lost. */
+  /**
+   * Forces a reread of the manifests and the whole state. With `manifestsOnly`, the state is reread only if a manifest
+   * is lost.
+   */
   async invalidate({ manifestsOnly = false } = {}): Promise<void> {
     if (!manifestsOnly) await this.setCovered(undefined)
     this.#index.drop()
@@ -386,7 +411,7 @@ export class LiveSet implements StoredSet {
         const contents = await this.contents(key, { signal }).catch(() => undefined)
         signal?.throwIfAborted()
         if (contents) this.#index.add(key, contents)
-        else if (local.get(key)) await this.#forgetDamaged(key)
+        else if (local.get(key)) await this.#refetchDamaged(key)
       }
     } catch (error) {
       this.#index.drop()
@@ -394,8 +419,8 @@ export class LiveSet implements StoredSet {
     }
   }
 
-  /** The local copy of a manifest has rotted. It is fetched again, and until then the group's blocks count as ungrouped. */
-  async #forgetDamaged(key: string): Promise<void> {
+  /** Refetches a manifest whose local copy is corrupt. If that fails, the group's blocks count as ungrouped. */
+  async #refetchDamaged(key: string): Promise<void> {
     const { groups, local, store } = this.deps
     const { pin, isPending } = local.get(key)!
     using lease = store.lease('manifest')
@@ -420,7 +445,7 @@ export class LiveSet implements StoredSet {
     using lease: Lease = store.lease('manifest')
     await using writer = store.writer(lease)
     for (const block of blocks) await writer.put(block, { signal })
-    // Pending also after a rewrite, so that it is published again if that fails now.
+    // Mark the group pending even after a rewrite, so that `LocalGroups` publishes its record if `#publish` fails.
     await local.set(key, pin, { isMine: isAppend || local.get(key)?.isMine === true, isPending: true }, writer)
     const known = this.records.get(key)
     this.records.set(key, known ? (mergePins(known, pin) as GroupPin) : pin)

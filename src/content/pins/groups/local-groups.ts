@@ -1,6 +1,6 @@
-// The manifests that this peer keeps without being a holder: those of the folders that are open here, and those of groups
-// that it has written. While a group that it wrote is pending, the blocks that it lists are kept too. They are released
-// once others have proven their copies.
+// The manifests that this peer keeps without being a holder: those of the folders that are open here, and those of
+// groups that it has written. A group written here is *pending* until holders have proven their copies. Until then this
+// peer also keeps the blocks that the manifest lists.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -31,7 +31,7 @@ export interface LocalGroup {
   isPending: boolean
 }
 
-/** Of the row, and of the named root. */
+/** The prefix of both a group's table row and its named root. */
 const prefix = 'manifest/'
 export const localRange = { from: prefix, to: 'manifest0' }
 export const localRows = message(
@@ -45,9 +45,9 @@ export class LocalGroups extends WakeableWorker {
   readonly name = 'waiting for proofs of new groups'
   readonly #deps: GroupsContext
   readonly #all = new Map<string, LocalGroup>()
-  /** With the monotonic time at which their driver is asked next, and how often it has been asked since their last change. */
+  /** For each pending group: when its coordinator is asked next (monotonic), and the attempts since its last change. */
   readonly #pending = new Map<string, { dueMs: number; attempts: number }>()
-  /** Pending groups of what has been removed: nobody will prove them. */
+  /** Pending groups of removed content, which no holder will prove. */
   readonly #unwanted = new Set<string>()
   readonly #turns = new TurnsByKey<string>()
   #writtenBytes = 0
@@ -57,7 +57,7 @@ export class LocalGroups extends WakeableWorker {
     this.#deps = deps
   }
 
-  /** Releases before 0.4.0 wrote a row and its root separately. A crash of theirs is repaired here. */
+  /** Loads the groups, and repairs mismatches of table rows and roots: before 0.4.0 a crash could separate them. */
   static async open(deps: GroupsContext): Promise<LocalGroups> {
     const local = new LocalGroups(deps)
     for (const [name, value] of [...deps.table.range(localRange)]) {
@@ -72,7 +72,7 @@ export class LocalGroups extends WakeableWorker {
     return local
   }
 
-  /** What could not be proven may be now. */
+  /** Checks the pending groups again soon, since a returning member may now prove them. */
   onMembersChanged(): void {
     for (const key of this.#pending.keys()) this.#askSoon(key)
   }
@@ -85,7 +85,7 @@ export class LocalGroups extends WakeableWorker {
     return this.#all.get(key)
   }
 
-  /** Only a pending group is a copy. Of the others this machine keeps the manifest alone. */
+  /** The copy that a named root keeps. Undefined unless its group is pending: otherwise only the manifest is kept. */
   copyUnder(name: string | CID): GuardedCopy | undefined {
     const key = typeof name === 'string' && name.startsWith(prefix) ? name.slice(prefix.length) : ''
     const local = this.#all.get(key)
@@ -101,7 +101,10 @@ export class LocalGroups extends WakeableWorker {
     return [...this.#pending.keys()].flatMap((key) => (this.#unwanted.has(key) ? [] : this.#all.get(key)!))
   }
 
-  /** A pending group is durable when it resolves. `isPending`: undefined leaves it as it is. `writer` has the manifest's new blocks. */
+  /**
+   * Stores a group. If the group is pending, the write is durable when this resolves. Without `isPending`, that flag
+   * stays unchanged. `writer` has the manifest's new blocks.
+   */
   async set(
     key: string,
     pin: GroupPin,
@@ -121,7 +124,7 @@ export class LocalGroups extends WakeableWorker {
     })
   }
 
-  /** Until holders have proven a group, its locks are enforced here. */
+  /** Adds lock notices to a pending group: until holders have proven it, this machine enforces its locks. */
   addNotices(key: string, notices: readonly Notice[]): Promise<void> {
     return this.#turns.run(key, async () => {
       const before = this.#all.get(key)
@@ -161,9 +164,9 @@ export class LocalGroups extends WakeableWorker {
     this.wake()
   }
 
-  /** Asks the drivers of those of these groups that are pending, and releases what is proven. Returns the states of the rest. */
+  /** Releases the pending groups among `keys` that holders have proven. Returns the states of those still pending. */
   async releaseProven(keys: readonly string[], options: Abortable): Promise<GroupState[]> {
-    const { groups, onLetGo } = this.#deps
+    const { groups, onReleased } = this.#deps
     const asked = new Map(keys.filter((key) => this.#pending.has(key)).map((key) => [key, this.#all.get(key)!]))
     const states = await groups.states(new Map(Array.from(asked, ([key, { pin }]) => [key, pin])), options)
     const cases = states.map((state) => ({ ...byHolders(state), key: state.key }))
@@ -174,18 +177,18 @@ export class LocalGroups extends WakeableWorker {
       else this.#unwanted.delete(key)
       // The process may have ended, or the network failed, between writing the group and publishing it.
       if (!report) await groups.publish(key, local.pin, options)
-      else if (pin?.wishes.length === 0) await this.#release(key, local, { kind: 'ended' })
+      else if (pin?.pinRequests.length === 0) await this.#release(key, local, { kind: 'ended' })
       else if (pin && proofs.has(key) && (await this.#hasNoOnlyCopy(pin, options)))
         await this.#release(key, local, { kind: 'proven', root: CID.parse(pin.cid), provers: proofs.get(key)! })
     }
     if (this.#writtenBytes >= groupLimits.collectBytes && states.some(({ key }) => !this.#pending.has(key))) {
       this.#writtenBytes = 0
-      onLetGo()
+      onReleased()
     }
     return states.filter(({ key }) => this.#pending.has(key))
   }
 
-  /** Blocks that were declared missing while this machine was away are in nobody's proof. */
+  /** False if this machine has a block that was declared missing while it was away: no holder's proof covers that. */
   async #hasNoOnlyCopy(pin: GroupPin, options: Abortable): Promise<boolean> {
     const { groups, readable } = this.#deps
     if (pin.group.missing === 0) return true

@@ -1,5 +1,5 @@
-// Finds out whether a folder has lost blocks, and has the folder name the files. That walks the whole map, so a result is
-// reused for as long as nothing has changed, and for a while after that.
+// Finds out whether a folder has lost blocks, and which files they belong to. Naming the files walks the whole map, so
+// a result is cached briefly. The result of a slow search is cached for longer, even if the folder changes.
 
 import type { CID } from 'multiformats/cid'
 import type { LostFiles } from '../../../api/pins.ts'
@@ -14,7 +14,10 @@ import type { LiveSet } from './live-set.ts'
 
 export interface Found {
   lost: LostFiles | undefined
-  /** The folder or its groups have changed since it was found, or a missing block that it needs has turned up and is in no group yet. */
+  /**
+   * The result may be stale: the folder or its groups have changed since, or a needed block that was missing has
+   * reappeared and is in no group yet.
+   */
   isOutdated: boolean
 }
 
@@ -59,7 +62,10 @@ export class LostFileFinder {
     return found
   }
 
-  /** Only a writer removes a missing block from its group, so a read-only machine can have one that is obsolete for long. */
+  /**
+   * True if the state may need one of these blocks. Only a writer removes obsolete blocks from the `missing` section,
+   * so a read-only machine can see them there for a long time.
+   */
   async #mayNeed(root: CID | undefined, keys: ReadonlySet<string>, options: Abortable): Promise<boolean> {
     let mayNeed = false
     const visit = (cid: CID, kind: string): undefined => {

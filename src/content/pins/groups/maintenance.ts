@@ -1,9 +1,9 @@
 // Rewrites the manifests of a folder's groups: declares blocks missing that keep a group from ever being held, and
 // compacts groups whose blocks the folder no longer needs. A rewrite moves no data; holders only stop keeping some.
 //
-// Compaction has two steps, because another machine may at this moment refer to a block that looks unused here. Blocks are
-// first retired: holders keep them, but writers no longer rely on them, and every machine checks its state again and
-// appends what it still needs. Only a later call releases them.
+// Compaction has two steps, because another machine may at this moment refer to a block that looks unused here. Blocks
+// are first retired: holders keep them, but writers no longer rely on them, and every machine checks its state again
+// and appends what it still needs. Only a later call releases them.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { keyOfBlock } from '../../../core/block.ts'
@@ -17,7 +17,7 @@ import { openBasis, plainEntries } from './live-index.ts'
 import type { LiveSet } from './live-set.ts'
 import { noContents } from './manifest.ts'
 
-/** True if holders have tried in vain, and nobody who might have the rest is away. Pure. */
+/** True if holders are failing to fetch the group, none has it, and none is offline. Pure. */
 export function isStuck(state: GroupState): boolean {
   const holders = state.report?.holders ?? []
   const has = (wanted: string): boolean => holders.some(({ state }) => state === wanted)
@@ -56,10 +56,10 @@ export async function declareMissing(
   await set.rewrite(key, { live: kept, retired, missing: [...missing, ...gone], basis }, { of, signal })
 }
 
-/** The blocks of a lost manifest have been grouped again by then, as far as the folder needs them. */
+/** A manifest counts as lost only once the state is covered, so that the blocks still needed are in other groups. */
 async function isManifestLost(set: LiveSet, pin: GroupPin, options: Abortable): Promise<boolean> {
   const { groups } = set.deps
-  const writers = [...pin.wishes.map(({ by }) => by), ...(pin.label ? [pin.label.by] : [])]
+  const writers = [...pin.pinRequests.map(({ by }) => by), ...(pin.label ? [pin.label.by] : [])]
   return (
     set.covered !== undefined &&
     !writers.some((peer) => groups.isAway(peer)) &&
@@ -67,20 +67,23 @@ async function isManifestLost(set: LiveSet, pin: GroupPin, options: Abortable): 
   )
 }
 
-/** Undefined unless the newest manifest is here and can be read: one that is lost must not hold up the others. */
+/** Reads a group's newest manifest locally. Returns undefined on failure, so that other groups can proceed. */
 async function currentContents(set: LiveSet, key: string, { signal }: Abortable): ReturnType<LiveSet['contents']> {
   if (set.deps.local.get(key)?.pin.cid !== set.records.get(key)?.cid) return undefined
   return await set.contents(key, { signal }).catch(() => void signal?.throwIfAborted())
 }
 
 export interface Compaction extends Abortable {
-  /** True if the state includes the one for which a group was last appended to. Other groups are left alone. */
+  /** True if the state includes the state of a group's last append. Other groups are not compacted. */
   includes: (basis: Uint8Array, pin: GroupPin) => boolean
   /** Every group has its copies, so a block that several groups list can stay in the first alone. */
   mayDeduplicate: boolean
 }
 
-/** The first step, for the covered state. Returns the number of its blocks; undefined if not all of it could be read. */
+/**
+ * The first step of compaction: retires the blocks that the covered state does not use. Returns the number of the
+ * state's blocks; undefined if not all of it could be read.
+ */
 export async function retireUnused(
   set: LiveSet,
   root: CID,
@@ -117,7 +120,7 @@ export async function retireUnused(
   return needed.size
 }
 
-/** True if every group's current manifest is with a holder, or can be with none. Pure. */
+/** True if each group's current revision has a proven holder, or no member can hold it. Pure. */
 export function isSettled(states: readonly GroupState[]): boolean {
   // Waiting for room would never end: releasing the retired blocks is what makes room.
   const isRefused = ({ report }: GroupState): boolean =>
@@ -125,7 +128,10 @@ export function isSettled(states: readonly GroupState[]): boolean {
   return states.every((state) => holdersOf(state).length > 0 || state.report?.possible === 0 || isRefused(state))
 }
 
-/** The second step. The caller has heard every writer since the first, and has covered its newest state. */
+/**
+ * The second step of compaction. Since the first, the caller must have merged every writer's changes and covered the
+ * resulting state.
+ */
 export async function releaseRetired(set: LiveSet, keys: Iterable<string>, { signal }: Abortable): Promise<void> {
   for (const key of keys) {
     const pin = set.records.get(key)
@@ -135,8 +141,9 @@ export async function releaseRetired(set: LiveSet, keys: Iterable<string>, { sig
 }
 
 /**
- * Precedes releasing the roots that keep a machine's own writes. Groups that list their blocks and lack copies become pending, and
- * so keep those blocks until others have proven them. The state with these writes must be covered, and the set current.
+ * Marks as pending the under-replicated groups that list blocks below the `written` roots, so that those blocks stay
+ * here until holders have proven them. Call it before releasing the roots. `set.covered` must include these writes, and
+ * `set.isCurrent` must be true.
  */
 export async function keepUnproven(set: LiveSet, written: Iterable<CID>, options: Abortable): Promise<void> {
   const { local, groups, store } = set.deps
@@ -152,7 +159,7 @@ export async function keepUnproven(set: LiveSet, written: Iterable<CID>, options
     if (key !== undefined && weak.has(key) && store.has(cid)) reliedOn.add(key)
   }
   if (weak.size > 0) for (const root of written) await walkBlocks(set.deps, root, visit, options)
-  // A block that is listed as missing is in nobody's proof.
+  // No holder's proof covers a block that is listed as missing.
   for (const [key, entries] of set.missing)
     if (entries.some(({ cid }) => !set.groupOf(cid) && store.has(cid))) reliedOn.add(key)
   for (const key of reliedOn) await local.markPending(key)

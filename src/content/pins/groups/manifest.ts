@@ -1,6 +1,6 @@
-// A group's manifest: the list of its blocks as a tree of three levels (root, shelves, pages). Every block is linked as a
-// raw CID, so a manifest keeps exactly what it lists. Appending rewrites only the last page and shelf, and two revisions
-// are compared without reading what they share. docs/internals/formats.md describes the format.
+// A group's manifest: the list of its blocks as a tree of three levels (root, shelves, pages). Every block is linked as
+// a raw CID, so a manifest keeps exactly what it lists. Appending rewrites only the last page and shelf, and two
+// revisions are compared without reading what they share. docs/internals/formats.md describes the format.
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { chunksOf } from '../../../base/parallel.ts'
@@ -9,14 +9,25 @@ import { Block, codecs, isSealed, keyOfBlock, sha256 } from '../../../core/block
 import { limits } from '../../../core/limits.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import { labelBytes, sealedCid } from '../../../core/sealed.ts'
-import { bytes, cid, count, exactBytes, flat, list, map, message, type Shape, type TypeOf } from '../../../core/shapes.ts'
+import {
+  bytes,
+  cid,
+  count,
+  exactBytes,
+  flat,
+  list,
+  map,
+  message,
+  type Shape,
+  type TypeOf,
+} from '../../../core/shapes.ts'
 import { PinsError } from '../errors.ts'
 import type { Entry } from '../sealing.ts'
 import { groupLimits } from './limits.ts'
 
 /**
- * Holders must have the `live` blocks. They keep the others if they have them, but neither fetch nor prove them: `retired`
- * blocks are about to be released, and `missing` blocks are needed but were not found on any machine.
+ * Holders must have the `live` blocks. They keep the others if they have them, but neither fetch nor prove them:
+ * `retired` blocks are about to be released, and `missing` blocks are needed but were not found on any machine.
  */
 export type Section = 'live' | 'retired' | 'missing'
 export const sections: readonly Section[] = ['live', 'retired', 'missing']
@@ -99,7 +110,7 @@ interface Nodes {
   isSealed: boolean
 }
 
-/** Gives the same manifest as building all of it again. */
+/** Appends entries. The root is the same as `buildManifest` gives for the old and new entries together. */
 export async function appendToManifest(
   reader: BlockReader,
   before: CID | undefined,
@@ -141,7 +152,10 @@ export interface Difference {
   basis: Uint8Array
 }
 
-/** Reads only the nodes that one revision has and the other lacks. Throws PIN_INVALID, and what the reader throws. */
+/**
+ * The entries added and removed between two revisions. Skips the nodes that they share. Throws PIN_INVALID, and what
+ * the reader throws.
+ */
 export async function compareManifests(
   reader: BlockReader,
   before: CID | undefined,

@@ -1,12 +1,11 @@
-// Pins that are held as groups. The pin's record remains what users add, remove and restore; its wishes are copied to the
-// groups by whoever changes them, and again by the drivers in case that was interrupted. Large pins that are still held
-// whole are converted where they are, and their whole copies are released once the groups are proven.
+// Pins that are held as groups. Users still add, remove and restore the pin's own record. The machine that changes its
+// requests copies them to the groups, and the coordinator repeats that in case it was interrupted. Large pins that are
+// still held whole are converted in place, and their whole copies are released once the groups are proven.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
-import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { counted } from '../../../core/units.ts'
 import { hasAllBlocks, walkBlocks } from '../../../core/walk.ts'
@@ -15,6 +14,7 @@ import type { Coordinator } from '../coordinator/coordinator.ts'
 import { removalOfAll } from '../coordinator/holder-changes.ts'
 import { PinsError } from '../errors.ts'
 import { keysOfSet, setOfKey } from '../group-keys.ts'
+import { pinLimits } from '../limits.ts'
 import {
   copiesOf,
   type GroupPin,
@@ -26,7 +26,7 @@ import {
   pinKey,
   pinOf,
   pinPrefix,
-  withoutWishes,
+  withoutRequests,
 } from '../pin.ts'
 import { holdersProve } from '../proof.ts'
 import { byHolders } from '../safety/deletion.ts'
@@ -35,7 +35,7 @@ import type { Groups } from './groups.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import type { LocalGroups } from './local-groups.ts'
 import { isStuck } from './maintenance.ts'
-import { type GroupSet, stagedWishId } from './record.ts'
+import { type GroupSet, stagedRequestId } from './record.ts'
 import { SetBuilder, type SetOptions } from './set-builder.ts'
 
 type PinSetsDeps = Context & { coordinator: Coordinator; groups: Groups; local: LocalGroups }
@@ -43,11 +43,11 @@ type PinSetsDeps = Context & { coordinator: Coordinator; groups: Groups; local: 
 export class PinSets extends WakeableWorker {
   readonly name = 'pins that are held as groups'
   readonly #deps: PinSetsDeps
-  /** Keys of driven pins whose groups are to be looked at. */
+  /** Keys of coordinated pins whose groups need a check. */
   readonly #due = new Set<string>()
   /** Roots that are announced because groups of them are held here. */
   #provided = new Set<string>()
-  /** Keys of driven pins with a group that no driver reported on when it was last asked. */
+  /** Keys of coordinated pins with a group that no coordinator reported on when it was last asked. */
   readonly untracked = new Set<string>()
   #sweptAtMs: number
   #retriedAtMs = 0
@@ -70,7 +70,7 @@ export class PinSets extends WakeableWorker {
     this.wake()
   }
 
-  /** Looks at all pins soon, because the members have changed. */
+  /** Schedules a check of all pins, after a change of members or a failure. */
   sweepSoon(): void {
     this.#isSweepWanted = true
     this.#sweptAtMs = Math.min(
@@ -79,7 +79,9 @@ export class PinSets extends WakeableWorker {
     )
   }
 
-  /** Somebody waits for the untracked groups, and would give up before the regular retry. */
+  /**
+   * Retries the untracked groups at the next step, because a waiting command would give up before the regular retry.
+   */
   retrySoon(): void {
     this.#retriedAtMs = Number.NEGATIVE_INFINITY
   }
@@ -142,20 +144,20 @@ export class PinSets extends WakeableWorker {
   /** True if every group is still wanted by somebody, and has a copy or is getting its first. */
   async isUsable(set: GroupSet, options: Abortable): Promise<boolean> {
     const isAlive = (state: GroupState): boolean =>
-      Boolean(state.pin?.wishes.length) &&
+      Boolean(state.pin?.pinRequests.length) &&
       (holdersOf(state).length > 0 || this.#deps.local.get(state.key) !== undefined)
     return (await this.states(set, options)).every(isAlive)
   }
 
-  /** Copies a pin's wishes to the groups of a set. */
+  /** Copies a pin's pin requests to the groups of a set. */
   async align(pin: Pin, set: GroupSet, options: Abortable): Promise<void> {
     const { groups, local, time } = this.#deps
     const keys = keysOfSet(set)
-    await groups.updateAll(keys, (group) => withWishesOf(group, { ...pin, set }, time.nowMs()), options)
-    if (pin.wishes.length === 0) for (const key of keys) await local.drop(key, { kind: 'ended' })
+    await groups.updateAll(keys, (group) => withRequestsOf(group, { ...pin, set }, time.nowMs()), options)
+    if (pin.pinRequests.length === 0) for (const key of keys) await local.drop(key, { kind: 'ended' })
   }
 
-  /** Undefined unless the holders of every group prove their copies now. */
+  /** Audits every group's holders and returns them. Undefined if a group lacks copies or an audit fails. */
   async provers(set: GroupSet, options: Abortable): Promise<PeerId[] | undefined> {
     const states = await this.states(set, options)
     if (!states.every((state) => state.report?.enough && holdersOf(state).length > 0)) return undefined
@@ -166,7 +168,7 @@ export class PinSets extends WakeableWorker {
     return proversOf(states)
   }
 
-  /** The record of a pin as its groups here say it, for when the record itself cannot be read. */
+  /** Rebuilds a pin's record from its locally held groups, for when the record itself cannot be read. */
   fromGroups(cid: CID): Pin | undefined {
     const key = pinKey(cid)
     for (const { pin } of this.#deps.holdings.groups())
@@ -175,7 +177,7 @@ export class PinSets extends WakeableWorker {
     return undefined
   }
 
-  /** Members that hold groups of it, those with its metadata first. */
+  /** The members that hold groups of a set, starting with the holders of its index groups. */
   async holders(set: GroupSet, options: Abortable): Promise<PeerId[]> {
     const pins = [...(await this.#deps.groups.list(set.id, options)).values()]
     const { index = [], data = [] } = Object.groupBy(pins, ({ group }) => group.kind)
@@ -197,7 +199,7 @@ export class PinSets extends WakeableWorker {
       const sets = new Map<string, GroupPin>()
       for (const { key, pin } of coordinator.coordinated()) {
         if (pin.set) this.#due.add(key)
-        else if (isGroup(pin) && pin.group.set && pin.wishes.length > 0) sets.set(setOfKey(key), pin)
+        else if (isGroup(pin) && pin.group.set && pin.pinRequests.length > 0) sets.set(setOfKey(key), pin)
       }
       for (const [id, pin] of sets) await attempt(`${id} was not compared with its pin`, this.#checkParent(pin, signal))
       for (const key of this.#deps.holdings.ownKeys())
@@ -209,38 +211,43 @@ export class PinSets extends WakeableWorker {
       this.#retriedAtMs = clock.monotonicMs()
       for (const key of this.untracked) this.#due.add(key)
     }
-    for (const key of [...this.#due]) await attempt(`the groups of ${key} were not updated`, this.#drive(key, signal))
+    for (const key of [...this.#due])
+      await attempt(`the groups of ${key} were not updated`, this.#reconcileGroups(key, signal))
     await this.#provide(isSweep)
     return whileActive(groupTimes.provideMs, {
       unless: this.#isSweepWanted || this.#due.size + this.untracked.size > 0,
     })
   }
 
-  async #drive(key: string, signal: AbortSignal): Promise<void> {
+  async #reconcileGroups(key: string, signal: AbortSignal): Promise<void> {
     const { coordinator, groups } = this.#deps
     this.#due.delete(key)
-    const driven = coordinator.get(key)
-    if (!driven?.pin.set || !coordinator.coordinates(driven)) return void this.untracked.delete(key)
-    const { pin } = driven
+    const tracked = coordinator.get(key)
+    if (!tracked?.pin.set || !coordinator.coordinates(tracked)) return void this.untracked.delete(key)
+    const { pin } = tracked
     const states = await this.states(pin.set!, { signal })
     if (isWanted(pin) && states.some(isUntracked)) this.untracked.add(key)
     else this.untracked.delete(key)
-    const isAligned = ({ pin: group }: GroupState): boolean => group?.group.set !== undefined && hasWishesOf(group, pin)
+    const isAligned = ({ pin: group }: GroupState): boolean =>
+      group?.group.set !== undefined && hasRequestsOf(group, pin)
     if (!states.every(isAligned)) await this.align(pin, pin.set!, { signal })
     if (pin.holders.length === 0 || !isWanted(pin)) return
     const isEnough = states.every(({ report }) => report?.enough)
     if (!isEnough || !(await groups.areJustified(states.map(byHolders), { signal }))) return void this.#due.add(key)
-    await this.#deps.copyLog.around(removalOfAll(driven, 'grouped', proversOf(states)), () =>
+    await this.#deps.copyLog.around(removalOfAll(tracked, 'grouped', proversOf(states)), () =>
       groups.update(key, (now) => now && { ...now, holders: [], proven: [] }, { signal }),
     )
   }
 
-  /** The pin's record may be lost or deleted, may have been rewritten by an earlier release, or may name a newer set. */
+  /**
+   * Reconciles a set with its pin's record, which may be lost or deleted, may have been rewritten by an older potluck,
+   * or may name a newer set.
+   */
   async #checkParent(group: GroupPin, signal: AbortSignal): Promise<void> {
     const { records, groups, time, presence } = this.#deps
     const set = group.group.set!
     const end = (): Promise<void> =>
-      groups.updateAll(keysOfSet(set), (one) => withoutWishes(one, () => true, time.nowMs()), { signal })
+      groups.updateAll(keysOfSet(set), (one) => withoutRequests(one, () => true, time.nowMs()), { signal })
     const key = pinKey(CID.parse(group.group.subject!))
     const record = await records.get(key, { ownersOnly: true, signal })
     const pin = pinOf(record)
@@ -248,7 +255,7 @@ export class PinSets extends WakeableWorker {
     if (!pin && record.siblings.length > 0) {
       // The group was restored from a holder after its pin had ended, unless a new add of it is still on its way.
       const isDeleted = record.siblings.every(({ value }) => !value)
-      if (isDeleted && group.wishes.every(({ by }) => presence.isCaughtUp(by))) await end()
+      if (isDeleted && group.pinRequests.every(({ by }) => presence.isCaughtUp(by))) await end()
       return
     }
     if (!pin) return void (await groups.update(key, (now) => now ?? parentOf(group), { signal }))
@@ -258,7 +265,7 @@ export class PinSets extends WakeableWorker {
     await end()
   }
 
-  /** Large pins that are whole here, where this peer is the first that has them. */
+  /** Large ungrouped pins that this peer may convert: it is their first online holder, or added them. */
   #convertible(): string[] {
     const { holdings, groups, presence, self } = this.#deps
     const isLarge = (pin: Pin | undefined): boolean =>
@@ -279,23 +286,26 @@ export class PinSets extends WakeableWorker {
     if (pin.holders.length > 0 && !pin.proven) return this.sweepSoon()
     // A holder that is away could not prove the groups, and another member would fetch them in its place.
     if (pin.holders.some((peer) => groups.isAwaited(peer))) return
-    // A holder is better placed to do it than the machine that added it.
+    // Leave the conversion to an online holder if this machine only added the pin.
     if (!holdings.get(key)?.isHeld && pin.proven?.some((peer) => !groups.isAway(peer))) return
     await this.#replace(key, pin, pin.holders, signal)
   }
 
-  /** A group whose holders were all lost has lost its manifest too. The copy of the machine that added the pin replaces the set. */
+  /**
+   * If all holders of a group are lost, so is its manifest. The machine that added the pin then builds a new set from
+   * its own copy.
+   */
   async #rebuild(key: string, signal: AbortSignal): Promise<void> {
     const { records, holdings, groups, membership } = this.#deps
     const own = holdings.ownPin(key)
     if (!own?.set) return
     const states = await this.states(own.set, { signal })
-    if (states.every((state) => !isStuck(state) && state.pin?.wishes.length)) return
+    if (states.every((state) => !isStuck(state) && state.pin?.pinRequests.length)) return
     const pin = pinOf(await records.get(key, { signal }))
     if (pin) await holdings.notePlacement(key, pin)
     // A group that nobody reports on may only be out of reach.
     const isAnyAway = membership.members().some(({ peer }) => groups.isAway(peer))
-    let isBroken = !isAnyAway && states.some((state) => !state.pin?.wishes.length)
+    let isBroken = !isAnyAway && states.some((state) => !state.pin?.pinRequests.length)
     // New groups do not help with a lost block: holders ask this machine for it anyway.
     for (const state of states.filter(isStuck)) isBroken ||= await groups.isManifestLost(state.pin!, { signal })
     if (pin?.set?.id === own.set.id && isWanted(pin) && isBroken)
@@ -333,23 +343,23 @@ export class PinSets extends WakeableWorker {
   }
 }
 
-/** Pure. The staged wish ends, since the pin's own wishes keep the group from now on. */
-export function withWishesOf(group: GroupPin, { cid, wishes, ended, label, set }: Pin, nowMs: number): Pin {
-  const merged = mergePins(group, { ...group, wishes, ended, label, group: { ...group.group, subject: cid, set } })
-  return withoutWishes(merged, ({ id }) => id.startsWith(stagedWishId), nowMs)
+/** Copies a pin's requests to one of its groups, and ends the temporary request that kept it during the add. Pure. */
+export function withRequestsOf(group: GroupPin, { cid, pinRequests, ended, label, set }: Pin, nowMs: number): Pin {
+  const merged = mergePins(group, { ...group, pinRequests, ended, label, group: { ...group.group, subject: cid, set } })
+  return withoutRequests(merged, ({ id }) => id.startsWith(stagedRequestId), nowMs)
 }
 
-function hasWishesOf(group: Pin, pin: Pin): boolean {
-  const idsOf = ({ wishes }: Pin): string => wishes.map(({ id }) => id).join()
-  return idsOf(mergePins(group, { ...group, wishes: pin.wishes, ended: pin.ended })) === idsOf(group)
+function hasRequestsOf(group: Pin, pin: Pin): boolean {
+  const idsOf = ({ pinRequests }: Pin): string => pinRequests.map(({ id }) => id).join()
+  return idsOf(mergePins(group, { ...group, pinRequests: pin.pinRequests, ended: pin.ended })) === idsOf(group)
 }
 
-function parentOf({ wishes, ended, label, group }: GroupPin): Pin {
+function parentOf({ pinRequests, ended, label, group }: GroupPin): Pin {
   const sizeBytes = group.placement.setBytes
   return {
     cid: group.subject!,
     sizeBytes,
-    wishes: wishes.slice(0, limits.pinWishesMax),
+    pinRequests: pinRequests.slice(0, pinLimits.requestsMax),
     ended,
     holders: [],
     label,

@@ -1,6 +1,7 @@
-// The order in which members are asked to hold a group. Pure. All groups of content that fits on enough members have the same
-// order, so that each holder has all of it. Other content is spread: each group has its own. Orders are drawn so that all
-// members fill at the same rate (Pareto order sampling, Rosén 1997), and a change of members moves few groups.
+// The order in which members are asked to hold a group. Pure. All groups of content that fits on enough members have
+// the same order, so that each holder has all of it. Other content is spread: each group has its own. Orders are drawn
+// so that all members fill at the same rate (Pareto order sampling, Rosén 1997), and a change of members moves few
+// groups.
 import { sha256Text } from '../../../core/block.ts'
 import { type RingMember, type View, votersOf } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -12,7 +13,7 @@ import { changePlacement, type Group, type Placement, sortedPeers } from './reco
 export interface GroupWalk {
   /** Everybody who may hold the group, preferred holders first. */
   walk: Candidate[]
-  /** Hold it even if enough others do. */
+  /** Members that hold the group even if enough others do. */
   preferred: PeerId[]
   /** Copies to make; more than were asked for if it is the metadata of spread content. */
   copies: number
@@ -41,7 +42,7 @@ export function walkOfGroup(view: View, { key, group, copies, except }: PlacedGr
     const wide = group.kind === 'index' ? Math.max(copies, groupLimits.indexCopies) : copies
     return { ...walkWith(spreadOrder(others, series + key.slice(key.lastIndexOf('/')), needed)), copies: wide }
   }
-  // Each of two voters serves a bucket alone, so both come before the members that sleep.
+  // With exactly two voters, each must be able to serve a bucket alone, so both come before the sleepers.
   const voters = votersOf(view.members)
   const pair = voters.length === 2 && view.members.length > 2 ? voters : []
   const rank = (member: RingMember): number =>
@@ -50,8 +51,8 @@ export function walkOfGroup(view: View, { key, group, copies, except }: PlacedGr
 }
 
 /**
- * Where new content goes if it fits: to the members that have some of it, then to those with the most free space. `freeBytes`
- * is undefined for a member that did not say; it is not chosen, and not ruled out.
+ * Where new content goes if it fits: to the members that have some of it, then to those with the most free space.
+ * `freeBytes` is undefined for a member that did not say; it is not chosen, and not ruled out.
  */
 export function initialPlaces(
   members: readonly (RingMember & { freeBytes: number | undefined })[],
@@ -64,7 +65,10 @@ export function initialPlaces(
   return { first: sortedPeers(chooseHolders(fitting, copies)), crowded: sortedPeers(crowded.map(({ peer }) => peer)) }
 }
 
-/** True if whole pins would fill the members unevenly when they follow the ring, which gives no member more than its share. */
+/**
+ * True if capacities differ so much that placing whole pins by the ring would fill the members unevenly. Always false
+ * above `balancedMembersMax` members.
+ */
 export function isUneven({ members }: View): boolean {
   const capacities = members.flatMap(({ capacity }) => (capacity > 0 ? [capacity] : []))
   return (
@@ -72,7 +76,7 @@ export function isUneven({ members }: View): boolean {
   )
 }
 
-/** Zones take turns; zones and the members within them are drawn in proportion to their capacity. */
+/** Orders members round-robin by zone. Zones, and members within a zone, are drawn in proportion to capacity. */
 export function spreadOrder(members: readonly RingMember[], key: string, copies: number): RingMember[] {
   const zones = [...Map.groupBy(members, ({ zone }) => zone)].map(([name, inside]) => ({
     name,
@@ -127,13 +131,13 @@ export function groupBytesOf({ members }: View): number {
 /** How a machine takes part in holding a folder. */
 export type Role = 'preferred' | 'excluded' | 'ordinary'
 
-/** The same object if nothing changes. */
+/** Applies changes to a group's placement. Returns `pin` itself if nothing changes. */
 export function withPlacement(pin: GroupPin, changes: Partial<Placement>): GroupPin {
   const placement = changePlacement(pin.group.placement, changes)
   return placement === pin.group.placement ? pin : { ...pin, group: { ...pin.group, placement } }
 }
 
-/** Each machine sets only its own role, so that none needs to know all the others. */
+/** The lists with one peer's role changed. Each machine sets only its own, so none needs to know all the others. */
 export function roleChange(placement: Placement, peer: PeerId, role: Role): Pick<Placement, 'preferred' | 'excluded'> {
   const listed = (name: 'preferred' | 'excluded'): PeerId[] =>
     sortedPeers([...placement[name].filter((other) => other !== peer), ...(role === name ? [peer] : [])])

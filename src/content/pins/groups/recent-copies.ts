@@ -1,11 +1,14 @@
-// The copies of a folder's newest state while its groups cannot show them. An append voids the proofs of a group for about a
-// second, although an acknowledged commit is on a majority: its stagers have the new blocks, and the holders still have the rest.
+// Remembers which machines have a folder's newest state while its groups lack proofs. An append invalidates a group's
+// proofs for about a second, although an acknowledged commit is on a majority: the machines that acknowledged it have
+// the new blocks, and the holders still have the rest.
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../../base/clock.ts'
 import { type Parts, spreadOf } from '../safety/tolerance.ts'
 import { groupTimes } from './limits.ts'
 
-/** A commit is noted before it becomes the state, and a status may be asked of a state that later commits replace. */
+/**
+ * Several states are kept: a commit is noted before it becomes current, and a status query may be about an older one.
+ */
 const statesMax = 16
 
 export class RecentCopies {
@@ -17,7 +20,10 @@ export class RecentCopies {
     this.#clock = clock
   }
 
-  /** `root`: of the state's map, which the daily expiry of versions seldom changes. Of two findings on one, the better one stays. */
+  /**
+   * `root` is the root of the state's map, which the daily expiry of versions seldom changes. An existing entry with
+   * more copies is kept.
+   */
   note(root: CID, parts: Parts): void {
     if (spreadOf(this.of(root) ?? []) > spreadOf(parts)) return
     const distinct = new Map(parts.map((machines) => [machines.toSorted().join(), machines]))

@@ -1,5 +1,5 @@
-// What makes a pin record a group: its revision and its placement. A group keeps its key while its manifest changes, so an
-// edit updates a record and creates none. Pure; concurrent values merge to the same result everywhere.
+// What makes a pin record a group: its revision and its placement. A group keeps its key while its manifest changes, so
+// an edit updates a record and creates none. Pure; concurrent values merge to the same result everywhere.
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { count, list, maybe, peerId, row, type Shape, type TypeOf, text, word } from '../../../core/shapes.ts'
@@ -18,13 +18,13 @@ const placement = row('placement', {
   setBytes: count('size'),
   /** Members that are asked first if the content fits: they had it already, or had the most free space. */
   first: members,
-  /** Members that had no room for all of it then. */
+  /** Members that had no room for all the content when the group was written. */
   crowded: members,
   /** Machines that keep the content anyway. They hold it outside their capacity. */
   preferred: members,
   /** Machines that must not hold it: they have a lean or partial directory. */
   excluded: members,
-  /** 0: as many as the wishes ask for. */
+  /** The wanted number of copies; 0 means as many as the pin requests ask for. */
   copies: count('number of copies', limits.copiesMax),
 })
 export type Placement = TypeOf<typeof placement>
@@ -51,7 +51,7 @@ const groupFields = {
   retired: count('number of blocks', groupLimits.blocksMax),
   /** The root of its pin, or the last state of its folder that was completely grouped with an append to it. */
   subject: maybe(text('CID', limits.cidCharactersMax)),
-  /** Of a complete pin; with the subject it restores the pin's record if that is lost. */
+  /** Present once the add has finished. With `subject`, it allows a lost pin record to be rebuilt. */
   set: maybe(groupSet),
   placement,
 }
@@ -60,7 +60,7 @@ const locked = row('group', { ...groupFields, locks: notices })
 const unlockedWidth = Object.keys(groupFields).length
 export type Group = TypeOf<typeof unlocked> & { readonly locks?: readonly Notice[] }
 
-/** A group without locks has the bytes that it had in earlier releases. */
+/** A group without locks is encoded exactly as older versions of potluck encode it. */
 export const group: Shape<Group> = {
   pack: (value) => (value.locks ? locked.pack({ ...value, locks: value.locks }) : unlocked.pack(value)),
   read: (packed, refuse) => (Array.isArray(packed) && packed[unlockedWidth] ? locked : unlocked).read(packed, refuse),
@@ -70,8 +70,8 @@ export function withNotices<T extends { group: Group }>(pin: T, more: readonly N
   return more.length === 0 ? pin : { ...pin, group: { ...pin.group, locks: mergeNotices(pin.group.locks, more) } }
 }
 
-/** The wish that keeps the groups of an add until its pin is written. */
-export const stagedWishId = 'staged'
+/** The pin request that keeps the groups of an add until its pin is written. */
+export const stagedRequestId = 'staged'
 
 export function laterSet(a: GroupSet | undefined, b: GroupSet | undefined): GroupSet | undefined {
   if (!a || !b) return a ?? b

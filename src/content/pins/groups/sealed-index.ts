@@ -1,5 +1,6 @@
-// Finds the sealed blocks that stand for a block of a private folder. The labels in the folder's manifests say that, and this
-// index copies them into a table as the manifests change. A block has several names if it was sealed under several keys.
+// Maps each plaintext block of a private folder to its *names*: the CIDs of its sealed forms, one for each key that it
+// was sealed under. The mapping comes from the encrypted labels of manifest entries, and is copied into a table as the
+// manifests change.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -31,7 +32,7 @@ export interface SealedIndexDeps {
   log: Log
 }
 
-/** Of the roots that keep the manifest of each group that was read last. */
+/** The prefix of the named roots that keep each group's last indexed manifest. */
 const rootPrefix = 'sealed-index/'
 const digestBytes = 32
 
@@ -54,7 +55,7 @@ export class SealedIndex implements Disposable {
     this.#stop()
   }
 
-  /** What is known now; the oldest name first. */
+  /** The sealed names of a block that are in the index now, oldest first. */
   known(block: CID): CID[] {
     const value = this.#deps.table.get(rowOf(block)) ?? new Uint8Array(0)
     return Array.from({ length: value.byteLength / digestBytes }, (_, at) =>
@@ -62,7 +63,7 @@ export class SealedIndex implements Disposable {
     )
   }
 
-  /** The same after reading the manifests that have changed, if a block is unknown. */
+  /** Like `known`, but first reads the changed manifests if any block is unknown. */
   async namesOf(blocks: readonly CID[], { signal }: Abortable): Promise<CID[][]> {
     const names = blocks.map((block) => this.known(block))
     if (names.every(({ length }) => length > 0)) return names
@@ -71,7 +72,7 @@ export class SealedIndex implements Disposable {
     return blocks.map((block) => this.known(block))
   }
 
-  /** Reads all records, and the manifests that have changed. One that nobody can give now is tried again next time. */
+  /** Reads all records, and the manifests that have changed. An unavailable manifest is retried next time. */
   refresh(): Promise<void> {
     this.#next ??= this.#turns.run(async () => {
       this.#next = undefined
@@ -81,6 +82,26 @@ export class SealedIndex implements Disposable {
         await this.#read(key, pin).catch((error: unknown) => log.debug(`${key} was not indexed: ${sentenceOf(error)}`))
     })
     return this.#next
+  }
+
+  /**
+   * Replaces the manifests that have lost a block, which would hold up garbage collection. False if one is unavailable.
+   */
+  repair(): Promise<boolean> {
+    return this.#turns.run(async () => {
+      const { groups, store } = this.#deps
+      const isWhole = async (name: string): Promise<boolean> =>
+        !store.pins.kept(name) || (await this.#isWhole(store.pins.kept(name)!))
+      let isRepaired = true
+      for (const name of store.pins.names(rootPrefix + prefixOfSet(this.#id))) {
+        if (await isWhole(name)) continue
+        const key = name.slice(rootPrefix.length)
+        const pin = (await groups.list(this.#id)).get(key)
+        if (pin) await this.#read(key, pin, { isDamaged: true })
+        isRepaired &&= await isWhole(name)
+      }
+      return isRepaired
+    })
   }
 
   /** Adds the labels of a manifest that is no group's current one. */
@@ -119,19 +140,19 @@ export class SealedIndex implements Disposable {
     if (!known || compareRevisions(pin, known) >= 0) this.#records.set(key, pin)
   }
 
-  async #read(key: string, pin: GroupPin): Promise<void> {
+  async #read(key: string, pin: GroupPin, { isDamaged = false } = {}): Promise<void> {
     const { groups, store } = this.#deps
     const name = rootPrefix + key
     const before = store.pins.kept(name)
-    if (pin.wishes.length === 0) return before && (await store.pins.release([name], { kind: 'cache' }))
-    if (before?.toString() === pin.cid) return
+    if (pin.pinRequests.length === 0) return before && (await store.pins.release([name], { kind: 'cache' }))
+    if (before?.toString() === pin.cid && !isDamaged) return
     using lease = store.lease('manifest')
     const from = before && (await this.#isWhole(before)) ? before : undefined
     const difference = await groups.withManifest(pin, (reader, root) => compareManifests(reader, from, root), { lease })
-    // Its writer may have gone before anybody had this revision.
+    // The writer may have gone offline before any member fetched this revision, so index the holders' revisions.
     if (!difference)
       for (const { live, retired } of (await groups.heldContents(key, pin)).held) await this.#add([...live, ...retired])
-    // With a key that has not arrived yet, the same difference is read again.
+    // If a key has not arrived yet, the root is not advanced, so the same difference is read again later.
     if (difference && (await this.#add([...difference.added.live, ...difference.added.retired])))
       await store.pins.keep(name, CID.parse(pin.cid), { metadataOnly: true, isDeferred: true })
   }
@@ -142,7 +163,7 @@ export class SealedIndex implements Disposable {
     return await readManifest(store, manifest).then(Boolean, () => false)
   }
 
-  /** False if some label could not be read. */
+  /** Indexes the entries. Returns false if some label could not be decrypted. */
   async #add(entries: readonly Entry[]): Promise<boolean> {
     const { table, plainOf } = this.#deps
     let isComplete = true
@@ -166,7 +187,10 @@ export class SealedIndex implements Disposable {
   }
 }
 
-/** Earlier names are never replaced: a writer could otherwise hide a block behind false ones. */
+/**
+ * True if a name is unknown, well-formed and within `namesMax`. Earlier names are never evicted, or a writer could hide
+ * a block behind false ones.
+ */
 function isNewName(known: Uint8Array, digest: Uint8Array): boolean {
   for (let at = 0; at < known.byteLength; at += digestBytes)
     if (sameBytes(known.subarray(at, at + digestBytes), digest)) return false

@@ -1,5 +1,6 @@
-// Divides the blocks of a large pin into groups as they come. Each group is published as soon as it is full, with a wish of
-// its own that expires, so that members can start to fetch before the root is known and an interrupted add leaves nothing.
+// Divides the blocks of a large pin into groups as they come. Each group is published as soon as it is full, with a pin
+// request of its own that expires, so that members can start to fetch before the root is known and an interrupted add
+// leaves nothing.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -10,14 +11,14 @@ import type { Kind } from '../../../core/walk.ts'
 import type { Context } from '../context.ts'
 import { PinsError } from '../errors.ts'
 import { keysOfSet, pinSetPrefix, prefixOfSet } from '../group-keys.ts'
-import { type GroupPin, mergePins, type Wish, withoutWishes } from '../pin.ts'
+import { type GroupPin, mergePins, type PinRequest, withoutRequests } from '../pin.ts'
 import { type GroupState, isReplicated } from '../safety/verdict.ts'
 import type { Entry } from '../sealing.ts'
 import type { Groups } from './groups.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import type { LocalGroups } from './local-groups.ts'
 import { buildManifest, bytesOf, entryOf, noContents } from './manifest.ts'
-import { type GroupSet, type Placement, stagedWishId } from './record.ts'
+import { type GroupSet, type Placement, stagedRequestId } from './record.ts'
 
 export type SetBuilderDeps = Omit<Context & { groups: Groups; local: LocalGroups }, 'store'> & {
   store: BlockStore & Losses
@@ -49,7 +50,7 @@ export class SetBuilder {
   #groups = 0
   #places: Pick<Placement, 'first' | 'crowded'> | undefined
   #renewedAtMs: number
-  /** Of the blocks so far, each counted once. */
+  /** The total size of the distinct blocks added so far. */
   sizeBytes = 0
 
   constructor(deps: SetBuilderDeps, options: SetOptions) {
@@ -71,7 +72,7 @@ export class SetBuilder {
     return this.#listed.has(cid)
   }
 
-  /** False if the open group of this kind has to be sealed first. */
+  /** False if the block does not fit into the open group of this kind, which `seal` must then publish first. */
   fits(kind: Kind, sizeBytes: number): boolean {
     const { entries, bytes } = this.#open[kind]
     return entries.length === 0 || (entries.length < groupLimits.blocksMax && bytes + sizeBytes <= this.#groupBytes)
@@ -84,7 +85,10 @@ export class SetBuilder {
     this.sizeBytes += sizeBytes
   }
 
-  /** Publishes the open group of a kind, if it has blocks. They must be durable and leased; afterwards the group keeps them. */
+  /**
+   * Publishes the open group of a kind, if it has blocks. They must be durable and leased; afterwards the group keeps
+   * them.
+   */
   async seal(kind: Kind): Promise<void> {
     const { groups, local, store } = this.#deps
     const { signal } = this.#options
@@ -112,7 +116,7 @@ export class SetBuilder {
     const pin: GroupPin = {
       cid: root.toString(),
       sizeBytes: bytesOf(entries),
-      wishes: [this.#wish()],
+      pinRequests: [this.#pinRequest()],
       ended: [],
       holders: [],
       group,
@@ -131,7 +135,7 @@ export class SetBuilder {
     return states.filter((state) => !isReplicated(state))
   }
 
-  /** Throws NOT_KEPT if holders may have dropped some groups, because their wishes were not renewed in time. */
+  /** Throws NOT_KEPT if holders may have dropped some groups, because their pin requests were not renewed in time. */
   requireUnexpired(): void {
     if (this.#groups === 0 || this.#deps.time.nowMs() - this.#renewedAtMs < groupTimes.stagedMs * 0.9) return
     const why = 'the add stood still for a day, and the parts that were sent may have been deleted; add it again'
@@ -142,8 +146,8 @@ export class SetBuilder {
   async abandon(): Promise<void> {
     const { groups, local, time } = this.#deps
     const keys = keysOfSet(this.set)
-    const isStaged = ({ id }: Wish): boolean => id === stagedWishId
-    await groups.updateAll(keys, (pin) => withoutWishes(pin, isStaged, time.nowMs())).catch(() => {})
+    const isStaged = ({ id }: PinRequest): boolean => id === stagedRequestId
+    await groups.updateAll(keys, (pin) => withoutRequests(pin, isStaged, time.nowMs())).catch(() => {})
     for (const key of keys) await local.drop(key, { kind: 'withdrawn' }).catch(() => {})
   }
 
@@ -156,10 +160,10 @@ export class SetBuilder {
     return { stamp: 0, series, setBytes, ...this.#places, preferred: [], excluded: [], copies: 0 }
   }
 
-  #wish(): Wish {
+  #pinRequest(): PinRequest {
     const { copies, offload } = this.#options
     return {
-      id: stagedWishId,
+      id: stagedRequestId,
       by: this.#deps.self,
       copies,
       offload,
@@ -173,7 +177,7 @@ export class SetBuilder {
     const atMs = time.nowMs()
     await groups.updateAll(
       keysOfSet(this.set),
-      (pin) => mergePins(pin, { ...pin, wishes: [this.#wish()] }),
+      (pin) => mergePins(pin, { ...pin, pinRequests: [this.#pinRequest()] }),
       this.#options,
     )
     this.requireUnexpired()

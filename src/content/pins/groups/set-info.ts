@@ -1,5 +1,5 @@
-// The state of a pin that is held as groups, in the shape that people and programs see for any pin.
-// Pure: the least-replicated group gives its copies, and each member's place is the sum of its groups.
+// Builds the `PinInfo` of a pin that is held as groups. Pure. The least-replicated group determines the number of
+// copies, and each member's entry in `places` is summed over its groups.
 import type { PinInfo } from '../../../api/pins.ts'
 import type { Membership } from '../../../core/ports.ts'
 import type { Holdings } from '../holder/holdings.ts'
@@ -25,12 +25,12 @@ export function infoOfSet(
   const lacking = (state: GroupState): number =>
     Math.max(0, copies - holdersOf(state).length) * (state.pin?.sizeBytes ?? 0)
   const isMoving = replication.state === 'copying'
-  // Where every member holds it, each group's report gives the same reason.
+  // A safe pin can still have fewer copies than wanted, for lack of members. All groups then give the same reason.
   const { why, cause } =
     replication.state === 'safe' ? (states.find(({ report }) => report?.why)?.report ?? {}) : replication
-  // During a conversion the whole copies are still there.
+  // While a whole pin is being converted to groups, its whole copies still count.
   const whole = pin.proven?.filter((peer) => pin.holders.includes(peer) && deps.presence.seesPeer(peer)) ?? []
-  // The drivers of some groups may all be away.
+  // The coordinators of some groups may all be away.
   const isHeldHere = ({ key, report }: GroupState): boolean => !report && deps.holdings.get(key)?.isHeld === true
   const isComplete = states.length > 0 && states.every((state) => holdersOf(state).length > 0 || isHeldHere(state))
   const held = Math.max(replication.copies, whole.length, Number(isComplete))

@@ -1,6 +1,7 @@
-// Chooses the group of a folder to which this machine appends. After a rollback, a group of an earlier run may have revisions that
-// this machine does not know, and one of two appends would be lost. So it continues such a group only after all members have
-// listed its record.
+// Chooses the group of a folder to which this machine appends. If the machine was restored from a backup or VM
+// snapshot, a group of an earlier run may have revisions that it does not know, and one of two appends would be lost.
+// So it reuses such a group only after all members have answered a listing of the records, or if it has `openGroupsMax`
+// of them.
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { SleepWatch } from '../../../base/sleep.ts'
@@ -43,7 +44,7 @@ export class Tails {
     const open = (): string[] => [...this.#set.records.keys()].filter((key) => this.#hasRoom(key, kind, sizeBytes, 0.5))
     if (open().length === 0) return undefined
     if (await this.#confirm(options)) return open()[0]
-    // A run that was rolled back is unlikely to have drawn the same.
+    // Choose at random, so that a run which was rolled back is unlikely to have appended to the same group.
     const keys = open()
     return keys.length < groupLimits.openGroupsMax
       ? undefined
@@ -72,23 +73,24 @@ export class Tails {
   }
 }
 
-/** The same in all groups of folders, so that removing and restoring a folder works as for pins. */
-const wishId = 'folder'
+/** All groups of folders use this request ID, so that removing and restoring a folder works as it does for pins. */
+const requestId = 'folder'
 
 export async function newGroup(
   records: ReadonlyMap<string, GroupPin>,
   { self, clock }: Pick<TailsDeps, 'self' | 'clock'>,
   { kind, placement }: { kind: Kind; placement: (holding: ReadonlySet<PeerId>) => Promise<Placement> },
 ): Promise<GroupPin> {
-  // The newest groups have not been placed yet, and say where they will go.
+  // The newest groups have no holders yet, so use their intended placement.
   const placed = ({ holders, group }: GroupPin): readonly PeerId[] =>
     holders.length > 0 && group.kind === 'data' ? holders : group.placement.first
   const holding = new Set([...records.values()].flatMap(placed))
   const counts = { revision: 0, rewrites: 0, blocks: 0, missing: 0, retired: 0 }
   const group = { kind, ...counts, subject: undefined, set: undefined, placement: await placement(holding) }
-  const wish = { id: wishId, by: self, copies: 1, expiresMs: undefined, offload: false }
-  const pin: GroupPin = { cid: '', sizeBytes: 0, wishes: [wish], ended: [], holders: [], group }
-  // A later holder needs a state to read locked data, and the one that was locked may have left the groups by then.
+  const pinRequest = { id: requestId, by: self, copies: 1, expiresMs: undefined, offload: false }
+  const pin: GroupPin = { cid: '', sizeBytes: 0, pinRequests: [pinRequest], ended: [], holders: [], group }
+  // A new index group inherits the other groups' locks. A future holder needs some folder state to read locked data,
+  // and the state that was locked may be in no group by then.
   const others = kind === 'index' ? [...records.values()] : []
   return others.reduce((sum, { group }) => withNotices(sum, inherited(group.locks, clock.nowMs())), pin)
 }

@@ -1,5 +1,7 @@
-// The occasional work on a folder's groups: bringing back missing blocks, freeing groups that are stuck, compacting them,
-// and ending the pins of an earlier release. It decides when each is due and safe; maintenance.ts does it.
+// The occasional work on a folder's groups: bringing back missing blocks, freeing groups that are stuck, compacting
+// them, and ending the whole pins that an older potluck made. This file decides when each task is due and safe, and
+// maintenance.ts rewrites the manifests. `isKeeper` marks the one machine (rank 0 in grouping.ts) that does the shared
+// tasks.
 
 import { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -16,10 +18,12 @@ import type { LiveSet } from './live-set.ts'
 import { declareMissing, isSettled, isStuck, releaseRetired, retireUnused } from './maintenance.ts'
 
 const compaction = row('compaction', {
-  /** Content has left the state since the last one; `isOwn`: by a change that was made here. */
+  /** Content has left the state since the last compaction. `isOwn`: a change on this machine removed it. */
   isDue: flag,
   isOwn: flag,
-  /** Of the last one: the size of the index groups after it, the blocks of the state, and its wall time. */
+  /**
+   * From the last compaction: the size of the index groups after it, the state's number of blocks, and its wall time.
+   */
   indexBytes: count('size'),
   blocks: count('number of blocks'),
   atMs: count('time'),
@@ -38,13 +42,13 @@ export class Upkeep {
   readonly #dueMs = { recover: 0, probe: 0, inspect: 0, compact: 0, legacy: 0, locks: 0 }
   /** By key, the manifest with retired blocks that was seen, and the monotonic time since when. */
   readonly #retired = new Map<string, { cid: string; sinceMs: number }>()
-  /** By key, the manifest whose subject this machine's state includes. */
+  /** By group key, the last manifest whose folder state (`group.subject`) is known to be merged into the local one. */
   readonly #joined = new Map<string, string>()
-  /** Compactions in a row that left groups out, and the monotonic time before which that alone is no reason for another. */
+  /** Consecutive compactions that skipped groups, and the earliest monotonic time of a retry for that reason. */
   #skippedPasses = 0
   #retryAtMs = 0
   #hasLegacy = false
-  /** By key, the manifest that a holder has proven according to the last news. */
+  /** By key, the manifest that a holder has proven according to the last record received. */
   readonly #proven = new Map<string, string>()
   /** The number of appends to all groups when this process last compacted. */
   #compactedAppends: number | undefined
@@ -58,19 +62,24 @@ export class Upkeep {
     this.#deps = deps
     this.#set = set
     this.locks = new LockAnnouncer(deps, set, folder.options.id)
-    set.onNoted = (key, { cid, proven, wishes }, isNewVersion) => {
+    set.onNoted = (key, { cid, proven, pinRequests }, isNewVersion) => {
       if (isNewVersion) folder.activity?.note()
-      if (proven?.length && wishes.length > 0) this.#proven.set(key, cid)
+      if (proven?.length && pinRequests.length > 0) this.#proven.set(key, cid)
       else this.#proven.delete(key)
     }
   }
 
-  /** A merged record keeps only the proofs that all news of its revision had, and the first has none. */
+  /**
+   * True if a holder has proven the group's manifest. The merged record may not show that: merging keeps only the
+   * proofs common to all values of a revision, and the writer's value has none.
+   */
   #hasProof(key: string, { cid, proven }: GroupPin): boolean {
     return Boolean(proven?.length) || this.#proven.get(key) === cid
   }
 
-  /** A new state is covered. Compaction is due if it lacks content that the one before had. */
+  /**
+   * Call when all blocks of a new state are in groups. Schedules a compaction if content was removed since `before`.
+   */
   async covered(state: OpaqueState, before: CID | undefined, isOwn: boolean, signal: AbortSignal): Promise<void> {
     const last = this.#last()
     if (last.isOwn || (last.isDue && !isOwn && this.#skippedPasses === 0)) return
@@ -102,7 +111,7 @@ export class Upkeep {
     if (!isFound) return false
     this.#dueMs.recover = nowMs + this.#pauseMs()
     await this.#set.setCovered(undefined)
-    // It removes the entries of blocks that are live again, or no longer needed.
+    // The next compaction removes the `missing` entries of blocks that are live again, or no longer needed.
     await this.#save({ ...this.#last(), isDue: true, isOwn: true })
     return true
   }
@@ -124,7 +133,7 @@ export class Upkeep {
     return !isOwn && !(isKeeper && isDue) && records.entries().every(isFinal)
   }
 
-  /** Returns when there is more to do. */
+  /** Returns the delay until the next step, in milliseconds. */
   async step({ isKeeper, signal }: { isKeeper: boolean; signal: AbortSignal }): Promise<number> {
     const nowMs = this.#deps.clock.monotonicMs()
     if (nowMs >= this.#dueMs.inspect) {
@@ -145,7 +154,7 @@ export class Upkeep {
     return await this.#releaseRetired(isKeeper, signal)
   }
 
-  /** A manifest keeps its retired blocks too, so the remaining locks are announced once those have gone. */
+  /** Reviews the locks, but only when no group has retired blocks, which a newly announced lock would keep too. */
   async #reviewLocks(state: OpaqueState, isPurging: boolean, signal: AbortSignal): Promise<void> {
     const nowMs = this.#deps.clock.monotonicMs()
     if ((!isPurging && nowMs < this.#dueMs.locks) || this.#set.records.values().some(({ group }) => group.retired > 0))
@@ -154,7 +163,10 @@ export class Upkeep {
     await this.locks.review(state, { signal })
   }
 
-  /** The first attempt does not wait for the pause between compactions, which can be longer than the intent lasts. */
+  /**
+   * True if a compaction is due for a purge. The first attempt skips the pause between compactions, which could outlast
+   * the purge request.
+   */
   #followsPurge(purgeMs: number | undefined): boolean {
     if (purgeMs === undefined || purgeMs === this.#compactedPurgeMs) return false
     return purgeMs !== this.#attemptedPurgeMs || this.#deps.clock.monotonicMs() >= this.#dueMs.compact
@@ -176,21 +188,25 @@ export class Upkeep {
     // The folder was removed and restored while this machine appended.
     if ([...this.#set.records.values()].some(isTrash)) await hooks.restore({ signal })
     if (isKeeper) await this.#joinSubjects(signal)
-    const isMinded = (key: string): boolean => isKeeper || local.get(key)?.isMine === true
+    const isResponsible = (key: string): boolean => isKeeper || local.get(key)?.isMine === true
     const unproven = [...this.#set.records].filter(
-      ([key, pin]) => (!this.#hasProof(key, pin) && isMinded(key)) || this.#set.unrecorded.has(key),
+      ([key, pin]) => (!this.#hasProof(key, pin) && isResponsible(key)) || this.#set.unrecorded.has(key),
     )
     for (const state of await groups.states(new Map(unproven), { signal })) {
       const { key, pin, report, isBehind } = state
       if (report && pin) this.#set.note(key, pin)
-      // Its record, or the last revision, was lost with the machines that had it. Holders bring back the record of a proven group.
+      // Its record, or the last revision, was lost with the machines that had it. Holders bring back the record of a
+      // proven group.
       else if (pin && (isBehind || !pin.proven?.length)) this.#set.note(key, await groups.publish(key, pin, { signal }))
       else this.#set.unrecorded.delete(key)
-      if (isMinded(key) && isStuck(state)) await declareMissing(this.#set, key, { signal })
+      if (isResponsible(key) && isStuck(state)) await declareMissing(this.#set, key, { signal })
     }
   }
 
-  /** A machine may be lost after its change was grouped and before anybody saw its head. The change is taken from the group. */
+  /**
+   * Merges the folder states that the groups name as their `subject`. This recovers a change whose author was lost
+   * after grouping it and before any other machine saw the author's head.
+   */
   async #joinSubjects(signal: AbortSignal): Promise<void> {
     // Group records are not signed by a writer, so the states of a private folder come from heads alone.
     if (this.#set.isSealed) return
@@ -214,7 +230,7 @@ export class Upkeep {
     }
   }
 
-  /** True if the state for which a group was appended to will never arrive. */
+  /** True if the folder state behind a group's last append is overdue although its writer is online or has left. */
   #isAbandoned({ label }: GroupPin): boolean {
     const awayMs = label ? this.#deps.presence.awayMs(label.by) : 0
     return this.#isOverdue(label) && (awayMs === 0 || awayMs === Number.POSITIVE_INFINITY)
@@ -253,8 +269,8 @@ export class Upkeep {
   }
 
   /**
-   * A machine that is behind may append content that the others have dropped already, or never had in a state. Nothing
-   * announces such garbage, so groups that were appended to are compacted once a day in any case.
+   * True if the daily compaction after appends is due. It finds garbage that no change of state reveals: a machine that
+   * is behind may append content that the others have already dropped, or never had.
    */
   #isSweepDue(compactedMs: number): boolean {
     if (this.#compactedAppends === this.#appends()) return false
@@ -285,7 +301,7 @@ export class Upkeep {
     this.#compactedAppends = appends
     this.locks.isReviewDue = true
     if (!isSkipped) this.#compactedPurgeMs = purgeMs
-    // Groups with news that this machine has not merged are left for a later pass, soon at first and then daily.
+    // Groups with changes that this machine has not merged are left for a later pass, soon at first and then daily.
     const isDue = isSkipped
     this.#skippedPasses = isSkipped ? this.#skippedPasses + 1 : 0
     this.#retryAtMs =
@@ -309,17 +325,18 @@ export class Upkeep {
     const oldestMs = Math.min(...Array.from(this.#retired.values(), ({ sinceMs }) => sinceMs))
     const due = [...this.#retired].filter(([, { sinceMs }]) => nowMs - sinceMs >= waitMs)
     const againMs = Math.min(groupTimes.alignMs, Math.max(groupTimes.retiredMs, (nowMs - oldestMs) / 2))
-    if (due.length === 0 || !(await this.#hasHeardWriters(signal))) return Math.min(againMs, groupTimes.maintainMs)
+    if (due.length === 0 || !(await this.#hasMergedAllWriters(signal))) return Math.min(againMs, groupTimes.maintainMs)
     const keys = due.flatMap(([key, { cid }]) => (this.#set.records.get(key)?.cid === cid ? [key] : []))
     await releaseRetired(this.#set, keys, { signal })
     return groupTimes.maintainMs
   }
 
   /**
-   * A writer that relied on a retired block saw its group before that was rewritten, and had appended to an index group by
-   * then. So the rewritten groups must be with their holders first, and the records read afterwards must hold no news.
+   * True if no writer can still rely on a retired block. Such a writer saw the group before the rewrite, and had
+   * appended to an index group by then. So the rewritten groups must reach their holders first, and the records read
+   * after that must show no change that the local state lacks.
    */
-  async #hasHeardWriters(signal: AbortSignal): Promise<boolean> {
+  async #hasMergedAllWriters(signal: AbortSignal): Promise<boolean> {
     const { presence } = this.#deps
     const { others, state } = this.#folder
     // A machine that keeps no content of its own may be cut off together with some holders.

@@ -1,13 +1,14 @@
-// The holder's decisions: whether to accept a request, what to do after a fetch has failed, and what to report. Pure; holder.ts owns
-// the state and executes them. src/content/pins/reconcile/decide.ts decides when a complete copy is released.
+// The holder's decisions: whether to accept a request, what to do after a fetch has failed, and what to report. Pure;
+// holder.ts owns the state and executes them. src/content/pins/reconcile/decide.ts decides when a complete copy is
+// released.
 import type { CID } from 'multiformats/cid'
-import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
 import { formatSize } from '../../../core/units.ts'
+import { pinLimits, pinTimes } from '../limits.ts'
 import type { HolderProgress } from '../messages.ts'
 import { isTrash, type Pin } from '../pin.ts'
-import type { Room, Verdict } from '../room.ts'
+import type { HolderSpace, Verdict } from '../room.ts'
 import type { Replica } from './holdings.ts'
 
 /** What the holder remembers about fetching one replica. It is not stored. Times are monotonic. */
@@ -27,7 +28,7 @@ export interface FetchState {
   /** Attempts in a row that have waited for space, and that have failed. */
   readonly waits: number
   readonly failures: number
-  /** A batch that included it has failed. */
+  /** The replica is fetched on its own, because a batch that included it has failed. */
   readonly isAlone?: boolean
   readonly retryAtMs: number
   /** When every byte was last read or received. */
@@ -48,7 +49,7 @@ export function currentState({ cid, sizeBytes }: Replica, last: FetchState | und
   return { cid, ...unasked, ...retryNow, ...noObstacle, doneBytes: 0, waits: 0, readAtMs: Number.NEGATIVE_INFINITY }
 }
 
-export type Space = Pick<Room, 'capacity' | 'usedBytes' | 'comingBytes'>
+export type Space = Pick<HolderSpace, 'capacity' | 'usedBytes' | 'comingBytes'>
 
 export type Admission =
   /** `releases`: the replica that was begun is released. */
@@ -56,7 +57,10 @@ export type Admission =
   /** `needsSpace`: it is new and counts against the capacity. */
   | { action: 'accept'; isPreferred: boolean; needsSpace: boolean }
 
-/** `others`: confirmed copies elsewhere. `refusal`: why the same request was refused, if the space has not changed since. */
+/**
+ * Decides whether to accept a hold request. `others`: confirmed copies elsewhere. `refusal`: why the same request was
+ * refused, if the space has not changed since.
+ */
 export function admit(
   { pin, others }: { pin: Pin; others: number },
   replica: Replica | undefined,
@@ -74,21 +78,26 @@ export function admit(
   return { action: 'accept', isPreferred, needsSpace }
 }
 
-/** True if a failing replica gets a new pin request. Content that is added again may bring the blocks that were missing. */
-export function isAddedAgain(replica: Replica, state: FetchState, { wishes }: Pin): boolean {
-  const isNew = ({ id }: { id: string }): boolean => !replica.pin.wishes.some((known) => known.id === id)
-  return isFailing(replica, state) && !state.isFull && wishes.some(isNew)
+/**
+ * True if a failing replica gets a new pin request. Content that is added again may bring the blocks that were missing.
+ */
+export function isAddedAgain(replica: Replica, state: FetchState, { pinRequests }: Pin): boolean {
+  const isNew = ({ id }: { id: string }): boolean => !replica.pin.pinRequests.some((known) => known.id === id)
+  return isFailing(replica, state) && !state.isFull && pinRequests.some(isNew)
 }
 
-/** Space may become free after a collection or another fetch. Attempts are counted instead of time, which passes in sleep too. */
+/**
+ * Decides whether a fetch without space waits or fails. Space may become free after a collection or another fetch. The
+ * wait is measured in attempts, because a time limit would run out while the machine sleeps.
+ */
 export function afterNoSpace(
   { waits: before }: FetchState,
   verdict: Verdict,
   nowMs: number,
 ): { hasFailed: boolean; state: Partial<FetchState> } {
   const waits = verdict === 'later' ? before + 1 : 0
-  const hasFailed = verdict === 'full' || waits * times.roomRetryMs > times.roomWaitMs
-  return { hasFailed, state: { waits, ...(!hasFailed && { retryAtMs: nowMs + times.roomRetryMs }) } }
+  const hasFailed = verdict === 'full' || waits * pinTimes.roomRetryMs > times.roomWaitMs
+  return { hasFailed, state: { waits, ...(!hasFailed && { retryAtMs: nowMs + pinTimes.roomRetryMs }) } }
 }
 
 export interface Failure {
@@ -106,11 +115,11 @@ export function afterFailure(
 ): { action: 'giveUp' | 'retry'; state: Partial<FetchState> } {
   // An earlier revision, or the surviving part of a damaged copy, may exist nowhere else.
   if (code === 'NO_ROOM' && !(pin.group && wasHeld) && !hasPartial)
-    return { action: 'giveUp', state: { why, isFull: true, retryAtMs: nowMs + times.holdRetryMostMs } }
+    return { action: 'giveUp', state: { why, isFull: true, retryAtMs: nowMs + pinTimes.holdRetryMostMs } }
   const isFull = code === 'STORE_FULL' || code === 'NO_ROOM'
-  const failures = isFull || code === 'PIN_INVALID' ? limits.holdFailuresCounted : state.failures
-  const delayMs = times.holdRetryFirstMs * 2 ** Math.min(failures, limits.holdFailuresCounted)
-  const retryAtMs = nowMs + Math.min(delayMs, times.holdRetryMostMs)
+  const failures = isFull || code === 'PIN_INVALID' ? pinLimits.holdFailuresCounted : state.failures
+  const delayMs = pinTimes.holdRetryFirstMs * 2 ** Math.min(failures, pinLimits.holdFailuresCounted)
+  const retryAtMs = nowMs + Math.min(delayMs, pinTimes.holdRetryMostMs)
   return { action: 'retry', state: { why, isFull, failures: failures + 1, retryAtMs } }
 }
 

@@ -1,5 +1,5 @@
-// Completes many small replicas with one fetch, and with commits that they share. It handles only the ordinary case: after any obstacle
-// the holder fetches each of them alone (fetch.ts), which finds out which one has failed and why.
+// Completes many small replicas with one fetch, and with commits that they share. It handles only the ordinary case:
+// after any obstacle the holder fetches each of them alone (fetch.ts), which finds out which one has failed and why.
 import { linkedController } from '../../../base/abort.ts'
 import type { PeerInfo } from '../../../core/peer.ts'
 import type { Context } from '../context.ts'
@@ -10,7 +10,7 @@ import type { Replica } from './holdings.ts'
 interface Batch {
   replicas: readonly Replica[]
   sources: PeerInfo[]
-  /** True for a replica whose attempt has been called off meanwhile. */
+  /** True for a replica whose fetch has been cancelled meanwhile. */
   isAborted: (replica: Replica) => boolean
   signal: AbortSignal
 }
@@ -28,12 +28,12 @@ export async function fetchBatch(
   const onProgress = (): void => {
     const { bytes } = session.report()
     if (bytes > sizeBytes) controller.abort(new PinsError('PIN_INVALID', 'one of them is larger than stated'))
-    else reservation.came(bytes)
+    else reservation.noteReceived(bytes)
   }
   const roots = replicas.map(({ cid }) => cid)
   const options = { hints: sources, background: true, patienceMs: smallPins.patienceMs, signal, onProgress }
   await using session = fetcher.session(roots[0]!, lease, options)
-  // Received blocks are verified on arrival. Those that are here may have rotted.
+  // Received blocks are verified on arrival. Local blocks are reread, since they may be corrupt.
   await session.bringAll(roots, { rereads: true, signal: controller.signal })
   controller.signal.throwIfAborted()
   const completing = replicas.filter((replica) => !isAborted(replica)).map((replica) => holdings.complete(replica))

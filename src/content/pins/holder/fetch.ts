@@ -1,5 +1,6 @@
-// One attempt to complete a replica. Blocks that other replicas have already need no space. For a group, only the blocks that were
-// added since the last verified revision are fetched or read; after a loss its manifest is also compared with the catalog.
+// One attempt to complete a replica. Blocks that other replicas have already need no space. For a group, only the
+// blocks that were added since the last verified revision are fetched or read; after a loss its manifest is also
+// compared with the catalog.
 
 import type { CID } from 'multiformats/cid'
 import { linkedController } from '../../../base/abort.ts'
@@ -12,7 +13,7 @@ import type { Context } from '../context.ts'
 import { PinsError } from '../errors.ts'
 import { isOfPin } from '../group-keys.ts'
 import { bytesOf, compareManifests, readManifest } from '../groups/manifest.ts'
-import { anyBlock } from '../proof.ts'
+import { randomLeaf } from '../proof.ts'
 import type { Reservation } from '../room.ts'
 import type { Entry } from '../sealing.ts'
 import { noRoom } from './decide.ts'
@@ -25,9 +26,9 @@ export interface Attempt {
   /** The store has lost some block. */
   isDoubted: boolean
   sources(): PeerInfo[]
-  /** Undefined if the attempt is to wait for space. Throws NO_ROOM. */
+  /** Reserves capacity. Undefined if the attempt is to wait for space. Throws NO_ROOM. */
   reserve(needBytes: number, lease: Lease): Promise<Reservation | undefined>
-  /** It needs no space that counts against the capacity. */
+  /** Called if the replica needs no space that counts against the capacity. */
   onExempt(): void
   onProgress(doneBytes: number): void
   /** A block is missing here. */
@@ -49,22 +50,23 @@ export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
   const { controller, detach } = linkedController(signal)
   using _detaching = { [Symbol.dispose]: detach }
   const onProgress = ({ phase, done }: { phase: string; done: number }): void => {
-    // There is progress only if a block is not here.
+    // Progress is reported only when a block must be fetched, so the replica is incomplete.
     void attempt.onIncomplete()
     if (phase !== 'fetching') return
     attempt.onProgress(Math.min(done, replica.sizeBytes))
     const { bytes } = session.report()
     if (bytes > replica.sizeBytes) controller.abort(largerThanStated(replica))
-    else if (!reservation.came(bytes) && !replica.wasHeld)
+    else if (!reservation.noteReceived(bytes) && !replica.wasHeld)
       controller.abort(new PinsError('NO_ROOM', noRoom(replica.sizeBytes, room)))
   }
   await using session = fetcher.session(cid, lease, { hints: attempt.sources(), background: true, signal, onProgress })
   const options = { signal: controller.signal }
   try {
-    // Widespread rot shows in any block, and reading every replica in full would take too long.
-    if (replica.isHeld) await anyBlock(deps, { cid }, (block) => session.get(block, options))
+    // Check one random block: that reveals widespread corruption, and reading every replica in full would take too
+    // long.
+    if (replica.isHeld) await randomLeaf(deps, { cid }, (block) => session.get(block, options))
     await session.fetchDag(cid, options)
-    // Received blocks were verified on arrival. Those that were here may have rotted.
+    // Received blocks were verified on arrival. Reread the blocks that were already here, which may be corrupt.
     if (!replica.isHeld && session.report().bytes < replica.sizeBytes)
       await session.fetchDag(cid, { ...options, rereads: true })
     controller.signal.throwIfAborted()
@@ -78,7 +80,10 @@ export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
   attempt.onComplete(wasRead)
 }
 
-/** The size of a pin, less the blocks that are held here for others if space is short. Only its nodes are fetched for that. */
+/**
+ * The space that a pin needs. If space is short, blocks already held for other pins are subtracted, which requires
+ * fetching the DAG's nodes but not its leaves.
+ */
 async function newBytesOf({ store, fetcher, measure, room }: Context, attempt: Attempt, lease: Lease): Promise<number> {
   const { replica, signal } = attempt
   if (room.verdict(replica.sizeBytes) === 'fits') return replica.sizeBytes
@@ -95,7 +100,7 @@ async function newBytesOf({ store, fetcher, measure, room }: Context, attempt: A
     },
     sizeOf: (cid: CID) => {
       const sizeBytes = store.heldSizeOf(cid)
-      // A collection may be about to delete it.
+      // Lease the block, since a garbage collection may be about to delete it.
       if (sizeBytes > 0) writer.touch(cid)
       return sizeBytes
     },
@@ -121,18 +126,19 @@ export async function fetchGroup(deps: Context, attempt: Attempt): Promise<void>
   if (bytesOf(added) + bytesOf(lost) > sizeBytes) throw largerThanStated(replica)
   if (lost.length > 0) await attempt.onIncomplete()
   const { here = [], absent = [] } = Object.groupBy(added, ({ cid }) => (isHere(cid) ? 'here' : 'absent'))
-  // Purged blocks must go even if the new ones never fit, and their space may be what those need.
+  // Release purged blocks even if the new blocks never fit. Their space may be just what the new blocks need.
   if (hasRemovals && added.length + lost.length > 0 && (await holdings.keepPartial(replica, root, { alone: true }))) {
-    room.letGo()
+    room.noteReleased()
     room.collect()
   }
-  using reservation = await reserveForGroup(deps, attempt, { added, absentBytes: bytesOf(absent), lease })
+  using _space = await claimDisk(deps, attempt, () => bytesOf(absent.filter(({ cid }) => !isHere(cid))))
+  using reservation = await reserveForGroup(deps, attempt, { added, lease })
   if (!reservation) return
   const [manifestBytes, presentBytes] = [session.report().bytes, sizeBytes - bytesOf(absent) - bytesOf(lost)]
   onBytes = (bytes) => {
     const came = bytes - manifestBytes
     attempt.onProgress(Math.min(sizeBytes, presentBytes + came))
-    reservation.came(came)
+    reservation.noteReceived(came)
     if (came > sizeBytes + limits.blockBytesMax) controller.abort(largerThanStated(replica))
   }
   const cidsOf = (entries: readonly Entry[]): CID[] => entries.map(({ cid }) => cid)
@@ -149,7 +155,7 @@ export async function fetchGroup(deps: Context, attempt: Attempt): Promise<void>
   await holdings.complete(replica, pin)
   reservation.keep()
   if (replica.pin.group?.rewrites) {
-    room.letGo()
+    room.noteReleased()
     room.collect()
   }
   attempt.onComplete(wasRead)
@@ -182,17 +188,32 @@ async function workFor(
   return { added, lost: live.filter(({ cid }) => !isHere(cid) && !isAdded.has(keyOfBlock(cid))), hasRemovals }
 }
 
+/** Claims disk space, waiting for other downloads if the blocks do not fit beside them. Throws NO_ROOM. */
+export async function claimDisk(
+  { room, pendingWrites }: Context,
+  attempt: Attempt,
+  absentBytes: () => number,
+): Promise<Disposable | undefined> {
+  for (let bytes = absentBytes(); bytes > 0; bytes = absentBytes()) {
+    const diskBytes = await room.diskFreeBytes()
+    if (bytes > diskBytes) {
+      attempt.onDiskFull(bytes)
+      throw new PinsError(
+        'NO_ROOM',
+        `it needs ${formatSize(bytes)} more here, and the disk has ${formatSize(diskBytes)} free`,
+      )
+    }
+    if (!pendingWrites || bytes + pendingWrites.bytes <= diskBytes) return pendingWrites?.add(bytes)
+    await pendingWrites.nextEnd(attempt)
+  }
+  return undefined
+}
+
 async function reserveForGroup(
   { store, room }: Context,
   attempt: Attempt,
-  { added, absentBytes, lease }: { added: readonly Entry[]; absentBytes: number; lease: Lease },
+  { added, lease }: { added: readonly Entry[]; lease: Lease },
 ): Promise<Reservation | undefined> {
-  const diskBytes = absentBytes > 0 ? await room.diskFreeBytes() : 0
-  if (absentBytes > diskBytes) {
-    attempt.onDiskFull(absentBytes)
-    const why = `it needs ${formatSize(absentBytes)} more here, and the disk has ${formatSize(diskBytes)} free`
-    throw new PinsError('NO_ROOM', why)
-  }
   const { isPreferred, wasHeld, verified } = attempt.replica
   const needBytes = bytesOf(added.filter(({ cid }) => store.heldSizeOf(cid) === 0))
   const isRepair = wasHeld && !verified

@@ -1,6 +1,6 @@
-// The holder fetches the replicas that coordinators request, a few at a time, and reports its progress. It owns the state of those
-// fetches and executes decide.ts. By itself it releases only what it cannot complete, and trash whose space it needs; every other
-// replica is released by the reconciler.
+// The holder fetches the replicas that coordinators request, a few at a time, and reports its progress. It owns the
+// state of those fetches and executes decide.ts. By itself it releases only what it cannot complete, and trash whose
+// space it needs; every other replica is released by the reconciler.
 
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { Lru } from '../../../base/lru.ts'
@@ -16,8 +16,9 @@ import { DiskWatch } from '../disk-watch.ts'
 import { PinsError } from '../errors.ts'
 import { isOfPin, setOfKey } from '../group-keys.ts'
 import { groupLimits, groupTimes } from '../groups/limits.ts'
+import { pinLimits, pinTimes } from '../limits.ts'
 import { LossCheck } from '../loss-check.ts'
-import type { HolderProgress, HoldRequest, Told } from '../messages.ts'
+import type { HolderProgress, HoldRequest, KeyedProgress } from '../messages.ts'
 import { decodePinOf } from '../pin.ts'
 import type { Reservation } from '../room.ts'
 import { oldestTrash } from '../trash.ts'
@@ -42,7 +43,7 @@ import { FetchQueue } from './queue.ts'
 
 interface HolderDeps extends Context {
   /** Sends progress to the coordinators of these pins. It never rejects. */
-  tell: (progress: readonly Told[]) => Promise<void>
+  sendProgress: (progress: readonly KeyedProgress[]) => Promise<void>
 }
 
 export class Holder extends WakeableWorker {
@@ -53,14 +54,14 @@ export class Holder extends WakeableWorker {
   readonly #deps: HolderDeps
   readonly #states = new WeakMap<Replica, FetchState>()
   readonly #fetching = new Map<Replica, Pick<AbortController, 'abort'>>()
-  /** Each takes one of the queue's places. */
+  /** The running fetches and batches. Each takes one of the queue's slots. */
   readonly #running = new Set<Promise<void>>()
   /** Replicas that may lack a block, since the store has lost one. */
   readonly #toRecheck = new Set<Replica>()
-  /** By key, why there was no space. It holds while `room.changes` is the same. */
-  readonly #refused = new Lru<string, { changes: number; why: string }>(limits.holdRefusalsMax)
+  /** By key, why there was no space. An entry is valid while `room.changes` is the same. */
+  readonly #refused = new Lru<string, { changes: number; why: string }>(pinLimits.holdRefusalsMax)
   /** By folder, the monotonic time of the first request for one of its groups. */
-  readonly #heardAtMs = new Lru<string, number>(limits.holdRefusalsMax)
+  readonly #firstAskedAtMs = new Lru<string, number>(pinLimits.holdRefusalsMax)
   readonly #obstacles = new HoldObstacles((keys) => void (this.#isClosed || this.#retry(keys)))
   #queuedAtMs = Number.NEGATIVE_INFINITY
   #withdrawals = Promise.resolve()
@@ -109,7 +110,7 @@ export class Holder extends WakeableWorker {
     }
   }
 
-  /** Applies until it is disposed of. Running fetches of the set start again. */
+  /** Makes fetches of a set's groups wait for `gate`, until the result is disposed of. Running fetches restart. */
   gate(set: string, gate: Gate): Disposable {
     for (const replica of this.#deps.holdings.groups())
       if (setOfKey(replica.key) === set) this.#restart(replica, 'its folder was opened again')
@@ -131,7 +132,7 @@ export class Holder extends WakeableWorker {
     for (const replica of this.#deps.holdings.all()) this.#recheck(replica)
   }
 
-  /** The same after a delay, so that blocks that are lost one after the other cost one check. */
+  /** Runs `recheckAll` after a delay, so that a series of lost blocks causes only one check. */
   recheckAllSoon(): void {
     this.#storeRecheck(true)
     this.#cancelRecheck ??= this.#deps.clock.timer(times.recheckAfterMs, () => {
@@ -141,7 +142,7 @@ export class Holder extends WakeableWorker {
   }
 
   /** This machine has failed an audit of the key. */
-  lacks(key: string, auditor: PeerId): void {
+  noteFailedAudit(key: string, auditor: PeerId): void {
     const replica = this.#deps.holdings.get(key)
     if (!replica) return
     this.#update(replica, { auditor, retryAtMs: 0 })
@@ -153,14 +154,14 @@ export class Holder extends WakeableWorker {
     if (this.isFailing(replica) && !this.stateOf(replica).isFull) this.#obstacles.noteHindered(replica.key)
     this.#abort(replica, 'it is not needed here any more')
     await this.#deps.holdings.release(replica, reason)
-    if (replica.wasHeld || replica.pin.group) this.#deps.room.letGo()
+    if (replica.wasHeld || replica.pin.group) this.#deps.room.noteReleased()
   }
 
   async step(): Promise<StepResult> {
     const nowMs = this.#deps.clock.monotonicMs()
-    if (this.#running.size >= this.queue.places) return { next: 'later', delayMs: times.holdPollMs }
-    if (this.queue.isEmpty || nowMs - this.#queuedAtMs >= times.holdQueueMs) this.#fillQueue(nowMs)
-    while (this.#running.size < this.queue.places && !this.#isClosed) {
+    if (this.#running.size >= this.queue.slots) return { next: 'later', delayMs: pinTimes.holdPollMs }
+    if (this.queue.isEmpty || nowMs - this.#queuedAtMs >= pinTimes.holdQueueMs) this.#fillQueue(nowMs)
+    while (this.#running.size < this.queue.slots && !this.#isClosed) {
       const next = this.queue.next(this.#fetching.keys())
       if (next.length === 0) break
       const due = next.filter((replica) => this.#isWaiting(replica) || this.#toRecheck.has(replica))
@@ -168,8 +169,8 @@ export class Holder extends WakeableWorker {
       else if (due[0]) this.#start(due[0])
     }
     if (this.#toRecheck.size === 0 && this.#fetching.size === 0 && !this.#cancelRecheck) this.#storeRecheck(false)
-    const isBusy = this.#running.size >= this.queue.places
-    return { next: 'later', delayMs: isBusy ? times.holdPollMs : this.#untilNextMs(nowMs) }
+    const isBusy = this.#running.size >= this.queue.slots
+    return { next: 'later', delayMs: isBusy ? pinTimes.holdPollMs : this.#untilNextMs(nowMs) }
   }
 
   /** Stops every fetch. The blocks that have arrived stay. */
@@ -197,15 +198,16 @@ export class Holder extends WakeableWorker {
     // The coordinator may choose another member until the fetch has found out how much is here already.
     if (mayNotFit)
       this.#update(replica, { isFull: true, why: refused?.why ?? 'checking which blocks are already stored' })
-    // A disk that takes no writes may hold the content all the same, but the copy does not count until its locks are stored.
+    // A disk that takes no writes may hold the content all the same, but the copy does not count until its locks are
+    // stored.
     let isUnlocked = false
-    await holdings.heard(replica, pin).catch((error: unknown) => {
+    await holdings.noteRecord(replica, pin).catch((error: unknown) => {
       isUnlocked = pin.group?.locks !== undefined
       log.debug(`${key} was not noted: ${sentenceOf(error)}`)
     })
     const { readAtMs } = this.#update(replica, { others, from, askedAtMs: clock.monotonicMs() })
     // After a failed audit, the request is repeated until the next audit. One full read answers them all.
-    if (again && clock.monotonicMs() - readAtMs > times.rereadLeastMs) {
+    if (again && clock.monotonicMs() - readAtMs > pinTimes.rereadLeastMs) {
       await this.#setIncomplete([replica])
       holdings.unverify(replica)
     } else if (again && pin.group) this.#recheck(replica)
@@ -230,33 +232,39 @@ export class Holder extends WakeableWorker {
     this.#abort(replica, why)
   }
 
-  /** No copy is claimed while a loss is being checked. The coordinator asks again. */
+  /**
+   * The progress to report. A complete copy shows as `fetching` while a loss is being checked, or if its locks could
+   * not be stored (`isUnlocked`). The coordinator asks again.
+   */
   #progressOf(replica: Replica, { isUnlocked = false } = {}): HolderProgress {
     const progress = progressOf(replica, this.stateOf(replica))
     return replica.isHeld && (isUnlocked || this.losses.isRunning) ? { ...progress, state: 'fetching' } : progress
   }
 
   #report(replicas: readonly Replica[]): Promise<void> {
-    return this.#deps.tell(replicas.map((replica) => ({ key: replica.key, ...this.#progressOf(replica) })))
+    return this.#deps.sendProgress(replicas.map((replica) => ({ key: replica.key, ...this.#progressOf(replica) })))
   }
 
-  /** An obstacle is gone. A coordinator would not ask for minutes, so it is told that the copies are on their way. */
+  /** Retries fetches whose obstacle is gone, and notifies their coordinators, which would not ask for minutes. */
   async #retry(keys: readonly string[]): Promise<void> {
-    const { holdings, room, tell } = this.#deps
+    const { holdings, room, sendProgress } = this.#deps
     room.changes++
     const open = keys.filter((key) => !holdings.get(key)?.isHeld)
     for (const replica of open.flatMap((key) => holdings.get(key) ?? []))
       this.#update(replica, { ...retryNow, ...noObstacle })
     this.wake()
-    await tell(open.map((key) => ({ key, state: 'fetching', doneBytes: 0, why: undefined, root: undefined })))
+    await sendProgress(open.map((key) => ({ key, state: 'fetching', doneBytes: 0, why: undefined, root: undefined })))
   }
 
-  /** The catalog no longer lists a lost block, so only this row leads to its repair after a crash. */
+  /**
+   * Persists whether a check of all replicas is unfinished. The catalog no longer lists a lost block, so only this flag
+   * leads to its repair after a crash.
+   */
   #storeRecheck(isRechecking: boolean): void {
     if (isRechecking === this.#isRecheckStored) return
     this.#isRecheckStored = isRechecking
     const { holdings, log, room } = this.#deps
-    room.isMending = isRechecking
+    room.isRepairing = isRechecking
     holdings
       .noteRecheck(isRechecking)
       .catch((error: unknown) => log.debug(`the check of all replicas was not noted: ${sentenceOf(error)}`))
@@ -268,8 +276,8 @@ export class Holder extends WakeableWorker {
   }
 
   /**
-   * Withdraws the claims of replicas that lack a block. Resolves when the coordinators know of these and of all earlier withdrawals.
-   * The report does not wait for a disk that may be failing.
+   * Marks replicas as incomplete and reports that. Resolves when this report and all earlier ones have been sent to the
+   * coordinators. The report does not wait for the disk, which may be failing.
    */
   async #setIncomplete(replicas: readonly Replica[]): Promise<void> {
     const { holdings, log } = this.#deps
@@ -304,12 +312,12 @@ export class Holder extends WakeableWorker {
     return !replica.isHeld && !this.#fetching.has(replica) && this.#deps.holdings.has(replica)
   }
 
-  /** Until the next retry, but not before the queue may be filled again. */
+  /** The delay until the next retry is due and the queue may be refilled. */
   #untilNextMs(nowMs: number): number {
-    let nextMs: number = times.holdPollMs
+    let nextMs: number = pinTimes.holdPollMs
     for (const replica of this.#deps.holdings.open())
       if (this.#isWaiting(replica)) nextMs = Math.min(nextMs, Math.max(0, this.stateOf(replica).retryAtMs - nowMs))
-    return Math.max(nextMs, this.#queuedAtMs + times.holdQueueMs - nowMs)
+    return Math.max(nextMs, this.#queuedAtMs + pinTimes.holdQueueMs - nowMs)
   }
 
   #start(replica: Replica): void {
@@ -329,7 +337,7 @@ export class Holder extends WakeableWorker {
     this.#running.add(running)
   }
 
-  /** It goes on until all its replicas have been called off. */
+  /** Fetches small replicas together. The batch is aborted only when all of them have been cancelled. */
   #startBatch(replicas: readonly Replica[]): void {
     const { log, clock } = this.#deps
     const [stop, aborted] = [new AbortController(), new Set<Replica>()]
@@ -384,19 +392,30 @@ export class Holder extends WakeableWorker {
     }
   }
 
-  /** People often open a folder right after it was shared, perhaps lean or in part. Its data waits a moment for that. */
+  /**
+   * Delays the first fetch of a large folder's data: users often open a folder right after it was shared, perhaps as
+   * lean or partial, which excludes this machine as a holder.
+   */
   #firstFetchAtMs({ key, pin, isPreferred, wasHeld }: Replica): number {
     const isLarge = pin.group?.kind === 'data' && pin.group.placement.setBytes >= groupLimits.collectBytes
     if (!isLarge || isPreferred || wasHeld || isOfPin(key)) return 0
-    const heardAtMs = this.#heardAtMs.get(setOfKey(key)) ?? this.#deps.clock.monotonicMs()
-    this.#heardAtMs.set(setOfKey(key), heardAtMs)
-    return heardAtMs + groupTimes.openingMs
+    const firstAskedAtMs = this.#firstAskedAtMs.get(setOfKey(key)) ?? this.#deps.clock.monotonicMs()
+    this.#firstAskedAtMs.set(setOfKey(key), firstAskedAtMs)
+    return firstAskedAtMs + groupTimes.openingMs
   }
 
-  /** The nearest first. After a failure the other members follow in turns, since a block may be in other pins too. */
+  /**
+   * Members to fetch from, lowest latency first. After a failure all other members follow in rotation, since they may
+   * have the block for another pin.
+   */
   #sourcesOf(replica: Replica): PeerInfo[] {
     const [{ membership }, { pin }, { auditor, from, failures }] = [this.#deps, replica, this.stateOf(replica)]
-    const peers = new Set([...(auditor ? [auditor] : []), ...from, ...pin.holders, ...pin.wishes.map(({ by }) => by)])
+    const peers = new Set([
+      ...(auditor ? [auditor] : []),
+      ...from,
+      ...pin.holders,
+      ...pin.pinRequests.map(({ by }) => by),
+    ])
     const known = [...peers].flatMap((peer) => membership.member(peer) ?? [])
     known.sort((a, b) => (a.latencyMs ?? Number.POSITIVE_INFINITY) - (b.latencyMs ?? Number.POSITIVE_INFINITY))
     const others = failures > 0 ? membership.members().filter(({ peer }) => !peers.has(peer)) : []
@@ -426,7 +445,10 @@ export class Holder extends WakeableWorker {
     return room.reserve(needBytes, lease)
   }
 
-  /** True if some trash was released. Never with custody: a member could remove a pin and then fill its holders. */
+  /**
+   * Returns true if some trash was released. Disabled under custody, or a member could destroy content by removing its
+   * pin and then filling its holders.
+   */
   async #evictTrash(needBytes: number, signal: AbortSignal): Promise<boolean> {
     const { room, custody } = this.#deps
     const trash =
@@ -444,7 +466,7 @@ export class Holder extends WakeableWorker {
     this.#update(replica, state)
     log.debug(`${replica.cid} is not held yet: ${why}`)
     if (code === 'STORE_FULL') this.diskWatch.add(replica.key, 0)
-    // Otherwise a pin that is larger than stated would arrive bit by bit.
+    // Collect the fetched blocks, or a pin that is larger than stated would accumulate over repeated attempts.
     if (action === 'giveUp' || code === 'PIN_INVALID') room.collect()
     if (action === 'retry' && replica.isHeld) {
       this.#update(replica, { doneBytes: 0 })

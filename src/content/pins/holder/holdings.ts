@@ -1,8 +1,9 @@
-// The durable state of the copies on this machine: *replicas*, which it holds for the cluster, and *own copies* of what was pinned
-// here. Only this class changes them. A row and its root change in one transaction, and the writes of one key run in order.
+// The durable state of the copies on this machine: *replicas*, which it holds for the cluster, and *own copies* of what
+// was pinned here. Only this class changes them. A copy's table row and its garbage collection root change in one
+// transaction, and the writes of one key run in order.
 //
-// A whole pin has one root, its CID, which its replica and its own copy share. A group's key names the root of its last complete
-// revision. `KEY/partial` names what has arrived of a copy that could not be completed.
+// A whole pin has one root, its CID, which its replica and its own copy share. A group's key names the root of its last
+// complete revision. `KEY/partial` names what has arrived of a copy that could not be completed.
 
 import { decode, encode } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
@@ -47,7 +48,10 @@ export interface Replica {
   readonly sizeBytes: number
 }
 
-/** A pin request that is being written. If the process ends meanwhile, the next one reads the record to learn whether it arrived. */
+/**
+ * A pin request that is being written. If the process ends meanwhile, the next one reads the record to learn whether it
+ * arrived.
+ */
 export interface PendingRequest {
   readonly key: string
   readonly id: string
@@ -92,7 +96,7 @@ export class Holdings {
     }
   }
 
-  /** Releases before 0.4.0 wrote a row before its root, and deleted it after its root. A crash of theirs is repaired here. */
+  /** Loads the copies, and repairs mismatches of rows and roots: before 0.4.0 a crash could separate them. */
   static async open(deps: HoldingsDeps): Promise<Holdings> {
     const { table, roots, named } = deps
     const holdings = new Holdings(deps)
@@ -112,7 +116,7 @@ export class Holdings {
     return this.#bytes.held
   }
 
-  /** The same for the replicas that are not complete. */
+  /** Like `heldBytes`, for the incomplete replicas. */
   get openBytes(): number {
     return this.#bytes.open
   }
@@ -134,7 +138,7 @@ export class Holdings {
     return this.#groups
   }
 
-  /** Those that are not held. */
+  /** The incomplete replicas. */
   open(): Iterable<Replica> {
     return this.#incomplete
   }
@@ -162,7 +166,9 @@ export class Holdings {
     return [key, key + partialSuffix].flatMap((name) => this.#deps.named.kept(name) ?? [])
   }
 
-  /** Of a group. Its record may name a later revision, which was lost with its writer. */
+  /**
+   * The last revision of a group that was complete here. The record may name a later one that was lost with its writer.
+   */
   lastComplete(key: string): HeldRevision | undefined {
     const row = isGroupKey(key) && this.#replicas.has(key) && this.#deps.table.get(replicaPrefix + key)
     const manifest = row && this.#deps.named.kept(key)
@@ -171,12 +177,12 @@ export class Holdings {
     return { manifest, subject: subject === undefined ? undefined : CID.parse(subject) }
   }
 
-  /** If so, blocks of the last complete revision may have been collected. */
+  /** True if a partial root exists. Blocks of the last complete revision may then have been collected. */
   hasPartial({ key }: Pick<Replica, 'key'>): boolean {
     return this.#deps.named.kept(key + partialSuffix) !== undefined
   }
 
-  /** True for a root that stays. */
+  /** True if the root exists and is not being released. */
   hasRoot(key: string, cid: CID): boolean {
     return this.#deps.roots.has(cid) && !this.#leavingCopy(key)
   }
@@ -202,7 +208,10 @@ export class Holdings {
     await this.#deps.table.write([isRechecking ? { put: recheckRow, value: encode(true) } : { delete: recheckRow }])
   }
 
-  /** Returns the replica of a key, which is added if there is none. Durable when it resolves, unless it is small: a coordinator asks again after a restart. */
+  /**
+   * Returns the replica for a key, adding it if necessary. It is durable when this resolves, except for a small pin,
+   * which its coordinator requests again after a restart.
+   */
   async take(key: string, pin: Pin): Promise<Replica> {
     const known = this.#replicas.get(key)
     if (known) {
@@ -221,10 +230,10 @@ export class Holdings {
   }
 
   /** Takes in a newer value of the record, which is published again if the record is ever lost. */
-  async heard(replica: Replica, seen: Pin): Promise<void> {
+  async noteRecord(replica: Replica, seen: Pin): Promise<void> {
     const { key, pin: before } = replica
     const pin = seen.group ? { ...mergePins(before, seen), holders: seen.holders } : seen
-    // The holders of a small pin are not worth a write: a request names the sources.
+    // A change of a small pin's holders needs no write, because each hold request lists the sources.
     const ignored = { proven: undefined, ...(isSmall(pin) && { holders: [] }) }
     const isNew = pin !== before && !equals(encodePin({ ...pin, ...ignored }), encodePin({ ...before, ...ignored }))
     this.#change(replica, { pin, isPreferred: this.#isPreferred(pin) })
@@ -237,8 +246,9 @@ export class Holdings {
   }
 
   /**
-   * Keeps what has arrived of a copy that cannot be completed now, since some of it may exist nowhere else. `alone`: only the
-   * manifest of the last complete revision is kept. False if this root is kept already.
+   * Keeps what has arrived of a copy that cannot be completed now, since some of it may exist nowhere else. With
+   * `alone`, the last complete revision keeps only its manifest, not its blocks. Returns false if `root` was already
+   * kept or the replica has been released.
    */
   keepPartial(replica: Replica, root: CID, { alone = false } = {}): Promise<boolean> {
     const [{ named }, { key }] = [this.#deps, replica]
@@ -252,7 +262,10 @@ export class Holdings {
     })
   }
 
-  /** Every block below the root of `pin` is durable here, and leased. A group may have a newer manifest by now. */
+  /**
+   * Marks a replica complete. Every block below the root of `pin` must be durable and leased. A group may have a newer
+   * manifest by now.
+   */
   complete(replica: Replica, pin = replica.pin): Promise<void> {
     const [{ table, named, custody }, { key }] = [this.#deps, replica]
     const root = pin.group ? CID.parse(pin.cid) : replica.cid
@@ -289,14 +302,17 @@ export class Holdings {
     this.#change(replica, { verified: undefined })
   }
 
-  /** The root of a whole pin stays if there is an own copy too. */
+  /** Releases a replica. The root of a whole pin stays if there is an own copy too. */
   async release(replica: Replica, reason: Reason): Promise<void> {
     if (!this.has(replica)) return
     this.#remove(replica)
     await this.#release(guarded(replica), reason, () => this.#add(replica))
   }
 
-  /** Stores an own copy with its root and its request. The blocks must be leased. If it throws, the request is withdrawn. */
+  /**
+   * Stores an own copy with its root and its request. The blocks must be leased. If it throws, the request is
+   * withdrawn.
+   */
   async addOwn(cid: CID, pin: Pin, pending: PendingRequest, writer?: RootsChange['writer']): Promise<void> {
     const [{ table, custody }, { key, id, before, hadRoot }] = [this.#deps, pending]
     const value = encode([key, before ? encodePin(before) : null, hadRoot])
@@ -313,7 +329,7 @@ export class Holdings {
     }
   }
 
-  /** Copies from the record of an own copy how it is placed. */
+  /** Copies the placement fields of a pin's record to its own copy. */
   async notePlacement(key: string, { set, isBalanced }: Pin): Promise<void> {
     const [own, { custody }] = [this.#own.get(key), this.#deps]
     if (!own || (own.set?.id === set?.id && own.isBalanced === isBalanced)) return
@@ -329,7 +345,10 @@ export class Holdings {
     return [...this.#interrupted.values()].filter((pending) => pending.key === key)
   }
 
-  /** Ends the interrupted requests that are known to have been written. It needs no commit, so a full disk does not stop it. */
+  /**
+   * Stops tracking the interrupted requests that are known to have reached their records. The write is deferred, so
+   * this works on a full disk.
+   */
   async settleInterrupted(isWritten: (pending: PendingRequest) => boolean): Promise<void> {
     const written = [...this.#interrupted.values()].filter(isWritten)
     await Promise.allSettled(written.map((pending) => this.requestWritten(pending, { isDeferred: true })))
@@ -345,16 +364,18 @@ export class Holdings {
     this.#interrupted.delete(id)
     const own = this.#own.get(key)
     if (!own) return
-    const requests = new Map([...(before?.wishes ?? []), ...own.wishes].map((request) => [request.id, request]))
+    const requests = new Map(
+      [...(before?.pinRequests ?? []), ...own.pinRequests].map((request) => [request.id, request]),
+    )
     requests.delete(id)
     // A full disk may refuse the writes below. The reconciler releases an own copy without requests later.
-    this.#own.set(key, { ...own, wishes: [...requests.values()] })
+    this.#own.set(key, { ...own, pinRequests: [...requests.values()] })
     if (requests.size === 0 && !hadRoot) await this.removeOwn(key, { kind: 'withdrawn', isVoluntary: true })
     else if (requests.size === 0) this.#own.delete(key)
     await this.#writeOwn(key, [{ delete: pendingPrefix + id }])
   }
 
-  /** The root stays if there is a replica too. */
+  /** Releases an own copy. The root stays if there is a replica too. */
   async removeOwn(key: string, reason: Reason): Promise<void> {
     const pin = this.#own.get(key)
     if (!pin) return
@@ -362,7 +383,10 @@ export class Holdings {
     await this.#release({ kind: 'own', key, pin, isHeld: false }, reason, () => this.#own.set(key, pin))
   }
 
-  /** If the disk refuses, `restore` puts the copy back into memory: a root without a copy would be taken for an import. */
+  /**
+   * Deletes a copy's row and the roots that only it needs. If the write fails, `restore` puts the copy back into
+   * memory, because a root without a copy would be taken for an import.
+   */
   #release(copy: GuardedCopy, reason: Reason, restore: () => void): Promise<void> {
     const [{ table, roots, named }, { key }] = [this.#deps, copy]
     const [prefix, copies] = copy.kind === 'own' ? [ownPrefix, this.#own] : [replicaPrefix, this.#replicas]
@@ -384,7 +408,7 @@ export class Holdings {
     })
   }
 
-  /** A root that is there already is not announced again. */
+  /** Applies `change` and adds a whole pin's root. An existing root is not announced again. */
   #keepPin(cid: CID, change: RootsChange): Promise<void> {
     const { roots, named } = this.#deps
     return roots.has(cid) ? named.change(change) : roots.add(cid, change)
@@ -406,7 +430,7 @@ export class Holdings {
     })
   }
 
-  /** The row of a copy that is being released goes with its root, and not here. */
+  /** Writes an own copy's row, unless the copy is being released: that deletes the row together with the root. */
   #writeOwn(key: string, more: TableOperation[]): Promise<void> {
     return this.#turns.run(key, () => {
       const isLeaving = this.#leaving.values().some((copy) => copy.key === key && copy.kind === 'own')
@@ -420,7 +444,7 @@ export class Holdings {
     const replica = this.#replicaOf(key, decodePin(encoded))
     const { pin, cid } = replica
     const isHeld = isClaimed && (pin.group ? named.kept(key)?.equals(cid) === true : roots.has(cid))
-    // The first release did not store `wasHeld`.
+    // The first version of potluck did not store `wasHeld`.
     const hadRoot = wasHeld ?? (roots.has(cid) && !this.#own.has(key))
     return { ...replica, isHeld, wasHeld: isHeld || hadRoot, verified: pin.group && isHeld ? cid : undefined }
   }

@@ -1,7 +1,8 @@
-// The gates that keep a holder from fetching a folder's groups, and the copies that it could not make. Their coordinators may be
-// passing over this peer, so they are tried again as soon as an obstacle may be gone.
-import { limits } from '../../../core/limits.ts'
+// Tracks the gates that keep a holder from fetching a folder's groups, and the copies that it could not make. Their
+// coordinators may be skipping this peer, so the copies are retried as soon as an obstacle may be gone.
+
 import { setOfKey } from '../group-keys.ts'
+import { pinLimits } from '../limits.ts'
 import type { Replica } from './holdings.ts'
 
 /** Resolves when the groups of a set may be fetched. What it throws is reported as the reason why they are not. */
@@ -17,7 +18,7 @@ export class HoldObstacles {
     this.#onRetry = onRetry
   }
 
-  /** Applies until it is disposed of or replaced. */
+  /** Installs a set's gate, until the result is disposed of or another gate replaces it. */
   gate(set: string, gate: Gate): Disposable {
     this.#gates.set(set, gate)
     this.retry(set)
@@ -41,10 +42,10 @@ export class HoldObstacles {
 
   noteHindered(key: string): void {
     this.#hindered.add(key)
-    if (this.#hindered.size > limits.holdRefusalsMax) this.#hindered.delete(this.#hindered.values().next().value!)
+    if (this.#hindered.size > pinLimits.holdRefusalsMax) this.#hindered.delete(this.#hindered.values().next().value!)
   }
 
-  /** The hindered copies of one set, or all of them. */
+  /** Retries the blocked copies of one set, or of all sets. */
   retry(set?: string): void {
     const keys = [...this.#hindered].filter((key) => set === undefined || setOfKey(key) === set)
     for (const key of keys) this.#hindered.delete(key)

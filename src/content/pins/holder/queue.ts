@@ -1,7 +1,8 @@
-// The order in which a holder fetches: the fewest other copies first, then the smallest, and last the replicas to be checked again.
-// Finding out that no member has some content takes half a minute, as when a laptop pinned much and was closed. So replicas that have
-// failed, or whose sources are all away, wait in a second queue. It gets at most half of the places while the first has work.
-// Small pins go in batches. New ones have a third queue that takes turns with the others, so a flood of them holds up no repair.
+// The order in which a holder fetches: the fewest other copies first, then the smallest, and last the replicas to be
+// checked again. Finding out that no member has some content takes half a minute, as when a laptop pinned a lot and was
+// closed. So replicas that have failed, or whose sources are all offline, wait in a second queue, which gets at most
+// half of the fetch slots while the first has work. Small pins are fetched in batches. New small pins have a third
+// queue that alternates with the first, so a flood of them cannot starve repairs.
 
 import { isPrivateBlock } from '../../../core/block.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -15,10 +16,10 @@ interface QueueDeps {
 }
 
 export class FetchQueue {
-  /** Replicas that are fetched at a time. */
-  places: number
+  /** The number of fetch slots: how many replicas or batches are fetched at a time. */
+  slots: number
   readonly #deps: QueueDeps
-  /** The next of each is at its end. */
+  /** The three queues. Each has its next replica at the end. */
   #likely: Replica[] = []
   #unlikely: Replica[] = []
   #fresh: Replica[] = []
@@ -26,7 +27,7 @@ export class FetchQueue {
 
   constructor(deps: QueueDeps, places: number) {
     this.#deps = deps
-    this.places = places
+    this.slots = places
   }
 
   get isEmpty(): boolean {
@@ -44,13 +45,13 @@ export class FetchQueue {
     this.#unlikely = unlikely.sort((a, b) => stateOf(b).retryAtMs - stateOf(a).retryAtMs || byKey(a, b))
   }
 
-  /** Removes the replicas to fetch next, in one place beside those that are being fetched. */
+  /** Dequeues the replica or batch for one free slot. `fetching`: the replicas that are being fetched now. */
   next(fetching: Iterable<Replica>): Replica[] {
     this.#isTurnOfFresh = !this.#isTurnOfFresh
     const queue =
       this.#fresh.length > 0 && (this.#isTurnOfFresh || this.#likely.length === 0) ? this.#fresh : this.#likely
     const unlikely = [...fetching].filter((replica) => !this.#isLikely(replica)).length
-    const mayTry = queue.length === 0 || unlikely < Math.floor(this.places / 2)
+    const mayTry = queue.length === 0 || unlikely < Math.floor(this.slots / 2)
     return mayTry && this.#unlikely.length > 0 ? this.#unlikely.splice(-1) : this.#batchFrom(queue)
   }
 

@@ -1,12 +1,13 @@
-// Tells the holders of a folder about the locks in its state, through the records of its groups. A new lock covers the whole state,
-// so every group gets a notice, unless it has not changed since a recent one. An admin also releases locks that have been lifted.
+// Tells the holders of a folder about the locks in its state, through the records of its groups. A new lock covers the
+// whole state, so every group gets a notice, unless it has not changed since a recent one. An admin also releases locks
+// that have been lifted.
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { eachOf } from '../../../base/parallel.ts'
 import { may } from '../../../core/rights.ts'
 import { wholeMs } from '../custody/formats.ts'
-import type { History } from '../custody/history.ts'
+import type { CustodyHistory } from '../custody/history.ts'
 import type { FolderHooks, OpaqueState, StateLock } from '../folder-set.ts'
 import { groupLimits } from '../groups/limits.ts'
 import type { LiveSet, LiveSetDeps } from '../groups/live-set.ts'
@@ -26,7 +27,7 @@ import {
   type Term,
 } from './notices.ts'
 
-export type FolderDeps = LiveSetDeps & { hooks: FolderHooks; history: History }
+export type FolderDeps = LiveSetDeps & { hooks: FolderHooks; history: CustodyHistory }
 
 type Announced = ReturnType<typeof announcedStates.decode>
 type Terms = Map<Term['mode'], Term>
@@ -48,7 +49,10 @@ export class LockAnnouncer {
     this.#row = announcedRow(id)
   }
 
-  /** All blocks of the state must be in groups. `isAuthor`: no other machine is expected to announce it. */
+  /**
+   * Announces a state's new locks. All blocks of the state must be in groups. `isAuthor`: no other machine is expected
+   * to announce it.
+   */
   async announce(
     root: CID,
     state: OpaqueState,
@@ -71,14 +75,20 @@ export class LockAnnouncer {
     await this.#save({ root: `${root}`, atMs: wholeMs(clock.nowMs()), hasLost: hasLost || last?.hasLost === true })
   }
 
-  /** Where some members are no admins, one of them may have forged the state, so only an admin's purge releases anything. */
+  /**
+   * True if `review` is due and this machine may release locks. In a cluster with restricted roles, a member may have
+   * forged the state, so only an admin's purge releases them.
+   */
   mayReview(isPurging: boolean): boolean {
     const { rights, self } = this.#deps
     if (!this.isReviewDue || !this.#last?.hasLost) return false
     return may(rights, self, 'releaseCustody') && (isPurging || !rights.isRestricted)
   }
 
-  /** Replaces the governance locks and holds of all groups by those that the covered state still has. It reads all locks. */
+  /**
+   * Replaces the governance locks and holds of all groups by those that `state` still has. This reads every lock of the
+   * state.
+   */
   async review(state: OpaqueState, options: Abortable): Promise<void> {
     const { hooks, history } = this.#deps
     const groups = [...this.#set.records]
@@ -130,7 +140,10 @@ export class LockAnnouncer {
     return mayLose
   }
 
-  /** An author trusts only its own measure of a notice's age. Another's releasable notice may have been released. */
+  /**
+   * True if an existing notice covers the lock. An author relies only on its own notices, whose age it has measured.
+   * Another machine's governance or hold notice never counts, since it may have been released.
+   */
   #isAnnounced(key: string, { group }: GroupPin, term: Term, isAuthor: boolean): boolean {
     const current = inForce(group.locks).filter(({ revision }) => revision >= group.revision)
     const own = this.#given.get(`${term.mode} ${key}`)
@@ -144,7 +157,7 @@ export class LockAnnouncer {
     const { groups, local, passed } = this.#deps
     const sinceMs = passed.elapsedMs
     let given: Notice[] = []
-    // The record may have notices that this machine has not heard of, and a new one must follow them all.
+    // The record may have notices that this machine has not seen, and the new serial must be higher than all of theirs.
     const change = (merged: GroupPin): GroupPin => {
       given = terms.map((term) => noticeOf(term, merged.group))
       return withNotices(merged, given)

@@ -1,5 +1,5 @@
-// Ends the locks of this machine: those that have run out by its proven time or its `lock.max`, and the governance locks and holds
-// that an admin has released. It runs as part of the custody sweeper.
+// Ends the locks of this machine: those that have run out by its proven time or its `lock.max`, and the governance
+// locks and holds that an admin has released. It runs as part of the custody sweeper.
 import { wholeMs } from '../custody/formats.ts'
 import { custodyTimes } from '../custody/limits.ts'
 import { valuesOf } from '../custody/rules.ts'
@@ -26,14 +26,14 @@ export class LockExpiry implements Disposable {
     this.#stop?.()
   }
 
-  /** Returns when the next lock ends. */
+  /** Returns the milliseconds until the next lock ends. */
   async sweep({ isIdle, signal }: { isIdle: boolean; signal: AbortSignal }): Promise<number> {
     const { locks, clock } = this.#deps
     if (!isIdle && clock.monotonicMs() - this.#readAtMs >= custodyTimes.sweepMs) {
       this.#readAtMs = clock.monotonicMs()
       this.#releases.clear()
     }
-    // What needs no other machine does not wait for one.
+    // End expired locks first: that needs no other machine, so it must not wait for one.
     for (const key of [...locks.groups.keys()]) await this.#end(key, [])
     let nextMs = Number.POSITIVE_INFINITY
     for (const [key, { kept }] of [...locks.groups]) {
@@ -49,7 +49,7 @@ export class LockExpiry implements Disposable {
     const { locks, room } = this.#deps
     const reason = { kind: releases.length > 0 ? 'released' : 'expired' } as const
     if (!(await locks.revise(key, reason, (group) => this.#swept(key, group, releases)))) return
-    room.letGo()
+    room.noteReleased()
     room.collect()
   }
 
@@ -60,7 +60,8 @@ export class LockExpiry implements Disposable {
       (one) => remainingMs(one, now) > 0 && !releases.some((release) => isReleased(release, one, group, isHolder)),
     )
     if (kept.length === 0 && !isHolder) return undefined
-    // A later stamp was made during a gap that no other clock has confirmed, or before the count began again.
+    // Clamp timestamps that are in the future. They were made during a gap that no other clock has confirmed, or before
+    // the elapsed-time count restarted.
     const stampMs = wholeMs(passed.elapsedAtMostMs)
     const isAhead = ({ sinceMs }: Seen): boolean => sinceMs > stampMs + 1
     if (kept.length === group.kept.length && ![...kept, ...group.seen].some(isAhead)) return group
@@ -68,7 +69,7 @@ export class LockExpiry implements Disposable {
     return { ...group, kept: kept.map(stamped), seen: group.seen.map(stamped) }
   }
 
-  /** Spares later holders the notices that have run their full period here. */
+  /** Marks notices that have run their full period here as over, so that later holders do not enforce them again. */
   async #markOver(key: string, signal: AbortSignal): Promise<void> {
     const { locks, holdings, groups } = this.#deps
     const [held, now] = [holdings.get(key), { ...locks.now, maxMs: Number.POSITIVE_INFINITY }]
@@ -79,7 +80,7 @@ export class LockExpiry implements Disposable {
     if (!held || over.length === 0) return
     await groups.updateAll([key], (pin) => withNotices(pin, over), { signal })
     if (holdings.get(key) === held)
-      await holdings.heard(held, withNotices({ ...held.pin, group: held.pin.group! }, over))
+      await holdings.noteRecord(held, withNotices({ ...held.pin, group: held.pin.group! }, over))
   }
 
   async #releasesOf(key: string, signal: AbortSignal): Promise<LockRelease[]> {

@@ -10,7 +10,7 @@ const refuse = (what: string): PinsError => new PinsError('PIN_INVALID', `a peer
 const time = count('time')
 const name = maybe(text('name', limits.pinLabelCharactersMax))
 
-/** `sinceMs`: this machine's measure of passed time when it got the notice. */
+/** A notice that this machine has received. `sinceMs`: the proven time of its arrival. */
 const seen = row('notice', { notice, sinceMs: time })
 export type Seen = TypeOf<typeof seen>
 
@@ -27,7 +27,7 @@ const kept = row('manifest', {
 export type Kept = TypeOf<typeof kept>
 
 const lockedGroup = row('group', {
-  /** Of its folder, as it was seen first. */
+  /** The name of the group's folder, as it was first seen. */
   name,
   seen: list('list of notices', seen, Number.POSITIVE_INFINITY),
   /** Oldest first. */

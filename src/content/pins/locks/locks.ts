@@ -1,5 +1,5 @@
-// The manifests that this machine keeps because of locks. Each is a garbage collection root of its own from the moment its notice
-// arrives, so nothing that later happens to records, copies or membership frees it. Only expiry.ts does.
+// The manifests that this machine keeps because of locks. Each is a garbage collection root of its own from the moment
+// its notice arrives, so nothing that later happens to records, copies or membership frees it. Only expiry.ts does.
 
 import { CID } from 'multiformats/cid'
 import type { Clock } from '../../../base/clock.ts'
@@ -33,7 +33,7 @@ interface LocksDeps {
 export interface LockedSet {
   set: string
   name: string | undefined
-  /** The largest kept manifest of each group. */
+  /** The sum, over the groups, of the content size of each one's largest kept manifest. */
   sizeBytes: number
   /** Until the last lock with a date ends; undefined if there are only holds. */
   remainingMs: number | undefined
@@ -43,7 +43,7 @@ export interface LockedSet {
 }
 
 export interface LockedState {
-  /** Of its group. */
+  /** The key of the state's group. */
   key: string
   subject: CID
   name: string | undefined
@@ -72,7 +72,7 @@ export class Locks {
       this.#groups.set(key, lockedGroups.decode(value))
   }
 
-  /** Releases before 0.4.0 added a root before its row, and released it after its row. A crash of theirs is repaired here. */
+  /** Loads the locks, and releases roots that have no table row, which a crash could leave before 0.4.0. */
   static async open(deps: LocksDeps, maxMs: number): Promise<Locks> {
     const locks = new Locks(deps, maxMs)
     const names = new Set(
@@ -104,7 +104,7 @@ export class Locks {
     )
   }
 
-  /** It reads nothing from disk. */
+  /** Summarizes the locks of each set, without reading from disk. */
   sets(): LockedSet[] {
     const having = [...this.#groups].filter(([, { kept }]) => kept.length > 0)
     return Array.from(
@@ -125,7 +125,7 @@ export class Locks {
     )
   }
 
-  /** Oldest first. */
+  /** The locked folder states of a set, oldest first. */
   states(set: string): LockedState[] {
     return this.#statesBelow(prefixOfSet(set)).sort((a, b) => a.seenMs - b.seenMs)
   }
@@ -141,8 +141,8 @@ export class Locks {
   }
 
   /**
-   * Applies the new notices of a record to a manifest whose blocks another root keeps meanwhile. If that is an earlier manifest
-   * than the record's, they stay new, and apply to the later one too.
+   * Applies a record's new notices to a manifest, whose blocks another root must keep during the call. If the manifest
+   * is older than the record's, the notices are not marked as seen, so they will apply to the newer manifest too.
    */
   keep({ key, pin, root, isHeld }: Copy): Promise<void> {
     return this.#turns.run(key, async () => {
@@ -187,7 +187,7 @@ export class Locks {
     })
   }
 
-  /** A manifest that has only grown replaces its predecessor. */
+  /** Adds `next` to the kept manifests. It replaces a predecessor whose blocks and lock period it includes. */
   async #with(kept: readonly Kept[], next: Kept): Promise<Kept[]> {
     const shorter = kept.filter(({ notice }) => outlasts(next.notice, notice))
     const last = shorter.at(-1)?.root
@@ -225,7 +225,10 @@ export class Locks {
     return (await readManifest(this.#deps.store, CID.parse(root)).catch(() => undefined))?.live
   }
 
-  /** No later state replaces an earlier one, because a holder cannot tell whether it is forged. */
+  /**
+   * The write that records a group's folder state as locked, if that state is new and stored here. Earlier states stay,
+   * because a holder cannot tell whether a later one is forged.
+   */
   #stateWrites(key: string, { group, label }: Copy['pin']): TableOperation[] {
     const { table, clock, store } = this.#deps
     const subject = parseCid(group?.subject)

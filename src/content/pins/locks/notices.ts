@@ -13,7 +13,7 @@ export const notice = row('lock', {
   mode: word('mode', lockModes),
   forMs: count('period'),
   untilMs: count('time'),
-  /** Above that of all notices that its author knew for the group. */
+  /** Higher than the serial of every notice that the author knew for the group. */
   serial: count('serial'),
   revision: count('revision'),
   /** New holders disregard it. */
@@ -45,7 +45,10 @@ export function joinNotices(a: Notice, b: Notice): Notice {
   return { ...longerOf(a, b), serial: Math.max(a.serial, b.serial), revision: Math.max(a.revision, b.revision) }
 }
 
-/** Periods are rounded up a little, so that those of successive writes are equal and replace each other. */
+/**
+ * Creates a group's next notice. Periods are rounded up a little, so that those of successive writes are equal and
+ * replace each other.
+ */
 export function noticeOf(term: Term, group: { revision: number; locks?: readonly Notice[] | undefined }): Notice {
   const unitMs = 2 ** Math.floor(Math.log2(Math.max(1, slackOf(term.forMs) / 16)))
   const forMs = Math.min(lockTimes.foreverMs, Math.ceil(term.forMs / unitMs) * unitMs)
@@ -61,7 +64,10 @@ export function suffices(given: Term, ageMs: number, term: Term): boolean {
   return given.mode === term.mode && isLongEnough && term.untilMs <= given.untilMs + slackMs
 }
 
-/** What remains of a group's own notices, for a new group. Passing inherited ones on would never end. */
+/**
+ * The remaining periods of a group's notices, for a new group. Notices that were themselves inherited (serial 0) are
+ * left out, or the lock would never end.
+ */
 export function inherited(all: readonly Notice[] | undefined, nowMs: number): Notice[] {
   return inForce(all).flatMap((one) => {
     const forMs = one.untilMs > nowMs ? Math.min(one.forMs, Math.ceil(one.untilMs - nowMs)) : one.forMs
@@ -73,7 +79,10 @@ export function hasNewNotice(now: readonly Notice[] | undefined, before: readonl
   return inForce(now).some((one) => !before.some((old) => idOfNotice(old) === idOfNotice(one)))
 }
 
-/** Commutative and idempotent. Each notice in force stays, or one that outlasts it, unless the other side has ended it. */
+/**
+ * Merges two lists of notices; commutative and idempotent. A notice in force stays, or is replaced by one that outlasts
+ * it, unless the other list marks it as over.
+ */
 export function mergeNotices(a: readonly Notice[] = [], b: readonly Notice[] = []): Notice[] {
   const all = Array.from(Map.groupBy([...a, ...b], idOfNotice).values(), (same) => ({
     ...same[0]!,

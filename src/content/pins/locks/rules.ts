@@ -5,7 +5,7 @@ import type { Kept, LockedGroup, LockRelease, Seen } from './formats.ts'
 import { isReleasableMode, joinNotices, slackOf } from './notices.ts'
 
 export interface Now {
-  /** The measure of passed time. */
+  /** This machine's proven time. */
   elapsedMs: number
   wallMs: number
   /** The setting `lock.max`. */
@@ -23,13 +23,16 @@ export function isCapped({ notice }: Seen, maxMs: number): boolean {
   return notice.mode !== 'hold' && notice.forMs > maxMs + slackOf(maxMs)
 }
 
-/** A machine that still holds the group waits for the notice that replaces the released ones. */
+/**
+ * True if an admin's release ends this lock. If the release promises a replacement notice, a machine that still holds
+ * the group keeps the lock until that notice arrives.
+ */
 export function isReleased(release: LockRelease, { notice }: Kept, { seen }: LockedGroup, isHolder: boolean): boolean {
   const hasNext = seen.some((one) => isReleasableMode(one.notice) && one.notice.serial > release.serial)
   return isReleasableMode(notice) && notice.serial <= release.serial && (!release.isReplaced || !isHolder || hasNext)
 }
 
-/** What stands for both once their manifests are united. */
+/** The entry that replaces two entries when their manifests are merged. */
 export function joinKept(a: Kept, b: Kept): Kept {
   const [notice, sinceMs] = [joinNotices(a.notice, b.notice), Math.max(a.sinceMs, b.sinceMs)]
   const extraOf = (one: Kept): number =>
@@ -37,7 +40,10 @@ export function joinKept(a: Kept, b: Kept): Kept {
   return { ...b, notice, sinceMs, isHeld: a.isHeld || b.isHeld, extraMs: wholeMs(Math.max(extraOf(a), extraOf(b))) }
 }
 
-/** The neighbors whose merging lengthens a lock least. Earlier merges count, or the oldest might never end. */
+/**
+ * The two adjacent entries of one mode whose merging extends a lock least. Extensions from earlier merges count, or the
+ * oldest lock might never end.
+ */
 export function closestPair(kept: readonly Kept[]): [Kept, Kept] | undefined {
   const pairs = [...Map.groupBy(kept, ({ notice }) => notice.mode).values()].flatMap((some) =>
     some.slice(1).map((one, at): [Kept, Kept] => [some[at]!, one]),

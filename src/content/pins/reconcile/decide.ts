@@ -1,9 +1,11 @@
-// Decides what happens to this machine's copies of one pin or group, given its record. Pure; reconciler.ts executes the decisions.
+// Decides what happens to this machine's copies of one pin or group, given its record. Pure; reconciler.ts executes the
+// decisions.
 //
-// A machine can have two copies under one key: a *replica*, which it holds for the cluster, and its *own copy* of what was pinned
-// here. They share their blocks. The last of them is released only if the record shows that all pin requests have ended, or if
-// all holders pass an audit at that moment (release-proof.ts). The exceptions are a replica in the trash that was never complete, and
-// a copy without a record that an admin releases. src/core/roots.ts lists every reason for a release, also those of other callers.
+// A machine can have two copies under one key: a *replica*, which it holds for the cluster, and its *own copy* of what
+// was pinned here. They share their blocks. The last of them is released only if the record shows that all pin requests
+// have ended, or if all holders pass an audit at that moment (release-proof.ts). The exceptions are a replica in the
+// trash that was never complete, and a copy without a record that an admin releases. src/core/roots.ts lists every
+// reason for a release, also those of other callers.
 import type { PeerId } from '../../../core/peer.ts'
 import { compareRevisions } from '../groups/record.ts'
 import type { Replica } from '../holder/holdings.ts'
@@ -46,18 +48,18 @@ const keep: Decision = { action: 'keep', retries: false }
 export function isAccountedFor({ self, replica, own }: LocalCopies, reported: Pin): boolean {
   if (own && !hasOwnRequest(own, reported, self)) return false
   if (!replica) return true
-  const isHolder = reported.wishes.length > 0 && reported.holders.includes(self)
+  const isHolder = reported.pinRequests.length > 0 && reported.holders.includes(self)
   return isHolder && !isUnfinishedTrash(replica, reported) && !isNewerRevision(replica.pin, reported)
 }
 
 /** False for a read that reached too few owners, unless it shows that all requests have ended. */
 export function isConclusive(record: ReadRecord): boolean {
-  return !record.stale || pinOf(record)?.wishes.length === 0
+  return !record.stale || pinOf(record)?.pinRequests.length === 0
 }
 
 /**
- * For a key with a record or a tombstone. `isReplicated`: the coordinator reports enough confirmed holders. `isRequestedAgain`:
- * a coordinator has asked for the replica since this check was queued, and counts on it.
+ * Decides for a key with a record or a tombstone. `isReplicated`: the coordinator reports enough confirmed holders.
+ * `isRequestedAgain`: a coordinator has asked for the replica since this check was queued, and counts on it.
  */
 export function decide(
   copies: LocalCopies,
@@ -83,8 +85,8 @@ export function decide(
 }
 
 /**
- * For a key of which the owners have neither a record nor a tombstone. Usually the record was lost with its owners. After a long
- * absence (`wasAway`) the pin may also have been removed, and its tombstone deleted.
+ * Decides for a key of which the owners have neither a record nor a tombstone. Usually the record was lost with its
+ * owners. After a long absence (`wasAway`) the pin may also have been removed, and its tombstone deleted.
  */
 export function decideWithoutRecord(
   { replica, own }: LocalCopies,
@@ -94,7 +96,7 @@ export function decideWithoutRecord(
   const pin = replica?.pin ?? own
   if (!pin || record.acks < record.wanted) return keep
   // An own copy without a request is left by a failed `pin add` on a full disk.
-  if (ruling === 'release' || (pin.wishes.length === 0 && (!replica || (wasAway && !own))))
+  if (ruling === 'release' || (pin.pinRequests.length === 0 && (!replica || (wasAway && !own))))
     return { action: 'release', own: !!own, replica: !!replica, provenFor: undefined, retries: false }
   if (wasAway && ruling !== 'restore') return { action: 'orphan' }
   return { action: 'publish', pin: { ...pin, holders: [], proven: undefined } }
@@ -114,8 +116,9 @@ function isSurplus(
   pin: Pin | undefined,
   { self, isFull, isReplicated }: LocalCopies & { isReplicated: boolean },
 ): boolean {
-  if (!pin || pin.wishes.length === 0 || isUnfinishedTrash(replica, pin)) return true
-  // An earlier revision still counts as a copy of most of a group that has too few holders and has outgrown this machine.
+  if (!pin || pin.pinRequests.length === 0 || isUnfinishedTrash(replica, pin)) return true
+  // An earlier revision still counts as a copy of most of a group that has too few holders and has outgrown this
+  // machine.
   const isOutgrown = isFull && replica.verified !== undefined && pin.holders.length < copiesOf(pin)
   return isReplicated && !isOutgrown && !pin.holders.includes(self)
 }
@@ -131,6 +134,6 @@ function isUnfinishedTrash({ wasHeld }: LocalReplica, pin: Pin | undefined): boo
 
 /** True if the record has a request that this machine made, in the trash or not. */
 function hasOwnRequest(own: Pin, pin: Pin | undefined, self: PeerId): boolean {
-  const stems = new Set(own.wishes.flatMap(({ id, by }) => (by === self ? [turnsOf(id).stem] : [])))
-  return pin?.wishes.some(({ id }) => stems.has(turnsOf(id).stem)) ?? false
+  const stems = new Set(own.pinRequests.flatMap(({ id, by }) => (by === self ? [turnsOf(id).stem] : [])))
+  return pin?.pinRequests.some(({ id }) => stems.has(turnsOf(id).stem)) ?? false
 }

@@ -1,16 +1,16 @@
-// Tracks which copies a leaving machine must still hand over. Replicas of requested pins are released by their coordinators; this
-// covers own copies, the trash, and replicas that were never completed. It deletes nothing.
+// Tracks which copies a leaving machine must still hand over. Replicas of requested pins are released by their
+// coordinators; this covers own copies, the trash, and replicas that were never completed. It deletes nothing.
 
 import type { Abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { chunksOf } from '../../../base/parallel.ts'
-import { limits } from '../../../core/limits.ts'
 import type { Context } from '../context.ts'
 import type { Coordinator } from '../coordinator/coordinator.ts'
 import { askCoordinators } from '../coordinator/reports.ts'
 import type { PinSets } from '../groups/pin-sets.ts'
 import type { Holder } from '../holder/holder.ts'
 import type { Replica } from '../holder/holdings.ts'
+import { pinLimits } from '../limits.ts'
 import type { CoordinatorReport } from '../messages.ts'
 import { cidOfKey, decodePinOf, isTrash, type Pin } from '../pin.ts'
 import { allProve } from '../proof.ts'
@@ -74,7 +74,7 @@ export class Handover {
         log.debug(`whether ${key} is held by others is not known: ${sentenceOf(error)}`)
       }
     }
-    for (const batch of chunksOf(keys, limits.pinWritesInFlight)) await Promise.all(batch.map(proveOne))
+    for (const batch of chunksOf(keys, pinLimits.writesInFlight)) await Promise.all(batch.map(proveOne))
     return keys.filter((key) => this.#proven.has(key) && reportsTrash(key, reports.get(key)))
   }
 
@@ -82,7 +82,10 @@ export class Handover {
     return this.#proven.has(key) && this.#proven.get(key) === this.#deps.holdings.ownPin(key)
   }
 
-  /** True if no machine can complete the pin, and all that try have every block that is here. Waiting for them would never end. */
+  /**
+   * True if no machine can complete the pin, and the holders that keep trying have every block that is here. A leaving
+   * machine would otherwise wait forever.
+   */
   async #isSharedRemnant(key: string, report: CoordinatorReport | undefined, { signal }: Abortable): Promise<boolean> {
     const { membership, presence, holdings } = this.#deps
     const replica = holdings.get(key)
@@ -102,7 +105,7 @@ function isCountedOn({ isHeld, pin }: Replica): boolean {
   return isHeld && !isTrash(pin)
 }
 
-/** False also for a report that cannot be read. */
+/** True if the report shows the pin in the trash. False if the report is missing or cannot be decoded. */
 function reportsTrash(key: string, report: CoordinatorReport | undefined): boolean {
   try {
     return report !== undefined && isTrash(decodePinOf(key, report.pin))

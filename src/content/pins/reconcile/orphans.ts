@@ -1,5 +1,6 @@
-// Orphans: copies that have no record when this machine returns from an absence that outlasted the tombstones. The pin may have
-// been removed on purpose, or its record lost with the last other copies, so the blocks stay and nothing is published.
+// Orphans: copies that have no record when this machine returns from an absence that outlasted the tombstones. The pin
+// may have been removed on purpose, or its record lost with the last other copies, so the blocks stay and nothing is
+// published.
 //
 // The wall clock only chooses between publishing a lost record and asking an admin. A wrong clock never deletes a copy.
 
@@ -17,7 +18,7 @@ const unconfirmedPrefix = 'unconfirmed/'
 
 export class Orphans {
   readonly #deps: Context
-  /** Keys that were here at a return, and whose record has not been read since; and those of them that have a row. */
+  /** Keys held at the end of a long absence whose record has not been found since. `#stored` is this set as on disk. */
   readonly #unconfirmed: Set<string>
   #stored: ReadonlySet<string>
   /** The unconfirmed keys whose record this process has found missing. */

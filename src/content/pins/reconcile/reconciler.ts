@@ -1,18 +1,18 @@
-// Compares the copies on this machine with their records, and executes what decide.ts returns. A copy is checked when a coordinator
-// releases it, when no coordinator has asked for it lately, and after a member was lost. A release message alone deletes nothing.
-// It also writes records for roots that have none, as after an import without a running peer.
+// Compares the copies on this machine with their records, and executes what decide.ts returns. A copy is checked when a
+// coordinator releases it, when no coordinator has asked for it lately, and after a member was lost. A release message
+// alone deletes nothing. It also writes records for roots that have none, as after an import without a running peer.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { chunksOf } from '../../../base/parallel.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
-import { limits } from '../../../core/limits.ts'
 import type { Reason } from '../../../core/roots.ts'
 import { times } from '../../../core/times.ts'
 import { counted } from '../../../core/units.ts'
 import { askCoordinators } from '../coordinator/reports.ts'
 import type { Replica } from '../holder/holdings.ts'
+import { pinLimits, pinTimes } from '../limits.ts'
 import type { CoordinatorReport } from '../messages.ts'
 import { decodePinOf, encodePin, hasRequest, type Pin, pinOf } from '../pin.ts'
 import type { ReadRecord } from '../ports.ts'
@@ -51,7 +51,7 @@ export class Reconciler extends WakeableWorker {
   readonly handover: Handover
   readonly orphans: Orphans
   readonly #deps: ReconcilerDeps
-  /** By key, the checks for the next step, and those that are repeated after `times.proofRetryMs`. */
+  /** By key, the checks for the next step, and those that are repeated after `pinTimes.proofRetryMs`. */
   #due = new Map<string, Check>()
   readonly #retries = new Map<string, Check>()
   /** Monotonic times: of the last retries, the last periodic check, and a loss of members that is not handled yet. */
@@ -91,7 +91,9 @@ export class Reconciler extends WakeableWorker {
     if (this.#due.size > 0) this.wake()
   }
 
-  /** Applies an admin's decision to an orphan. The records are read again, and one that exists by now takes precedence. */
+  /**
+   * Applies an admin's decision to an orphan. The records are read again, and one that exists by now takes precedence.
+   */
   async rule(id: string, ruling: Ruling, { signal }: Abortable): Promise<void> {
     const keys = this.orphans.list().find((orphan) => orphan.id === id)?.keys ?? []
     const checks = keys.map((key) => ({ ...this.#checkOf(key), ruling }))
@@ -106,8 +108,8 @@ export class Reconciler extends WakeableWorker {
     const isLeaving = membership.member(membership.self)?.state === 'leaving'
     // A holder that was removed while it was offline is never notified, and leaving would wait for the periodic check.
     const { everyMs, unaskedMs } = isLeaving
-      ? { everyMs: times.proofRetryMs, unaskedMs: times.proofRetryMs }
-      : { everyMs: times.pinsReconcileEveryMs, unaskedMs: times.pinsConfirmedMs }
+      ? { everyMs: pinTimes.proofRetryMs, unaskedMs: pinTimes.proofRetryMs }
+      : { everyMs: pinTimes.pinsReconcileEveryMs, unaskedMs: times.pinsConfirmedMs }
     if (nowMs - this.#checkedAtMs >= everyMs) {
       this.#checkedAtMs = nowMs
       await this.#registerAll(signal)
@@ -122,9 +124,9 @@ export class Reconciler extends WakeableWorker {
     if (this.#due.size > 0) return { next: 'now' }
     if (isLeaving) await this.handover.prove({ signal })
     else this.handover.reset()
-    if (isLeaving || this.#lossAtMs !== undefined) return { next: 'later', delayMs: times.pinsUnsettledMs }
-    if (this.#retries.size > 0) return { next: 'later', delayMs: times.proofRetryMs }
-    return whileActive(times.pinsReconcileEveryMs, { unless: this.#unregistered > 0 })
+    if (isLeaving || this.#lossAtMs !== undefined) return { next: 'later', delayMs: pinTimes.unsettledMs }
+    if (this.#retries.size > 0) return { next: 'later', delayMs: pinTimes.proofRetryMs }
+    return whileActive(pinTimes.pinsReconcileEveryMs, { unless: this.#unregistered > 0 })
   }
 
   #checkOf(key: string): Check {
@@ -136,7 +138,7 @@ export class Reconciler extends WakeableWorker {
   }
 
   #takeDue(nowMs: number): Check[] {
-    if (nowMs - this.#retriedAtMs >= times.proofRetryMs) {
+    if (nowMs - this.#retriedAtMs >= pinTimes.proofRetryMs) {
       this.#retriedAtMs = nowMs
       for (const [key, check] of this.#retries) this.#due.set(key, check)
       this.#retries.clear()
@@ -146,11 +148,14 @@ export class Reconciler extends WakeableWorker {
     return due
   }
 
-  /** Checks of all own and all unconfirmed copies, and of the replicas that no coordinator has asked for since a time. */
+  /**
+   * Checks of all own and all unconfirmed copies, and of the replicas that no coordinator has asked for since a time.
+   */
   #unaskedSince(sinceMs: number): Check[] {
     const { holdings } = this.#deps
     const always = [...holdings.ownKeys(), ...this.orphans.unconfirmed]
-    // Their replicas are protected if they were asked for lately: this machine may not be recorded as a holder yet.
+    // With `askedAtMs` undefined, a replica that was requested recently is not released: the record may not list this
+    // machine as a holder yet.
     const checks = new Map<string, Check>(always.map((key) => [key, { key, askedAtMs: undefined }]))
     for (const check of Array.from(holdings.all(), ({ key }) => this.#checkOf(key)))
       if (check.askedAtMs === undefined || check.askedAtMs < sinceMs) checks.set(check.key, check)
@@ -173,7 +178,7 @@ export class Reconciler extends WakeableWorker {
   }
 
   async #checkAll(checks: readonly Check[], { signal }: Abortable): Promise<void> {
-    for (const part of chunksOf(checks, limits.pinsPerMessage)) {
+    for (const part of chunksOf(checks, pinLimits.perMessage)) {
       const keys = part.map(({ key }) => key)
       const reports = await askCoordinators(this.#deps, keys, { signal })
       const run = (check: Check): Promise<void> =>
@@ -182,14 +187,14 @@ export class Reconciler extends WakeableWorker {
           this.#deps.log.debug(`${check.key} was not compared with its record: ${sentenceOf(error)}`)
         })
       // Several at a time, since each may wait for a member that does not answer.
-      for (const batch of chunksOf(part, limits.pinWritesInFlight)) {
+      for (const batch of chunksOf(part, pinLimits.writesInFlight)) {
         await Promise.all(batch.map(run))
         signal?.throwIfAborted()
       }
     }
   }
 
-  /** An admin's ruling is not repeated later. */
+  /** Schedules a check again, without its ruling: an admin's decision is applied at once or not at all. */
   #retry({ key, askedAtMs }: Check): void {
     this.#retries.set(key, { key, askedAtMs })
   }
@@ -205,7 +210,7 @@ export class Reconciler extends WakeableWorker {
     // Read before the record: a copy that is newer than the record must not be judged by it.
     const copies = this.#copiesOf(key)
     const reported = report && decodePinOf(key, report.pin)
-    if (reported && copies.replica) await holdings.heard(copies.replica, reported)
+    if (reported && copies.replica) await holdings.noteRecord(copies.replica, reported)
     const isAccounted = reported !== undefined && isAccountedFor(copies, reported)
     if (isAccounted && !this.orphans.unconfirmed.has(key)) return
     const record = await records.get(key, { ownersOnly: true, signal })
@@ -249,18 +254,21 @@ export class Reconciler extends WakeableWorker {
 
   /** Each copy is released only if it has not been requested again since it was checked. */
   async #release({ key, askedAtMs }: Check, { replica, own }: Copies, release: Release, reason: Reason): Promise<void> {
-    const { holdings, holder, onLetGo } = this.#deps
+    const { holdings, holder, onReleased } = this.#deps
     if (release.own && holdings.ownPin(key) === own) {
       await holdings.removeOwn(key, reason)
-      onLetGo()
+      onReleased()
     }
     if (release.replica && replica && this.#askedAtMs(replica) === askedAtMs) {
       await holder.release(replica, reason)
-      onLetGo()
+      onReleased()
     }
   }
 
-  /** Settles the pin requests that were being written when the last process ended. True if one had failed and was withdrawn. */
+  /**
+   * Settles the pin requests that were being written when the last process ended. True if one had failed and was
+   * withdrawn.
+   */
   async #withdrawUnwritten(key: string, pin: Pin | undefined): Promise<boolean> {
     const { holdings } = this.#deps
     let hasWithdrawn = false
@@ -274,7 +282,7 @@ export class Reconciler extends WakeableWorker {
   }
 }
 
-/** A request that expired during the absence would send a restored pin straight to the trash. */
+/** Clears all expiry times. A request that expired during the absence would send a restored pin back to the trash. */
 function withoutExpiry(pin: Pin): Pin {
-  return { ...pin, wishes: pin.wishes.map((request) => ({ ...request, expiresMs: undefined })) }
+  return { ...pin, pinRequests: pin.pinRequests.map((request) => ({ ...request, expiresMs: undefined })) }
 }

@@ -1,5 +1,5 @@
-// The evidence for releasing the last local copy of a pin or group that is still requested: its holders pass an audit now.
-// A coordinator's report is not enough, since it may be an hour old.
+// The evidence for releasing the last local copy of a pin or group that is still requested: its holders pass an audit
+// now. A coordinator's report is not enough, since it may be an hour old.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -21,7 +21,7 @@ export async function reasonToRelease(
   report: CoordinatorReport | undefined,
   { signal }: Abortable,
 ): Promise<Reason | undefined> {
-  if (pin.wishes.length === 0) return { kind: 'ended' }
+  if (pin.pinRequests.length === 0) return { kind: 'ended' }
   if (pin.set) {
     const provers = await deps.pinSets.provers(pin.set, { signal })
     return provers && { kind: 'grouped', provers }
@@ -32,7 +32,7 @@ export async function reasonToRelease(
   return isProven ? { kind: 'proven', root, provers, isExcluded: offloadersOf(pin).has(deps.self) } : undefined
 }
 
-/** For a user who offloads a pin, or a machine that leaves. Reads the record; a pin in the trash needs no proof. */
+/** Like `reasonToRelease`, for offloading and leaving. It reads the record; a pin in the trash needs no proof. */
 export async function reasonToDrop(
   deps: ReleaseProofDeps,
   key: string,

@@ -4,7 +4,7 @@ import type { Obstacle } from '../../../api/risk.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { ReportedHolder } from '../messages.ts'
 
-/** In rising order of danger. `proven` also stands for what the machine has no part in. */
+/** In rising order of danger. Content that the lost machines have no part of also counts as `proven`. */
 export const levels = { proven: 0, unknown: 1, loss: 2 } as const
 export type Level = (typeof levels)[keyof typeof levels]
 
@@ -18,15 +18,15 @@ export interface Scenario {
   targets: ReadonlySet<PeerId>
   /** Members that did not answer during this check, although they may not have been declared dead yet. */
   silent: ReadonlySet<PeerId>
-  /** The cluster has no other member, so no report is needed. */
-  isAlone?: boolean
+  /** All other members, if none of them is online. No report is needed then: nothing is being copied. */
+  offline?: readonly PeerId[] | undefined
 }
 
 /** What is known about the copies of a group or whole pin. */
 export interface CopyEvidence {
-  /** Undefined without a driver's report on the current revision. */
+  /** Undefined without a coordinator's report on the current revision. */
   holders: readonly Pick<ReportedHolder, 'peer' | 'state'>[] | undefined
-  /** The driver has not seen the current revision yet. */
+  /** The coordinator has not seen the current revision yet. */
   isBehind: boolean
   /** Machines that may have kept their own copy when they added it. Nobody audits that. */
   keepers: readonly PeerId[]
@@ -46,9 +46,12 @@ const reasons: Record<ReportedHolder['state'], Obstacle['reason']> = {
   full: 'full',
 }
 
-export function exposureOfCopies(evidence: CopyEvidence, { targets, silent, isAlone }: Scenario): Exposure {
+export function exposureOfCopies(evidence: CopyEvidence, { targets, silent, offline }: Scenario): Exposure {
   const { holders, isBehind, keepers, involved } = evidence
-  if (!holders && isAlone) return { level: levels.loss, obstacles: [] }
+  if (!holders && offline) {
+    const obstacles = offline.map((peerId): Obstacle => ({ reason: 'offline', peerId }))
+    return { level: offline.length > 0 ? levels.unknown : levels.loss, obstacles }
+  }
   if (!holders) return { level: levels.unknown, obstacles: [{ reason: isBehind ? 'copying' : 'untracked' }] }
   const others = holders.filter(({ peer }) => !targets.has(peer))
   if (others.some(({ peer, state }) => state === 'held' && !silent.has(peer))) return proven
@@ -64,13 +67,16 @@ export function exposureOfCopies(evidence: CopyEvidence, { targets, silent, isAl
   return { level: obstacles.some(({ reason }) => reason !== 'full') ? levels.unknown : levels.loss, obstacles }
 }
 
-/** For content that needs all of its parts. */
+/** Combines the exposures of content that needs all of its parts: the highest level, and all obstacles. */
 export function worstOf(parts: readonly Exposure[]): Exposure {
   const level = parts.reduce<Level>((worst, { level }) => Math.max(worst, level) as Level, levels.proven)
   return { level, obstacles: distinct(parts.flatMap(({ obstacles }) => obstacles)) }
 }
 
-/** `lastSeenMs`: when the last machine that could have a copy went offline. What was written later cannot be there. */
+/**
+ * Raises `unknown` to `loss` for a write after `lastSeenMs`, when the last machine that could have had a copy went
+ * offline.
+ */
 export function levelOfWrite(level: Level, { atMs, lastSeenMs }: { atMs: number; lastSeenMs: number }): Level {
   return level === levels.unknown && atMs > lastSeenMs ? levels.loss : level
 }

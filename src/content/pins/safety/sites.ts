@@ -1,5 +1,6 @@
-// Whether content would survive the loss of a house, and if not, why. Pure. A site is a zone as far as it can be trusted to be a
-// place of its own: spelling does not make a second one, and a storage machine is nowhere until its zone is named.
+// Decides whether content would survive the loss of a house, and if not, why. Pure. A site is a zone that can be
+// trusted to be a separate location: zone names that differ only in case or Unicode form are one site, and a storage
+// machine belongs to no site until its zone is set.
 import { defaultZone, type RingMember } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 
@@ -16,8 +17,8 @@ export function sitesOf(members: readonly Placed[]): Set<string> {
 }
 
 /**
- * In rising order of urgency. `single`: one copy is wanted. `members`: nobody at another site may hold it. `zones`: somebody could,
- * but the copies go to zones that are no sites.
+ * In rising order of urgency. `single`: only one copy is wanted. `members`: no member at another site may hold it.
+ * `zones`: one could, but the copies go to zones that are not separate sites.
  */
 export const siteCauses = ['single', 'copying', 'away', 'zones', 'members', 'room', 'failing'] as const
 export type SiteCause = (typeof siteCauses)[number]
@@ -28,7 +29,9 @@ export interface SiteEvidence {
   allowed: readonly RingMember[]
   /** Machines with a proven copy, also those that are away and still expected. */
   proven: readonly RingMember[]
-  /** What keeps each member from having it; undefined for one that is not asked to. Called only if the copy is missing. */
+  /**
+   * Why each member lacks a copy; undefined for a member that is not a target. Called only if a second site is missing.
+   */
   obstacles: () => (peer: PeerId) => 'copying' | 'away' | 'room' | 'failing' | undefined
 }
 

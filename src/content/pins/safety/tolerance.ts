@@ -1,5 +1,5 @@
-// Which losses content tolerates. Pure. Content consists of parts, each with copies on some machines, and survives a loss only if
-// every part keeps a copy.
+// Which losses content tolerates. Pure. Content consists of parts, each with copies on some machines, and survives a
+// loss only if every part keeps a copy.
 import type { Tolerance } from '../../../api/pins.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Membership } from '../../../core/ports.ts'
@@ -18,7 +18,7 @@ export function spreadOf(parts: Parts, domainOf: (peer: PeerId) => string = Stri
   return sizes.reduce((least, size) => Math.min(least, size), sizes[0] ?? 0)
 }
 
-/** How many of each, whichever they are, may be lost together. Undefined if some part has no copy. */
+/** How many machines, disks or zones may be lost together in the worst case. Undefined if some part has no copy. */
 export function toleranceOf(parts: Parts, zoneOf: ZoneOf): Tolerance | undefined {
   const machines = spreadOf(parts) - 1
   // A copy is spread over the disks of its machine, so the loss of any one of them can break it.

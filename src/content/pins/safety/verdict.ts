@@ -1,5 +1,6 @@
-// The verdict on a pin or folder, from the drivers' reports on its parts. Pure. The least-replicated part decides, and a part that
-// nobody reports on has no copy. tolerance.ts, exposure.ts and deletion.ts answer the other questions from the same evidence.
+// The verdict on a pin or folder, from the coordinators' reports on its parts. Pure. The least-replicated part decides,
+// and a part that nobody reports on has no copy. tolerance.ts, exposure.ts and deletion.ts answer the other questions
+// from the same evidence.
 import type { PlaceInfo, Replication } from '../../../api/pins.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { CoordinatorReport, ReportedHolder } from '../messages.ts'
@@ -10,9 +11,9 @@ export interface GroupState {
   key: string
   /** The newest record that is known; undefined if none could be read. */
   pin: GroupPin | undefined
-  /** Undefined if no driver has reported on that revision. */
+  /** Undefined if no coordinator has reported on that revision. */
   report: CoordinatorReport | undefined
-  /** Its driver reported on an earlier revision. */
+  /** Its coordinator reported on an earlier revision. */
   isBehind?: boolean
 }
 
@@ -50,7 +51,7 @@ export function isSubject(states: readonly GroupState[], root: { toString(): str
   return states.some(({ pin }) => pin?.group.subject === root.toString())
 }
 
-/** Its record was lost, or is only on members that are away. */
+/** True if no coordinator reports on the group: its record was lost, or is only on offline members. */
 export function isUntracked({ report, isBehind }: GroupState): boolean {
   return !report && !isBehind
 }
@@ -69,7 +70,7 @@ function awaitsZone(state: GroupState, zoneOf: ZoneOf): boolean {
   return zones.size < 2 && state.report?.holders.some(adds) === true
 }
 
-/** True if no member that is here has proven it, and that is not merely because it is new. */
+/** True if no online member has proven it, and that is not merely because it is new. */
 export function isDown(state: GroupState): boolean {
   const { pin, report, isBehind } = state
   if (isBehind || holdersOf(state).length > 0 || pin?.group.blocks === 0) return false
@@ -98,7 +99,7 @@ export function summarize(all: readonly GroupState[], wanted: number, zoneOf: Zo
   return { ...counts, state: 'waiting', ...(why !== undefined && { why: why + kept }), ...(cause && { cause }) }
 }
 
-/** For a state that its groups do not list completely yet. */
+/** Resets a verdict to zero copies, for a folder state whose blocks are not all in groups yet. */
 export function withoutCopies({ tolerates: _, ...verdict }: Replication): Replication {
   const state = verdict.state === 'safe' ? 'copying' : verdict.state
   return { ...verdict, state, copies: 0, copiesWithAway: 0, holders: [] }
@@ -111,7 +112,10 @@ export interface Scans {
   failure?: string | undefined
 }
 
-/** Copies prove nothing about files that have not been read yet, so a folder is not `safe` before its directories are scanned. */
+/**
+ * Copies prove nothing about files that have not been read yet, so a folder is not `safe` before its directories are
+ * scanned.
+ */
 export function whileScanning(verdict: Replication, { isHere, isElsewhere, failure }: Scans): Replication {
   if (verdict.state !== 'safe' || !(isHere || isElsewhere)) return verdict
   if (isHere && failure !== undefined) return { ...verdict, state: 'waiting', cause: 'failing', why: failure }
@@ -122,7 +126,9 @@ export function whileScanning(verdict: Replication, { isHere, isElsewhere, failu
   }
 }
 
-/** Adds the copies that were confirmed a moment ago, unless a driver knows better. They never make the state `safe`. */
+/**
+ * Adds the copies that were just confirmed, unless a coordinator contradicts them. They never make the state `safe`.
+ */
 export function withRecentCopies(verdict: Replication, states: readonly GroupState[], recent: Parts): Replication {
   const doubted = new Set(placesOf(states).flatMap(({ peerId, state }) => (isHopeful(state) ? [] : [peerId])))
   const isPlaced = ({ report }: GroupState): boolean => Boolean(report?.holders.length || report?.cause)

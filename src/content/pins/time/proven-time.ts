@@ -1,14 +1,13 @@
-// The one measure of passed time by which versions, the trash and custody expire. reckoning.ts has the decisions; this keeps the
-// count on disk and reads the clocks of other members.
+// The one measure of passed time by which versions, the trash and custody expire. reckoning.ts has the decisions; this
+// keeps the count on disk and reads the clocks of other members.
 
 import { decode, encode } from '@ipld/dag-cbor'
 import { abortable } from '../../../base/abort.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
-import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { times } from '../../../core/times.ts'
 import type { ClusterTime } from '../cluster-time.ts'
-import type { Peers } from '../peers.ts'
+import { pinLimits, pinTimes } from '../limits.ts'
+import type { PinClient } from '../peers.ts'
 import type { PinsDeps } from '../ports.ts'
 import type { Presence } from '../presence.ts'
 import { advanced, compared, expiredBeforeMs, type Reckoning, startReckoning, unprovenMs } from './reckoning.ts'
@@ -16,13 +15,22 @@ import { advanced, compared, expiredBeforeMs, type Reckoning, startReckoning, un
 export interface PassedTime {
   /** Milliseconds that have demonstrably passed since some start. Survives restarts. */
   readonly elapsedMs: number
-  /** What `elapsedMs` becomes if a gap is confirmed. Stamp events with this, so that the gap is not added to their age. */
+  /**
+   * `elapsedMs` plus any gap (a stop or sleep) that other clocks have yet to confirm. Stamp events with this, so that
+   * the gap is not added to their age.
+   */
   readonly elapsedAtMostMs: number
-  /** What was stamped here with an earlier wall time is really `periodMs` old, whatever the clock has done. */
+  /**
+   * A cutoff: anything that this machine timestamped before it is really `periodMs` old, even if the clock has jumped.
+   */
   expiredBeforeMs(periodMs: number): number
 }
 
-type Deps = Pick<PinsDeps, 'clock' | 'table' | 'membership'> & { time: ClusterTime; presence: Presence; peers: Peers }
+type Deps = Pick<PinsDeps, 'clock' | 'table' | 'membership'> & {
+  time: ClusterTime
+  presence: Presence
+  peers: PinClient
+}
 
 const row = 'passed-time'
 
@@ -80,10 +88,10 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
     }
     if (isWorthStoring(this.#advance(), this.#stored)) await this.store()
     const isWaiting = witnesses.length > 0 && this.#isComparisonDue(witnesses)
-    return isWaiting ? { next: 'later', delayMs: times.clockAskAgainMs } : whileActive(times.clockDriftMs)
+    return isWaiting ? { next: 'later', delayMs: pinTimes.clockAskAgainMs } : whileActive(pinTimes.clockDriftMs)
   }
 
-  /** Running time that is not stored becomes a gap at the next start. */
+  /** Persists the count. After a restart, running time that was not stored counts only if other clocks confirm it. */
   async store(): Promise<void> {
     const reckoning = this.#advance()
     await this.#deps.table.write([{ put: row, value: encode(reckoning) }])
@@ -98,24 +106,24 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
     return this.#reckoning
   }
 
-  /** Members that are here; those whose clocks were read before come first. */
+  /** Online members; those whose clocks were read before come first. */
   #witnesses(): PeerId[] {
     const { membership, presence } = this.#deps
     const known = new Set(this.#reckoning.members.map(([peer]) => peer))
     const here = membership.members().filter((member) => member.peer !== membership.self && presence.isHere(member))
     const peers = here.map(({ peer }) => peer).sort((a, b) => Number(known.has(b)) - Number(known.has(a)))
-    return peers.slice(0, limits.clocksAsked)
+    return peers.slice(0, pinLimits.clocksAsked)
   }
 
   #isComparisonDue(witnesses: readonly PeerId[]): boolean {
     const { clock } = this.#deps
     const reckoning = this.#advance()
     if (unprovenMs(reckoning, clock.nowMs()) > 0) return true
-    if (clock.monotonicMs() - this.#comparedAtMs >= times.clockStoredEveryMs) return true
+    if (clock.monotonicMs() - this.#comparedAtMs >= pinTimes.clockStoredEveryMs) return true
     return witnesses.some((peer) => !reckoning.members.some(([known]) => known === peer))
   }
 
-  /** How far its wall clock is ahead of the monotonic one here; nothing if it does not answer. */
+  /** How far a member's wall clock is ahead of the local monotonic clock. Empty if the member does not answer. */
   async #read(peer: PeerId, signal: AbortSignal): Promise<[PeerId, number][]> {
     const { peers, clock } = this.#deps
     const answer = await peers.ask(peer, { kind: 'used' }, 'noted', { signal }).catch(() => undefined)
@@ -124,12 +132,12 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
 }
 
 function isWorthStoring(now: Reckoning, stored: Reckoning | undefined): boolean {
-  if (!stored || now.elapsedMs - stored.elapsedMs >= times.clockStoredEveryMs) return true
+  if (!stored || now.elapsedMs - stored.elapsedMs >= pinTimes.clockStoredEveryMs) return true
   const outline = ({ zeroMs, members, lows }: Reckoning): string =>
     [
       zeroMs,
       ...members.map(([peer]) => peer).sort(),
-      ...lows.map(([, low]) => Math.round(low / times.clocksAgreeMs)),
+      ...lows.map(([, low]) => Math.round(low / pinTimes.clocksAgreeMs)),
     ].join()
   return outline(now) !== outline(stored)
 }

@@ -1,22 +1,28 @@
-// How much time has demonstrably passed on this machine. Pure.
-// Time counts while the peer runs. A gap (a stop, a sleep, a clock that was set) counts only if the clocks of other members have
-// advanced by the same amount. A *zero* is what a wall clock would have shown when the count began: it is constant for a good clock.
-import { limits } from '../../../core/limits.ts'
+// How much time has demonstrably passed on this machine. Pure. Time counts while the peer runs. A gap (a stop, a sleep,
+// a clock that was set) counts only if the clocks of other members have advanced by the same amount. A *zero* is what a
+// wall clock would have shown when the count began: it is constant for a good clock.
+
 import { times } from '../../../core/times.ts'
+import { pinLimits, pinTimes } from '../limits.ts'
 
 export interface Reckoning {
   readonly elapsedMs: number
-  /** Of this machine's clock, when it was last accounted for. */
+  /** The zero of this machine's clock, as of the last adjustment. */
   readonly zeroMs: number
   /** How far this machine's clock has been set back, and not forward again. */
   readonly setBackMs?: number
-  /** Of other members' clocks, when they were last read. */
+  /** The zeros of other members' clocks, as of their last readings. */
   readonly members: readonly (readonly [peer: string, zeroMs: number])[]
-  /** Zeros that were in force until some count. Both rise along the list, since a later, lower zero makes earlier ones redundant. */
+  /**
+   * Past zeros, each with the elapsed time until which it applied. Both values rise along the list, since a later,
+   * lower zero makes earlier ones redundant.
+   */
   readonly lows: readonly (readonly [untilMs: number, zeroMs: number])[]
 }
 
-/** Nothing is known of the clock before the count began, so nothing expires during the first period. */
+/**
+ * Starts the count. Earlier timestamps cannot be trusted, so nothing expires until its whole period has been counted.
+ */
 export function startReckoning(wallMs: number): Reckoning {
   const setBackMs = Math.max(0, times.clockEarliestMs - wallMs)
   return { elapsedMs: 0, zeroMs: wallMs, setBackMs, members: [], lows: [[0, Number.MIN_SAFE_INTEGER]] }
@@ -25,19 +31,24 @@ export function startReckoning(wallMs: number): Reckoning {
 /** How far the wall clock has advanced beyond the count. Zero for a difference that drift explains. */
 export function unprovenMs({ elapsedMs, zeroMs }: Reckoning, wallMs: number): number {
   const gapMs = wallMs - elapsedMs - zeroMs
-  return Math.abs(gapMs) > times.clockDriftMs ? gapMs : 0
+  return Math.abs(gapMs) > pinTimes.clockDriftMs ? gapMs : 0
 }
 
-/** After the peer has run for `ranMs` more. `clusterMs` is the time with which it stamps removals. */
+/**
+ * Advances the count after the peer has run for `ranMs` more. `clusterMs` is the time with which it stamps removals.
+ */
 export function advanced(before: Reckoning, ranMs: number, wallMs: number, clusterMs: number): Reckoning {
   const ran = { ...before, elapsedMs: before.elapsedMs + ranMs }
   const backMs = -unprovenMs(ran, wallMs)
   const after = backMs > 0 ? { ...ran, zeroMs: wallMs - ran.elapsedMs, setBackMs: (ran.setBackMs ?? 0) + backMs } : ran
   const clusterZeroMs = clusterMs - after.elapsedMs
-  return clusterZeroMs < after.zeroMs - times.clockDriftMs ? withLow(after, clusterZeroMs) : after
+  return clusterZeroMs < after.zeroMs - pinTimes.clockDriftMs ? withLow(after, clusterZeroMs) : after
 }
 
-/** After other members' clocks were read; there are none on a machine that is alone. The gap is counted or given up. */
+/**
+ * Applies readings of other members' clocks (none on a lone machine). A gap counts if they confirm it, and is discarded
+ * otherwise.
+ */
 export function compared(
   before: Reckoning,
   wallMs: number,
@@ -46,15 +57,16 @@ export function compared(
   const zeros = new Map(before.members)
   const theirs = readings.flatMap(([peer, ms]) => (zeros.has(peer) ? [ms - before.elapsedMs - zeros.get(peer)!] : []))
   const gaps = [unprovenMs(before, wallMs), ...theirs]
-  // A power cut can set all clocks of a house back, and they are then corrected together. That looks just like a confirmed gap.
+  // A power cut can set all clocks of a house back, and they are then corrected together. That looks just like a
+  // confirmed gap.
   const { setBackMs: backMs = 0 } = before
   const isCorrection = backMs > 0 && gaps[0]! >= backMs / 2
   const setBackMs = isCorrection ? Math.max(0, backMs - gaps[0]!) : backMs
-  const isAgreed = !isCorrection && theirs.length > 0 && Math.max(...gaps) - Math.min(...gaps) <= times.clocksAgreeMs
+  const isAgreed = !isCorrection && theirs.length > 0 && Math.max(...gaps) - Math.min(...gaps) <= pinTimes.clocksAgreeMs
   const elapsedMs = before.elapsedMs + (isAgreed ? Math.max(0, Math.min(...gaps)) : 0)
   const isKept = ([peer]: readonly [string, number]): boolean => !readings.some(([other]) => other === peer)
   const members = [...readings.map(([peer, ms]) => [peer, ms - elapsedMs] as const), ...before.members.filter(isKept)]
-  const after = { ...before, elapsedMs, setBackMs, members: members.slice(0, limits.clocksRemembered) }
+  const after = { ...before, elapsedMs, setBackMs, members: members.slice(0, pinLimits.clocksRemembered) }
   return unprovenMs(after, wallMs) > 0 ? { ...withLow(after, after.zeroMs), zeroMs: wallMs - elapsedMs } : after
 }
 
@@ -65,13 +77,16 @@ export function expiredBeforeMs({ elapsedMs, zeroMs, lows }: Reckoning, periodMs
 }
 
 function withLow(reckoning: Reckoning, zeroMs: number): Reckoning {
-  const lower = reckoning.lows.filter(([, low]) => low < zeroMs - times.clockDriftMs)
+  const lower = reckoning.lows.filter(([, low]) => low < zeroMs - pinTimes.clockDriftMs)
   const lowest = Math.min(zeroMs, reckoning.lows[lower.length]?.[1] ?? zeroMs)
   const lows = [...lower, [reckoning.elapsedMs, lowest] as const]
-  return { ...reckoning, lows: lows.length > limits.clockJumpsRemembered ? merged(lows) : lows }
+  return { ...reckoning, lows: lows.length > pinLimits.clockJumpsRemembered ? merged(lows) : lows }
 }
 
-/** Joins the two neighbours that are closest for their age. The lower zero then counts for longer, which only delays expiry. */
+/**
+ * Joins the two neighbours that are closest for their age. The lower zero then counts for longer, which only delays
+ * expiry.
+ */
 function merged(lows: Reckoning['lows']): Reckoning['lows'] {
   const nowMs = lows.at(-1)![0]
   const costs = lows.slice(1).map(([untilMs], at) => (untilMs - (lows[at - 1]?.[0] ?? 0)) / (1 + nowMs - untilMs))

@@ -1,6 +1,6 @@
-// The accept round of a ballot. A voter that knows that its vote completes the majority also knows that the value is chosen, and
-// stores it in its replica in the same commit. With up to three voters, a proposer that votes first thus saves the round that
-// would copy the value to the replicas.
+// The accept round of a ballot. A voter that knows that its vote completes the majority also knows that the value is
+// chosen, and stores it in its replica in the same commit. With up to three voters, a proposer that votes first thus
+// saves the round that would copy the value to the replicas.
 
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
@@ -15,14 +15,17 @@ type Proposal = Request & { type: 'propose' }
 
 export class AcceptRounds {
   readonly #deps: VoteDeps & { rings: Rings }
-  /** How long this member's last votes took. The shortest is its disk's time without a queue. */
+  /** Durations of this member's last votes. The shortest estimates the disk's latency without queuing. */
   #ownVotesMs = Array<number>(strictLimits.ownVotesTimed).fill(0)
 
   constructor(deps: VoteDeps & { rings: Rings }) {
     this.#deps = deps
   }
 
-  /** `isFinal`: nobody waits for the replicas, so voting first would only take longer. `onRejected` also reports late answers. */
+  /**
+   * `isFinal`: the caller does not wait for the replicas, so voting first would only add latency. `onRejected` is also
+   * called for rejections that arrive after the round has ended.
+   */
   async run(
     quorum: Quorum,
     proposal: Proposal,
@@ -57,7 +60,7 @@ export class AcceptRounds {
   }
 }
 
-/** Throws TIMED_OUT, so that a silent voter is not waited for twice. */
+/** True if the voter stored the value in its replica. Rethrows TIMED_OUT, so that it is not waited for twice. */
 async function isStored(answering: Promise<Answer>): Promise<boolean> {
   try {
     return (await answering).type === 'chosen'

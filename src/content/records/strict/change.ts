@@ -1,8 +1,9 @@
-// A strict write as a function from one register value to the next. It remembers its proposals, because another proposer may
-// complete one of them: the write must then succeed without being applied twice.
-import { limits } from '../../../core/limits.ts'
+// A strict write as a function from one register value to the next. It remembers its proposals, because another
+// proposer may complete one of them: the write must then succeed without being applied twice.
+
 import { mismatch } from '../compare-and-set.ts'
 import { RecordsError, shownKey } from '../errors.ts'
+import { recordLimits } from '../limits.ts'
 import { tooManySiblings } from '../replica.ts'
 import type { Rules } from '../rules.ts'
 import { isRemoved, joined, knows, matches, type SiblingSet, type Version, versionOf, type Write } from '../version.ts'
@@ -25,7 +26,10 @@ export interface Step {
   result: SiblingSet | RecordsError
 }
 
-/** Strict writes are totally ordered, so a lineage issues their dots as if it were one store. No store ID has this prefix. */
+/**
+ * The prefix of the pseudo store ID in the dots of strict writes. They are totally ordered, so one ID serves a whole
+ * lineage (an unbroken chain of layouts). No real store ID has this prefix.
+ */
 const strictStorePrefix = '!'
 
 export const strictStoreOf = (lineage: string): string => strictStorePrefix + lineage
@@ -40,7 +44,10 @@ export function strictWrites({ seen }: SiblingSet, lineage: string): number {
 }
 
 export class Change {
-  /** How often it was sent to a voter that has not rejected it. At zero no voter has it, so no other proposer can pass it on. */
+  /**
+   * Proposals of this write that were sent to a voter and not rejected. At zero no voter has the write, so no other
+   * proposer can complete it.
+   */
   possibleVotes = 0
   readonly #rules: Rules
   readonly #request: WriteRequest
@@ -55,7 +62,10 @@ export class Change {
     return this.#request.expected !== undefined
   }
 
-  /** Each of two voters may answer reads from its replica alone, and a single one waits for a second copy. */
+  /**
+   * True if the write may return before the replicas have it. That needs three voters: with two, each may answer reads
+   * from its replica alone, and a single voter waits for a second copy.
+   */
   returnsChosen(voters: number): boolean {
     return this.#request.mayReturnChosen === true && voters >= 3
   }
@@ -89,8 +99,11 @@ export class Change {
   }
 }
 
-/** A set lists only the highest-ranking writes that it replaced, and whatever replaced a proposal has seen all of it. */
+/**
+ * True if a proposal may have been applied, replaced and then evicted from `past`. That list keeps only the highest
+ * ranks, and a replaced proposal ranks at least as high as the sum of its version vector.
+ */
 function mayBeForgotten(proposed: SiblingSet, { past }: SiblingSet): boolean {
   const rank = proposed.seen.values().reduce((sum, count) => sum + count, 0)
-  return past.length >= limits.recordPastIdsMax && past.every((each) => each.rank >= rank)
+  return past.length >= recordLimits.pastIdsMax && past.every((each) => each.rank >= rank)
 }

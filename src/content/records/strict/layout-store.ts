@@ -1,5 +1,5 @@
-// This member's durable view of the layout, and its vote on the next one (a Paxos acceptor). A layout takes effect here only
-// once it is on disk, so a voter that has fenced off an earlier layout still does so after a crash.
+// This member's durable view of the layout, and its vote on the next one (a Paxos acceptor). A layout takes effect here
+// only once it is on disk, so a voter that has fenced off an earlier layout still does so after a crash.
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Random } from '../../../base/random.ts'
@@ -32,7 +32,7 @@ const state = row('layout state', {
   isFounder: flag,
   /** Members that had been forgotten when this state was created. */
   forgotten: count('number of members'),
-  /** Members last seen running a release without layouts. */
+  /** Members last seen running a version of potluck without layouts. */
   older: peerList,
   layout: nullable(layout),
   promised: ballot,
@@ -67,7 +67,7 @@ export class LayoutStore {
   #state: State
   #stamp: string
   #isClosed = false
-  /** True at the first start on a home that an earlier release has used in this cluster. */
+  /** True at the first start in a home directory that a version without layouts has used in this cluster. */
   readonly isUpgrade: boolean
   onChange: () => void = () => {}
 
@@ -137,7 +137,7 @@ export class LayoutStore {
     return this.#state.layout ? strictPolicyOf(this.#state.layout.policies, key) : undefined
   }
 
-  /** Current members that run a release without layouts, sorted. */
+  /** Current members that run a version of potluck without layouts, sorted. */
   older(): PeerId[] {
     const all = new Set([...this.#older, ...(this.current?.older ?? [])])
     return [...all].filter((peer) => isMember(this.#deps.membership, peer)).sort()

@@ -4,8 +4,7 @@ import { backOffMs, withJitter } from '../../../base/backoff.ts'
 import { sleep } from '../../../base/clock.ts'
 import type { StepResult, Worker } from '../../../base/worker.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { times } from '../../../core/times.ts'
-import { strictLimits, strictTimes } from '../limits.ts'
+import { recordTimes, strictLimits, strictTimes } from '../limits.ts'
 import type { Voting } from '../types.ts'
 import { deciders, isMet, isVoter, toleranceOf, type Voter, type Voters, viewOfVoters } from './layout.ts'
 import { isMember } from './layout-store.ts'
@@ -59,8 +58,8 @@ export class LayoutWorker implements Worker {
     const rank = up.findIndex(({ peer }) => peer === membership.self)
     // A peer that is alone founds a layout only on demand: it may be about to meet its cluster.
     if (rank < 0 || this.#isCurrent() || (!layouts.current && up.length < 2)) return idle
-    if (rank >= strictLimits.driversMax && this.#isOwnEntryCurrent()) return idle
-    await sleep(clock, strictTimes.staggerMs * Math.min(rank, strictLimits.driversMax + random.unit()), signal)
+    if (rank >= strictLimits.initiatorsMax && this.#isOwnEntryCurrent()) return idle
+    await sleep(clock, strictTimes.staggerMs * Math.min(rank, strictLimits.initiatorsMax + random.unit()), signal)
     if (!this.#isCurrent() && layouts.stamp === stamp) await abortable(reconfigurer.follow(), signal)
     return { next: 'later', delayMs: withJitter(backOffMs(++this.#attempts, strictTimes.retry), random) }
   }
@@ -73,7 +72,7 @@ export class LayoutWorker implements Worker {
     while (clock.monotonicMs() < untilMs && isDue()) {
       await abortable(reconfigurer.follow(), signal)
       if (!isDue() || (layouts.current && reconfigurer.obstacle)) return
-      await sleep(clock, times.recordBallotWaitMs * (1 + random.unit()), signal)
+      await sleep(clock, recordTimes.ballotWaitMs * (1 + random.unit()), signal)
     }
   }
 
@@ -84,14 +83,14 @@ export class LayoutWorker implements Worker {
     if (!current || ![current.voters, current.previous].some((voters) => isVoter(voters, membership.self, id)))
       return true
     if (reconfigurer.obstacle === 'lost') return true
-    // Those who make no use of strict operations do not wait for absent members because of them.
+    // If strict operations are unused, absent or outdated members do not keep this one from leaving.
     const isBlocked =
       layouts.older().length > 0 ||
       electorateOf(membership.view()).members.some(({ peer }) => !seemsUp(membership, peer))
     return reconfigurer.obstacle === 'unreachable' && isBlocked && registers.isEmpty && current.policies.length === 0
   }
 
-  /** By what this member knows now; it asks nobody. */
+  /** The state of the voters, from local knowledge only. */
   voting(): Voting {
     const { layouts, membership, reconfigurer } = this.#deps
     const layout = layouts.current
@@ -111,8 +110,9 @@ export class LayoutWorker implements Worker {
   }
 
   /**
-   * Tries to bring the layout in line with the members' presence. Returns the members that this still waits for, perhaps none, or
-   * undefined if there is nothing to wait for. Absent members matter only while this machine has a vote that it is to give up.
+   * Tries to update the layout after a change of presence. Returns the absent members that the update waits for
+   * (possibly none), or undefined if the caller need not wait. Absent members matter only while this machine still has
+   * to give up its vote.
    */
   async followPresence(signal: AbortSignal | undefined): Promise<PeerId[] | undefined> {
     const { layouts, membership, reconfigurer, clock } = this.#deps
@@ -128,18 +128,18 @@ export class LayoutWorker implements Worker {
     const absent = [...new Set(involved.map(({ peer }) => peer))].filter(
       (peer) => isMember(membership, peer) && !seemsUp(membership, peer),
     )
-    const isGivingUp = !this.#isElected() && isVoter(voters, membership.self, layouts.id)
+    const isGivingUp = !this.#shouldVote() && isVoter(voters, membership.self, layouts.id)
     return isGivingUp || (!reconfigurer.obstacle && layouts.current && absent.length === 0) ? absent : undefined
   }
 
-  /** A member without a vote keeps no registers, so it cannot tell, and assumes that they are. */
+  /** Whether strict operations are in use. Assumed if there are sleepers, which keep no registers and cannot know. */
   #isInUse(): boolean {
     const { layouts, membership, registers } = this.#deps
     const hasSleepers = membership.view().members.some(({ sleeps }) => sleeps)
     return !registers.isEmpty || Boolean(layouts.current?.policies.length) || hasSleepers
   }
 
-  #isElected(): boolean {
+  #shouldVote(): boolean {
     const { membership } = this.#deps
     return electorateOf(membership.view()).members.some(({ peer }) => peer === membership.self)
   }
@@ -160,13 +160,13 @@ export class LayoutWorker implements Worker {
     return viewOfVoters(layout.voters).epoch === electorateOf(membership.view()).epoch && this.#isOwnEntryCurrent()
   }
 
-  /** Only this member knows that its store or its `copies` has changed. */
+  /** True if the layout matches this member's vote, store ID and `copies`. Others cannot see the last two change. */
   #isOwnEntryCurrent(): boolean {
     const { layouts, membership, rings } = this.#deps
     const find = (voters: Voters | null | undefined): Voter | undefined =>
       voters?.find(({ peer }) => peer === membership.self)
     const own = find(layouts.current?.voters)
-    return rings.stays && this.#isElected()
+    return rings.stays && this.#shouldVote()
       ? own?.id === layouts.id && own.copies === rings.copies
       : !own && !find(layouts.current?.previous)
   }

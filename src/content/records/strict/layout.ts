@@ -1,5 +1,6 @@
-// A layout says who votes on strict operations. Unlike the ring, which follows the gossiped member list, layouts are numbered
-// and agreed: a majority of the voters of layout n chooses layout n + 1. Pure. test/records/layout.pml models the protocol.
+// A layout says who votes on strict operations. Unlike the ring, which follows the gossiped member list, layouts are
+// numbered and agreed: a majority of the voters of layout n chooses layout n + 1. Pure. test/content/records/layout.pml
+// models the protocol.
 import { Lru } from '../../../base/lru.ts'
 import { limits, partitionCount } from '../../../core/limits.ts'
 import type { View } from '../../../core/member.ts'
@@ -42,7 +43,7 @@ export const layout = row('layout', {
   voters,
   /** During a transition, the voters that the registers are moving from. */
   previous: nullable(voters),
-  /** Members whose release has no layouts. */
+  /** Members whose version of potluck does not support layouts. */
   older: peerList,
   policies: list('list of policies', policy, strictLimits.policiesMax),
 })
@@ -64,7 +65,7 @@ export function highest<T extends readonly [Ballot, unknown]>(accepted: readonly
 
 const digits = (value: number, length: number): string => value.toString(36).padStart(length, '0')
 
-/** A recovered lineage sorts above its ancestor. Of two with as many recoveries, the older one sorts higher. */
+/** Creates a lineage ID. It sorts above its ancestor's; given equal numbers of recoveries, the older sorts higher. */
 export function newLineage(ancestor: Layout | undefined, nowMs: number, unique: string): string {
   const recoveries = ancestor ? Number.parseInt(ancestor.lineage.slice(0, 3), 36) + 1 : 0
   return digits(recoveries, 3) + digits(36 ** 9 - 1 - Math.max(0, Math.round(nowMs)), 9) + unique
@@ -83,7 +84,7 @@ export function viewOfVoters(voters: Voters): View {
   return view
 }
 
-/** `copies` is a local setting; the highest among the members that store records applies. */
+/** The number of voters per key: the highest `copies` setting among the members that store records. */
 export function copiesOf(voters: Voters): number {
   return voters.reduce((most, { capacity, copies }) => (capacity > 0 ? Math.max(most, copies) : most), 0)
 }
@@ -110,7 +111,10 @@ export function deciders(voters: Voters): Group {
   return majority(voters.filter(({ capacity }) => capacity > 0).map(({ peer }) => peer))
 }
 
-/** The voters that strict operations need, during a transition also the previous ones, and how many may be absent whatever the key. */
+/**
+ * The voters that strict operations need, during a transition also the previous ones, and how many may be absent
+ * whatever the key.
+ */
 export function toleranceOf({ voters, previous }: Layout): { voters: readonly PeerId[]; absentMax: number }[] {
   const of = (all: Voters, { owners, need }: Group) => ({
     voters: deciders(all).owners,
@@ -186,7 +190,10 @@ export function strictPolicyOf(policies: readonly Policy[], key: string): Policy
   return found?.isStrict ? found : undefined
 }
 
-/** The policies of the next layout. Reverting a strict prefix removes its entry, unless a shorter strict prefix covers it. */
+/**
+ * The policies of the next layout. Reverting a strict prefix removes its entry, unless a shorter strict prefix covers
+ * it.
+ */
 export function withPolicy({ policies, number }: Layout, prefix: string, isStrict: boolean): Policy[] {
   const others = policies.filter((policy) => policy.prefix !== prefix)
   const current = strictPolicyOf(policies, prefix)

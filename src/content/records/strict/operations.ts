@@ -1,6 +1,6 @@
-// Strict operations as callers see them: which protocol applies, copying chosen values to the replicas, and what a minority
-// answers. A write is acknowledged only when a quorum of replicas has it, so plain reads and recovery both find it;
-// salvage.ts covers the exception.
+// The entry point for strict operations: selects the protocol, copies chosen values to the replicas, and handles the
+// lack of a majority. A write is acknowledged only when a quorum of replicas has it, so plain reads and recovery both
+// find it; salvage.ts covers the exception.
 import { abortable } from '../../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { eachOf } from '../../../base/parallel.ts'
@@ -36,7 +36,10 @@ export class StrictOperations {
     this.#proposer = new Proposer(deps)
   }
 
-  /** Without a majority: throws QUORUM_UNAVAILABLE under a strict policy, and otherwise answers with `isEnough` false. */
+  /**
+   * A linearizable read. Without a majority, it throws QUORUM_UNAVAILABLE under a strict policy, and otherwise answers
+   * with `isEnough` false.
+   */
   async read(key: string, asked: Asked): Promise<Outcome> {
     const { coordinator, layouts } = this.#deps
     const { level, signal } = asked
@@ -71,7 +74,7 @@ export class StrictOperations {
     if (!(result instanceof RecordsError)) {
       onChosen?.()
       if (!chosen.isFinal) return { ...(await this.#publish(key, chosen, asked)), set: result }
-      // The next strict read publishes it otherwise.
+      // If this fails, the next strict read publishes the value.
       this.#publish(key, chosen, { ...asked, signal: undefined }).catch(() => {})
       return outcomeOf(chosen, result)
     }
@@ -84,7 +87,10 @@ export class StrictOperations {
     await this.#proposer.run(key, undefined, signal, { isUnanimous: true })
   }
 
-  /** Reads every listed key that has a strict policy strictly. Throws QUORUM_UNAVAILABLE only if the prefix itself has one. */
+  /**
+   * Lists keys, and makes a strict read of each that has a strict policy. Throws QUORUM_UNAVAILABLE only if the prefix
+   * itself has such a policy.
+   */
   async list(prefix: string, options: ListOptions): Promise<Listed> {
     const { layouts } = this.#deps
     const { r, signal } = options
@@ -107,13 +113,14 @@ export class StrictOperations {
     return { ...page, entries: entries.filter(({ winner }) => winner) }
   }
 
-  /** Returns the members that have not heard of the policy yet. */
+  /** Returns the members that have not received the policy yet. */
   async setPolicy(prefix: string, isStrict: boolean, signal: AbortSignal | undefined): Promise<PeerId[]> {
     const unreached = await this.#explained(
       abortable(this.#deps.reconfigurer.setPolicy(prefix, isStrict, signal), signal),
       signal,
     )
-    // Those members may still accept plain writes. A key that was read strictly under the policy is immune to them.
+    // The unreached members may still accept plain writes. A key that was read strictly under the policy is immune to
+    // them.
     try {
       for (let after = isStrict && unreached.length > 0 ? '' : undefined; after !== undefined; )
         after = (await this.list(prefix, { after, signal })).next
@@ -126,7 +133,7 @@ export class StrictOperations {
     return unreached
   }
 
-  /** A key can be missing from a listing if a majority of its owners did not answer. */
+  /** Throws if the unreached members could be a majority of some key's owners, so that a listing may lack the key. */
   #requireComplete(unreached: readonly PeerId[]): void {
     const { layouts, membership } = this.#deps
     const { voters } = layouts.current!
@@ -143,7 +150,10 @@ export class StrictOperations {
       )
   }
 
-  /** The members that force the earlier protocol on this key. Rejects an impossible level before anything is written. */
+  /**
+   * The members without layouts, which force the older protocol on a key unless it has a strict policy. Rejects an
+   * impossible level before anything is written.
+   */
   async #olderMembers(key: string, asked: Asked): Promise<PeerId[]> {
     const { layoutWorker, layouts, coordinator } = this.#deps
     coordinator.requireLevel(key, asked)
@@ -168,7 +178,7 @@ export class StrictOperations {
     )
   }
 
-  /** Points to recovery when waiting will not help. */
+  /** Replaces the error with advice to run a recovery if the majority is lost for good. */
   async #explained<T>(running: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
     const { reconfigurer, layoutWorker } = this.#deps
     try {
@@ -204,7 +214,7 @@ export class StrictOperations {
     await peers.ask(owners.includes(membership.self) ? membership.self : owners[0]!, { type: 'announce', key })
   }
 
-  /** The protocol of earlier releases, which is safe only while the membership does not change. */
+  /** Writes with the protocol from before layouts, which is safe only while the membership does not change. */
   async #writeWithoutLayout({ key, sign, context, expected }: WriteRequest, asked: Asked): Promise<Outcome> {
     const { coordinator } = this.#deps
     if (expected) return await compareAndSet(this.#deps, { key, sign, expected, asked })

@@ -1,18 +1,17 @@
 // Linearizable reads and writes of one key, after "CASPaxos: Replicated State Machines without logs" (Rystsov, 2018). A
-// proposer learns the value from a majority, computes the next one and has a majority accept it. During a transition it also
-// queries the previous owners, which fences them. Every result, including a version mismatch, is based on a chosen value.
+// proposer learns the value from a majority, computes the next one and has a majority accept it. During a transition it
+// also queries the previous owners, which stops them from voting under the old layout. Every result, including a
+// version mismatch, is based on a chosen value.
 import { sleep } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
 import type { Random } from '../../../base/random.ts'
 import { TurnsByKey } from '../../../base/turns.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
-import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { times } from '../../../core/times.ts'
-import type { Asked, Coordinator, EarlyCopies } from '../coordinator.ts'
+import type { Asked, EarlyCopies, QuorumCoordinator } from '../coordinator.ts'
 import { encodeSet } from '../encoding.ts'
 import { RecordsError, shownKey } from '../errors.ts'
-import { strictLimits, strictTimes } from '../limits.ts'
+import { recordLimits, recordTimes, strictLimits, strictTimes } from '../limits.ts'
 import type { Request } from '../messages.ts'
 import type { Rings } from '../rings.ts'
 import type { Rules } from '../rules.ts'
@@ -42,7 +41,7 @@ export interface ProposerDeps extends VoteDeps {
   registers: Registers
   rings: Rings
   labels: MachineLabels
-  coordinator: Coordinator
+  coordinator: QuorumCoordinator
   verifier: Verifier
   rules: Rules
   random: Random
@@ -81,7 +80,9 @@ interface Operation {
   /** Every owner must accept the value, which replaces any vote that has lost. */
   readonly isUnanimous: boolean
   round: number
-  /** A ballot of this operation that too many voters rejected for it ever to be chosen, and the value it was based on. */
+  /**
+   * A ballot of this operation that too many voters rejected for it ever to be chosen, and the value it was based on.
+   */
   defeated?: Prepared
 }
 
@@ -99,7 +100,10 @@ export class Proposer {
     this.#id = uniqueId(deps.random)
   }
 
-  /** Reads the key, or applies `change`. Needs a layout. Throws QUORUM_UNAVAILABLE, after which a change may still happen. */
+  /**
+   * Reads the key, or applies `change`. Needs a layout. Throws QUORUM_UNAVAILABLE, after which a change may still
+   * happen.
+   */
   async run(
     key: string,
     change: Change | undefined,
@@ -122,7 +126,7 @@ export class Proposer {
     }
     return await this.#turns.run(key, async () => {
       for (let attempt = 0; clock.monotonicMs() < operation.deadlineMs; attempt++) {
-        const waitMs = times.recordBallotWaitMs * Math.min(attempt - 1, limits.recordBallotsMax)
+        const waitMs = recordTimes.ballotWaitMs * Math.min(attempt - 1, recordLimits.ballotsMax)
         if (waitMs > 0) await sleep(clock, waitMs * random.unit(), signal)
         signal?.throwIfAborted()
         const chosen = await this.#attempt(operation, layouts.current!)
@@ -182,7 +186,10 @@ export class Proposer {
     }
   }
 
-  /** A dead voter cannot reject a proposal, so a write that was sent to it and lost could not be refused before it returns. */
+  /**
+   * Omits dead voters if enough others remain. A dead voter cannot reject a proposal, so a losing write that was sent
+   * to it could not be reported as refused until that voter is back.
+   */
   #withoutDead(quorum: Quorum): Quorum {
     const owners = quorum.owners.filter((peer) => seemsUp(this.#deps.membership, peer))
     return owners.length >= quorum.need ? { ...quorum, owners } : quorum
@@ -226,13 +233,14 @@ export class Proposer {
     const value = ignoresPlain || includes(registered, replicated) ? registered : rules.merge(registered, replicated)
     const voters = quorum.owners.filter((peer) => queried.answers.has(peer))
     const agreeing = voters.filter((peer) => isLatest(queried.answers.get(peer)?.accepted?.[0]))
-    // A transition can copy a value to a majority although it was never chosen. Copies have an earlier layout or round 0.
+    // A transition can copy a value to a majority although it was never chosen. Copies have an earlier layout or round
+    // 0.
     const isAgreed = !latest || (latest[0][0] === layout.number && latest[0][1] > 0 && agreeing.length >= quorum.need)
     const isPublished = replicas.every((set) => includes(set, value))
     return { value, replicated, isChosen: isAgreed && value === stored, isPublished, voters }
   }
 
-  /** Plain writes follow the ring, so the voters do not hold them while ring and layout differ. */
+  /** Reads the key from its owners on the ring, which may have plain writes that the layout's voters lack. */
   async #readReplicas({ key, signal, change }: Operation, hasRegister: boolean): Promise<SiblingSet> {
     const { coordinator, membership } = this.#deps
     try {
@@ -257,7 +265,9 @@ export class Proposer {
     return { owners, need: this.#deps.rules.votesNeeded(owners.length), voters }
   }
 
-  /** False if another ballot is worth trying. Throws QUORUM_UNAVAILABLE if too few voters answered. */
+  /**
+   * True if the vote was won, false if another ballot may win. Throws QUORUM_UNAVAILABLE if too few voters answered.
+   */
   #isWon(operation: Operation, layout: Layout, { missed, rejections, answers }: Vote<'done' | 'register'>): boolean {
     if (!missed) return true
     operation.round = Math.max(operation.round, ...rejections) + strictLimits.roundsSkipped

@@ -1,5 +1,6 @@
-// Choosing the next layout: founding the first, following the member list, setting policies and recovering. Each choice is one
-// Paxos instance among the current voters, so any member may attempt it at any time. Recovery alone bypasses the vote.
+// Choosing the next layout: founding the first, following the member list, setting policies and recovering. Each choice
+// is one Paxos instance among the current voters, so any member may attempt it at any time. Recovery alone bypasses the
+// vote.
 
 import { sleep } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
@@ -66,7 +67,9 @@ export class Reconfigurer {
     this.#deps = deps
   }
 
-  /** Brings the layout as close to the member list as the reachable voters allow. Concurrent calls share one attempt. */
+  /**
+   * Brings the layout as close to the member list as the reachable voters allow. Concurrent calls share one attempt.
+   */
   follow(): Promise<void> {
     this.#running ??= this.#follow().finally(() => {
       this.#running = undefined
@@ -74,7 +77,7 @@ export class Reconfigurer {
     return this.#running
   }
 
-  /** Returns the members that have not heard of the policy yet. Throws MEMBERS_OUTDATED, KEY_INVALID, QUORUM_UNAVAILABLE. */
+  /** Returns the members that lack the new policy. Throws MEMBERS_OUTDATED, KEY_INVALID, QUORUM_UNAVAILABLE. */
   async setPolicy(prefix: string, isStrict: boolean, signal: AbortSignal | undefined): Promise<PeerId[]> {
     const { layouts, clock, random } = this.#deps
     const deadlineMs = clock.monotonicMs() + strictTimes.operationMs
@@ -106,7 +109,10 @@ export class Reconfigurer {
     throw unavailable(`changing a policy needs a majority of the members; ${absenceAdvice(this.#deps, silent)}`)
   }
 
-  /** Starts a new lineage among the remaining members if a majority is lost. Throws QUORUM_UNAVAILABLE. */
+  /**
+   * Starts a new lineage (chain of layouts) among the remaining members if a majority is lost. Throws
+   * QUORUM_UNAVAILABLE.
+   */
   async recover(acceptLoss: boolean, votedKeys: () => Promise<string[]>): Promise<Recovery> {
     const { layouts, membership, labels } = this.#deps
     await this.follow()
@@ -161,7 +167,7 @@ export class Reconfigurer {
     if (!layout)
       return this.obstacle || older.length > 0 ? undefined : await this.#choose(undefined, this.#newLineage(survey))
     const next = { ...layout, number: layout.number + 1, older }
-    // The restored home of a cluster of one has nobody to disagree with.
+    // A cluster's only member recovers automatically after its home directory is restored: no voter can disagree.
     if (this.obstacle === 'lost' && membership.claims().length === 1 && layout.voters.length === 1 && !layout.previous)
       return await layouts.adopt(this.#newLineage(survey))
     if (layout.previous && (await this.#isFilled(layout, layout.previous)))
@@ -193,8 +199,8 @@ export class Reconfigurer {
   /** One ballot. The layout that is chosen, if any, may be another member's proposal. */
   async #choose(current: Layout | undefined, proposal: Layout): Promise<void> {
     const { layouts, membership, random } = this.#deps
-    // Member lists can differ before the first layout, so founding is unanimous: any two lists that overlap then agree. The
-    // cluster's first machine is on every list, and so need not wait for members without a vote.
+    // Member lists can differ before the first layout, so founding is unanimous: any two lists that overlap then agree.
+    // The cluster's first machine is on every list, and so need not wait for members without a vote.
     const view = membership.view()
     const founders = (hasNonVoters(view) && !layouts.isFounder ? view.members : proposal.voters).map(({ peer }) => peer)
     const quorums = [current ? deciders(current.voters) : { owners: founders, need: founders.length }]
@@ -209,7 +215,9 @@ export class Reconfigurer {
     void this.#announce()
   }
 
-  /** Sends the layout to all members, and returns those that did not confirm it. They learn it with their next request. */
+  /**
+   * Sends the layout to all members, and returns those that did not confirm it. They learn it with their next request.
+   */
   async #announce(): Promise<PeerId[]> {
     const { layouts, membership } = this.#deps
     const answers = await this.#askAll({ type: 'adopt', layout: layouts.current! })
@@ -222,7 +230,7 @@ export class Reconfigurer {
     for (const [peer, answer] of await this.#askAll({ type: 'status' }))
       if (answer.type === 'status') statuses.set(peer, answer)
     const layout = layouts.current
-    // Without a layout, only other members can tell which release an unreachable member runs.
+    // Without a layout, only other members can tell which version an unreachable member runs.
     const reported = layout ? [] : [...statuses.values()].flatMap(({ older }) => older)
     for (const peer of reported) if (!statuses.has(peer) && !seemsUp(membership, peer)) layouts.noteRelease(peer, true)
     const older = layouts.older().filter((peer) => !statuses.has(peer))

@@ -1,13 +1,13 @@
-// A voter's side of strict operations: one CASPaxos register per key, whose value is the key's whole set of siblings. Registers
-// are stored apart from the replica, which only ever receives chosen values.
+// A voter's side of strict operations: one CASPaxos register per key, whose value is the key's whole set of siblings.
+// Registers are stored apart from the replica, which only ever receives chosen values.
 import { TurnsByKey } from '../../../base/turns.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
-import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Membership, Table, TableOperation } from '../../../core/ports.ts'
 import { message, row, type TypeOf } from '../../../core/shapes.ts'
-import type { Coverage } from '../coverage.ts'
+import type { PartitionCoverage } from '../coverage.ts'
 import { decodeSet } from '../encoding.ts'
+import { recordLimits } from '../limits.ts'
 import { type AcceptedSet, type Answer, acceptedSet, bounds, type Request } from '../messages.ts'
 import type { Replica } from '../replica.ts'
 import type { Rings } from '../rings.ts'
@@ -40,11 +40,11 @@ interface RegistersDeps {
   layouts: LayoutStore
   replica: Replica
   rings: Rings
-  coverage: Coverage
+  coverage: PartitionCoverage
   verifier: Verifier
 }
 
-/** Accepting a ballot also promises this one, which saves its proposer the next prepare round. */
+/** The ballot of the next round. Accepting a ballot also promises its successor, which saves a prepare round. */
 export function successor([layout, round, proposal]: Ballot): Ballot {
   return [layout, round + 1, proposal]
 }
@@ -74,8 +74,8 @@ export class Registers {
   }
 
   /**
-   * True if this replica has every acknowledged write of a key. That holds for each of two voters, since a write needs both, once
-   * the replica has caught up with what was chosen before they became the voters.
+   * True if this replica has every acknowledged write of a key. That holds for each of two voters, since a write needs
+   * both, once the replica has caught up with what was chosen before they became the voters.
    */
   hasAllAcknowledged(key: string): boolean {
     const { layouts, replica, verifier } = this.#deps
@@ -88,7 +88,8 @@ export class Registers {
     if (!accepted) return true
     const [proposed, stored] = [verifiedSet(verifier, key, accepted[1]), replica.read(key)?.set ?? emptySet]
     if (includes(stored, proposed)) return true
-    // One write may have been interrupted when the other voter went away. It was not acknowledged, since the replica lacks it.
+    // One write may have been interrupted when the other voter went away. It was not acknowledged, since the replica
+    // lacks it.
     const [number, round] = accepted[0]
     return (
       number === layout.number &&
@@ -149,7 +150,7 @@ export class Registers {
   async page({ stamp, after }: Request & { type: 'registers' }, peer: PeerId): Promise<Answer> {
     const { layouts, table, membership } = this.#deps
     layouts.require(stamp)
-    // A vote under the previous layout may still be on its way to the disk, and it counts.
+    // Wait for votes under the previous layout that are still being committed, since they count too.
     await Promise.all([...this.#turns.keys()].map((key) => this.#turns.run(key, async () => {})))
     const layout = layouts.require(stamp)
     const { previous, voters } = layout
@@ -165,7 +166,7 @@ export class Registers {
       const accepted = now.includes(peer) && !stays ? this.#load(layout, key).accepted : null
       if (!accepted) continue
       sizeBytes += bytes.byteLength + Buffer.byteLength(key)
-      const isFull = entries.length === limits.recordsPerMessage || sizeBytes > limits.recordBytesPerMessage
+      const isFull = entries.length === recordLimits.perMessage || sizeBytes > recordLimits.bytesPerMessage
       if (isFull && entries.length > 0) return { type: 'registers', entries, more: true }
       entries.push([key, accepted])
     }
@@ -200,7 +201,7 @@ export class Registers {
       deletions.push(
         this.#turns.run(key, async () => (isObsolete(partition) ? table.write([{ delete: row }]) : undefined)),
       )
-      if (deletions.length === limits.recordsPerMessage) await Promise.all(deletions.splice(0))
+      if (deletions.length === recordLimits.perMessage) await Promise.all(deletions.splice(0))
     }
     await Promise.all(deletions)
   }
@@ -210,7 +211,7 @@ export class Registers {
     return isVoter(voters, membership.self, layouts.id) && ownersOf(voters, partition).includes(membership.self)
   }
 
-  /** A new lineage starts from the replicas, so registers of other lineages count as empty. */
+  /** Reads a key's register. One from before a recovery counts as empty: the new lineage starts from the replicas. */
   #load({ lineage }: Layout, key: string): Register {
     const bytes = this.#deps.table.get(rowOfKey(key))
     const saved = bytes && rows.decode(bytes)

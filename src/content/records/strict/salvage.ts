@@ -1,6 +1,7 @@
-// Carries the survivors' votes into the replicas before a recovery starts a new lineage. A write with `mayReturnChosen` is
-// acknowledged while it exists only as votes. A single vote cannot show whether it won, so the writers of such keys erase a losing
-// one from the voters before they report a failed condition (`Votes.eraseOutvoted`).
+// Carries the survivors' votes into the replicas before a recovery starts a new lineage (chain of layouts). A write
+// with `mayReturnChosen` is acknowledged while it exists only as votes. A single vote cannot show whether it won, so
+// the writers of such keys erase a losing one from the voters before they report a failed condition
+// (`Votes.eraseOutvoted`).
 import { eachOf } from '../../../base/parallel.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -15,7 +16,7 @@ import { verifiedSet } from './registers.ts'
 
 export type SalvageDeps = Pick<ProposerDeps, 'peers' | 'verifier' | 'coordinator' | 'random'>
 
-/** It can be repeated. Throws if one of the survivors does not answer. */
+/** Safe to repeat. Throws if one of the survivors does not answer. */
 export async function salvageVotes(
   { peers, verifier, coordinator, random }: SalvageDeps,
   { layout, survivors, keys }: { layout: Layout; survivors: readonly PeerId[]; keys: readonly string[] },
@@ -24,7 +25,7 @@ export async function salvageVotes(
     const ask = async (peer: PeerId) => {
       const request = { type: 'query', stamp: stampOf(layout), key, ballot: null } as const
       const { id, accepted, set } = expect(await peers.ask(peer, request), 'register')
-      // A restored home, or a former owner, may have a vote that has been erased since.
+      // Ignore a restored store or a former owner: it may have a vote that the voters have since erased.
       const counts = [layout.voters, layout.previous ?? []].some(
         (voters) => isVoter(voters, peer, id) && ownersOf(voters, partitionOf(key)).includes(peer),
       )
@@ -35,15 +36,15 @@ export async function salvageVotes(
     const replicated = answers.reduce((all, { set }) => merge(all, set), emptySet)
     const voted = latest ? verifiedSet(verifier, key, latest[1]) : emptySet
     const value = withVote(replicated, voted, strictStoreOf(uniqueId(random)))
-    // The layout's voters are lost. Those of the next lineage have all answered, and members that sleep need not.
+    // Require only the online owners: the old majority is lost, and the new voters have all just answered.
     if (value.siblings.length > 0)
       await coordinator.replicate(key, value, { level: undefined, isStrict: true, among: 'awake', signal: undefined })
   })
 }
 
 /**
- * Adds the writes of a vote that the replicas have not passed. They get dots of a new `store`: an absent member may have the write
- * that won under the same dot, and a merge would then drop both. Pure.
+ * Adds the writes of a vote whose dots the replicas have not seen. They get dots of a new `store`: an absent member may
+ * have the write that won under the same dot, and a merge would then drop both. Pure.
  */
 export function withVote(replicated: SiblingSet, voted: SiblingSet, store: StoreId): SiblingSet {
   return voted.siblings

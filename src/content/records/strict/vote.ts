@@ -1,13 +1,14 @@
-// One round of a ballot: sends a request to the voters and ends as soon as the outcome is known.
+// One round of a ballot: sends a request to the voters. It ends as soon as all quorums are met, shortly after the first
+// rejection, or when every voter has answered or failed.
 import { abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Membership } from '../../../core/ports.ts'
-import { times } from '../../../core/times.ts'
+import { recordTimes } from '../limits.ts'
 import type { Answer, Request } from '../messages.ts'
-import type { Peers } from '../peers.ts'
+import type { RecordsClient } from '../peers.ts'
 import type { Group } from '../quorum.ts'
 import { expect } from '../sync.ts'
 import { isMet, isVoter, type Voters } from './layout.ts'
@@ -15,7 +16,7 @@ import { isMember } from './layout-store.ts'
 
 export interface VoteDeps {
   membership: Membership
-  peers: Peers
+  peers: RecordsClient
   clock: Clock
   log: Log
 }
@@ -55,7 +56,7 @@ export async function vote<T extends Answer['type']>(
     }).length
   const firstMissed = (): Quorum | undefined => quorums.find((quorum) => votesIn(quorum) < quorum.need)
   const isLikely = quorums.every((quorum) => isMet(quorum, (peer) => seemsUp(membership, peer)))
-  const timeoutMs = isLikely ? times.recordMs : times.recordSettleMs
+  const timeoutMs = isLikely ? recordTimes.recordMs : recordTimes.settleMs
   const decided = Promise.withResolvers<void>()
   let cancelTimer: (() => void) | undefined
   const askVoter: AskVoter =
@@ -66,7 +67,7 @@ export async function vote<T extends Answer['type']>(
       if (answer.type === 'rejected') {
         rejections.push(answer.round)
         // A new ballot is quicker than waiting for a voter that may be down.
-        cancelTimer ??= clock.timer(times.recordTickMs, decided.resolve)
+        cancelTimer ??= clock.timer(recordTimes.tickMs, decided.resolve)
       } else answers.set(peer, expect(answer, type))
       if (!firstMissed()) decided.resolve()
     } catch (error) {

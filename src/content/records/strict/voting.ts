@@ -1,5 +1,5 @@
-// Who votes, whether enough of them are here, and what ends a refusal. A member that sleeps is left out of the layout for as
-// long as another member gives space and stays on. Pure.
+// Determines which members vote, and advises the user when too few of them are online. A sleeper is left out of the
+// layout as long as another member offers space and is always on. Pure.
 import { shellWord } from '../../../base/shell-word.ts'
 import { type Member, sleepersOf, type View, votersOf } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -8,7 +8,7 @@ import { ringOf, viewOf } from '../../placement/ring.ts'
 
 const electorates = new WeakMap<View, View>()
 
-/** The members that the layout is to consist of. It is the same object if that is all of them. */
+/** The members that should be voters. Returns `view` itself if all of them should. */
 export function electorateOf(view: View): View {
   if (!electorates.has(view)) {
     const voters = votersOf(view.members)
@@ -27,12 +27,12 @@ export function isAsleep(membership: Pick<Membership, 'member' | 'view'>, peer: 
   return hasNonVoters(view) && sleepersOf(view).has(peer) && membership.member(peer)?.liveness === 'dead'
 }
 
-/** The members that store a partition. Each voter that decides about a key also stores it, so that it needs no sleeper to read it. */
+/** The members that store a partition. They include its voters, so that reading a key never needs a sleeper. */
 export function recordOwners(view: View, partition: number, copies: number): readonly PeerId[] {
   return recordOwnersIn(view, copies)(partition)
 }
 
-/** The same for a loop over all partitions, in which looking up the rings each time would cost more than the rest. */
+/** Like `recordOwners`, for loops over all partitions, where looking up the rings each time would dominate the cost. */
 export function recordOwnersIn(view: View, copies: number): (partition: number) => readonly PeerId[] {
   const [ring, voters] = [ringOf(view), hasNonVoters(view) && ringOf(electorateOf(view))]
   return (partition) => {
@@ -41,11 +41,11 @@ export function recordOwnersIn(view: View, copies: number): (partition: number) 
   }
 }
 
-/** What messages call machines. */
+/** The names by which error messages refer to machines. */
 export class MachineLabels {
   names: ReadonlyMap<PeerId, string> = new Map()
 
-  /** The peer ID if the name is unknown, or is also another machine's. */
+  /** The machine's name, or its peer ID if the name is unknown or ambiguous. */
   of(peer: PeerId): string {
     const name = this.names.get(peer)
     return name === undefined ||
@@ -77,7 +77,7 @@ export interface AdviceDeps {
 
 const recoverCommand = 'potluck recover --accept-loss'
 
-/** For a majority that is lost for good. */
+/** The advice for when a majority is lost for good. */
 export function recoveryAdvice(view: View): string {
   const first = doAllSleep(view.members)
     ? "start all machines, or run 'potluck config presence always' on one; then "

@@ -1,0 +1,115 @@
+// The limits and durations that only this component uses, each with its reason. Shared ones are in src/core.
+
+const MiB = 1024 ** 2
+
+export const pinLimits = {
+  /** Entries in the cache of CIDs that have been validated in pin records: about 100 KB. */
+  cidsKnown: 1_024,
+
+  /** Pin requests in one record. Pinning the same content again can add one. */
+  requestsMax: 64,
+  /** Ended requests that a pin keeps as tombstones, so that a coordinator's late write does not revive them. */
+  endedRequestsMax: 128,
+  /** Length of a pin request's ID, which is 12 random bytes as text. */
+  requestIdCharactersMax: 32,
+  /** Pins that a search by label returns. */
+  labelMatchesMax: 8,
+  /** Members that a hold request lists as sources: as many as one fetch uses. */
+  sourcesMax: 8,
+  /** Pins in one message: about 200 KB with their records, far below `limits.callBytesMax`. */
+  perMessage: 256,
+  /**
+   * Bytes of pin records in one message: half of `limits.callBytesMax`, leaving room for one more of the largest size.
+   */
+  bytesPerMessage: 1 * MiB,
+  /** Blocks in one audit request. Also the minimum number of locally stored pins that one round audits. */
+  audited: 16,
+  /** Consecutive failed audits before a holder is replaced, and unanswered ones before silence counts as failure. */
+  auditsFailedMax: 3,
+  /** Under-replicated pins that a coordinator examines to find the most common reasons (up to `reasonsListed`). */
+  sampledForReasons: 2_000,
+  /** Pins without a reachable copy for which `status` lists the lost files. */
+  namedDown: 8,
+  reasonsListed: 5,
+  /** How many members are considered first as holders. They nearly always suffice, and considering 500 is slow. */
+  candidatesFirst: 16,
+  /** Pins that the reconciler checks against their records, or that a leaving member proves elsewhere, concurrently. */
+  writesInFlight: 16,
+  /** Refused pins that a holder remembers, so that it need not measure again how much of them is here. */
+  holdRefusalsMax: 10_000,
+  /** Failures in a row after which a holder's backoff grows no more. */
+  holdFailuresCounted: 6,
+  /** Members whose clocks are read to confirm that time has passed, and whose last readings are kept. */
+  clocksAsked: 4,
+  clocksRemembered: 16,
+  /** Clock jumps that are recorded separately. Further jumps are merged, which delays expiry by up to a fifth. */
+  clockJumpsRemembered: 64,
+} as const
+
+export const pinTimes = {
+  /** A wall clock that differs from the elapsed-time count by more than this has jumped. Also the check's interval. */
+  clockDriftMs: 60_000,
+  /** Time during which this peer was not running counts as elapsed if all clocks agree on it within this margin. */
+  clocksAgreeMs: 300_000,
+  /** The count of passed time is stored, and the other clocks are read, this often. */
+  clockStoredEveryMs: 3_600_000,
+  /** Delay before an online member that did not report its time is asked again. */
+  clockAskAgainMs: 5_000,
+  /** Delay after a holder's first failure to fetch a replica. It doubles with each further failure. */
+  holdRetryFirstMs: 5_000,
+  /** Longest delay between attempts to fetch a replica: a member that has the content may have returned. */
+  holdRetryMostMs: 300_000,
+  roomRetryMs: 5_000,
+  /** How long a wait for copies tolerates full members: one may yet find that it already stores most of the pin. */
+  roomCheckMs: 5_000,
+  /**
+   * A wait for copies stops counting on failing holders when no byte has moved for so long: by then they have tried
+   * three times.
+   */
+  waitFailingMs: 120_000,
+  /** Minimum interval between sorts of a holder's fetch queue, which may be very long. */
+  holdQueueMs: 1_000,
+  /** How often a holder polls for work, in addition to being woken by new work. */
+  holdPollMs: 60_000,
+  /** How often a coordinator asks about pins with missing or superfluous copies; doubled while nothing changes. */
+  unsettledMs: 2_000,
+  /** The longest interval to which `unsettledMs` grows. */
+  unsettledMostMs: 60_000,
+  /** How often a coordinator polls the members' presence. No event signals the end of a grace period. */
+  pollMs: 10_000,
+  /** For this long after starting, a peer counts only members that it has met. By then absent members are suspected. */
+  membersSeenMs: 20_000,
+  /** A member that has been offline, or has not answered requests about pins, for this long gets no new pins. */
+  unresponsiveMs: 30_000,
+  /** Delay before a member that had no space for a pin, or failed to fetch it, is asked again. */
+  holderRetryMs: 600_000,
+  /** How often the copies here are compared with the cluster's pins, though messages trigger that too. */
+  pinsReconcileEveryMs: 600_000,
+  /** Minimum interval between full reads of a replica, even after a failed audit. */
+  rereadLeastMs: 600_000,
+  /**
+   * Delay before a peer that wants to release its copy asks for proofs again. By then a holder that lost its copy is
+   * fetching it.
+   */
+  proofRetryMs: 60_000,
+  /** Mean time between two rounds of audits. */
+  auditEveryMs: 60_000,
+  /**
+   * Pause between the audit rounds of a periodic batch: 100,000 pins take half an hour, leaving time for other work.
+   */
+  auditBatchPauseMs: 250,
+  /** When space is short, how long a command that pins content waits for members to report that they are full. */
+  noRoomAnswerMs: 1_500,
+  /** How long a member may take to say which of its pins wait for copies. */
+  waitingAskedMs: 3_000,
+  /** Delay before a failed audit is repeated. By then an honest holder has noticed and reported the missing block. */
+  auditRetryMs: 10_000,
+  /** Every copy is audited once in this time, however many there are. */
+  proofEveryMs: 6 * 3_600_000,
+  /** A coordinator that has not run for this long was suspended: load alone delays it by a few minutes at most. */
+  coordinatorSleptMs: 600_000,
+  /** Timeout for fetching a block to audit holders with: enough for the largest block over a slow link. */
+  auditBlockMs: 60_000,
+  /** A holder whose fetch makes no progress for this long is replaced, as if it were offline. */
+  holdStuckMs: 12 * 3_600_000,
+} as const
