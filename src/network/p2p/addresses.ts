@@ -1,4 +1,4 @@
-// Multiaddrs: parsing, and what they say about where a peer is. An invalid address from a user is refused with a sentence;
+// Parses multiaddrs and extracts what they say about a peer's location. An invalid address from a user is an error;
 // one from another peer is ignored.
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { withoutPeerId } from '../../core/address.ts'
@@ -10,7 +10,7 @@ import { isLocalIp } from './ip.ts'
 
 const example = '/ip4/192.168.1.20/tcp/4101/p2p/12D3KooW…'
 
-/** A multiaddr that a person typed. Throws ADDRESS_INVALID. */
+/** Parses a multiaddr that a person typed. Throws ADDRESS_INVALID. */
 export function parseAddress(text: string): Multiaddr {
   const shown = text.length > 120 ? `${text.slice(0, 120)}…` : text
   let address: Multiaddr
@@ -36,7 +36,7 @@ export function isAddress(text: string): boolean {
   }
 }
 
-/** The PeerId at the end of an address, if it has one. One that ends with `/p2p-circuit` names a relay, and nobody behind it. */
+/** The PeerId at the end of an address, if any. An address that ends with `/p2p-circuit` names only a relay. */
 export function peerOfAddress(address: Multiaddr): PeerId | undefined {
   const components = address.getComponents()
   if (components.at(-1)?.name === 'p2p-circuit') return undefined
@@ -51,7 +51,7 @@ export function relayOfAddress(address: Multiaddr): PeerId | undefined {
   return before?.name === 'p2p' ? (before.value as PeerId) : undefined
 }
 
-/** The two halves of an address through one relay. Throws ADDRESS_INVALID. */
+/** Splits a relayed address into the relay's address and the destination peer. Throws ADDRESS_INVALID. */
 export function splitCircuit(address: Multiaddr): { relay: Multiaddr; peer: PeerId } {
   const [relay = '', tail = '', ...more] = address.toString().split('/p2p-circuit')
   const peer = /^\/p2p\/([^/]+)$/.exec(tail)?.[1]
@@ -73,22 +73,22 @@ export function isLoopbackAddress(address: Multiaddr): boolean {
 }
 
 /**
- * Of the addresses that a peer says it has, those that are of use to others where it is: its own machine's only to peers
- * there, its own network's only to peers in one. `remote` is the other end of the connection to it.
+ * Filters a peer's announced addresses by where it connects from: loopback addresses are kept only if it is on this
+ * machine, and private ones only if it is on a local network. `remote` is the connection's remote address.
  */
-export function reachableFrom(remote: Multiaddr, told: readonly Multiaddr[]): Multiaddr[] {
-  if (isLoopbackAddress(remote)) return [...told]
+export function reachableFrom(remote: Multiaddr, announced: readonly Multiaddr[]): Multiaddr[] {
+  if (isLoopbackAddress(remote)) return [...announced]
   const isNear = isLocalAddress(remote)
-  return told.filter((address) => !isLoopbackAddress(address) && (isNear || !isLocalAddress(address)))
+  return announced.filter((address) => !isLoopbackAddress(address) && (isNear || !isLocalAddress(address)))
 }
 
 /**
- * Addresses of a peer that may be anywhere: those of its own machine only if it tells of no other direct one. Most programs
- * tell of both, and elsewhere the first lead to somebody else.
+ * Drops a peer's loopback addresses, unless it has no other direct address. Most programs announce both kinds, and on
+ * another machine a loopback address leads to the wrong peer.
  */
-export function withoutLoopback(told: readonly Multiaddr[]): Multiaddr[] {
-  const outer = told.filter((address) => !isLoopbackAddress(address))
-  return outer.some((address) => relayOfAddress(address) === undefined) ? outer : [...told]
+export function withoutLoopback(announced: readonly Multiaddr[]): Multiaddr[] {
+  const outer = announced.filter((address) => !isLoopbackAddress(address))
+  return outer.some((address) => relayOfAddress(address) === undefined) ? outer : [...announced]
 }
 
 /** The IP address that an address begins with; undefined for a name. */
@@ -98,11 +98,11 @@ export function ipOfAddress(address: Multiaddr): string | undefined {
 }
 
 /**
- * The site that an address belongs to, for limits: an IPv4 address, or the /48 of an IPv6 one, which is the most that a site
- * gets. For a relayed address it is the relay's.
+ * The site that an address belongs to, for limits: an IPv4 address, a name, or the /48 of an IPv6 one, which is the
+ * most that a site gets. For a relayed address it is the relay's.
  */
 export function siteOf(address: Multiaddr): string {
-  const ip = ipOfAddress(address) ?? ''
+  const ip = address.getComponents()[0]?.value ?? ''
   if (!ip.includes(':')) return ip
   const [before = '', after] = ip.split('::')
   const [first, last] = [before, after ?? ''].map((half) => half.split(':').filter(Boolean))
@@ -124,7 +124,7 @@ export function bareAddress(address: Multiaddr): string {
   return withoutPeerId(address.toString())
 }
 
-/** The addresses among `texts` that can be dialed for this peer, each once and with its `/p2p/` tail, at most so many. */
+/** The dialable addresses of `peer` among `texts`, deduplicated, with `/p2p/` tail, up to `addressesPerPeerMax`. */
 export function dialableAddresses(peer: PeerId, texts: Iterable<string>): Multiaddr[] {
   const found = new Map<string, Multiaddr>()
   for (const text of texts) {
@@ -136,7 +136,7 @@ export function dialableAddresses(peer: PeerId, texts: Iterable<string>): Multia
       const whole = named === undefined ? address.encapsulate(`/p2p/${peer}`) : address
       found.set(whole.toString(), whole)
     } catch {
-      // Another peer's mistake, not our caller's.
+      // Skip an invalid address: it came from another peer, so the caller cannot correct it.
     }
   }
   return [...found.values()]

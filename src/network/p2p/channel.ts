@@ -1,11 +1,11 @@
-// A Channel over a libp2p stream: bytes by pull, with backpressure both ways and without copies. A stream whose connection
-// was lost never looks like a clean end.
+// A Channel over a libp2p stream: pull-based reads, backpressure in both directions, and no copying. A lost
+// connection is always reported as an error, never as the end of the stream.
 //
-// libp2p's own iterator and onDrain() apply no backpressure, so this uses its events and pause(). Calling pause() inside
-// the event that delivers bytes has no effect, so it is called a microtask later.
+// libp2p's own iterator and onDrain() apply no backpressure, so this uses its events and pause(). Calling pause()
+// inside the event that delivers bytes has no effect, so it is called a microtask later.
 //
-// A reader that takes next to nothing for too long is disconnected. Progress shows only between two parts of a write, so
-// parts start small and grow while they are taken quickly.
+// The stream is aborted if the remote reader stalls. Progress is visible only between two parts of a write, so parts
+// start small and grow while they drain quickly.
 import type { Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { type Abortable, abortable } from '../../base/abort.ts'
@@ -19,15 +19,16 @@ import type { Channel } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { formatTime } from '../../core/units.ts'
 import { NetError } from './errors.ts'
+import { networkLimits } from './limits.ts'
 
-/** The first part of a write, and the smallest and largest ones later. */
+/** A write is sent in parts. These are the initial, smallest and largest sizes of a part. */
 const partBytes = { first: 64 * 1024, least: limits.stallBytes, most: 2 * 1024 * 1024 }
-/** A part that is taken faster may be followed by a larger one. */
+/** If a part drains within this time, the next one may be larger. */
 const quicklyMs = 1_000
 
 const channels = new WeakMap<Stream, StreamChannel>()
 
-/** Bytes of a stream that came and that nobody has read; none of one that is not a channel. */
+/** The number of received but unread bytes in a stream's channel; 0 if it has no channel. */
 export function unreadBytesOf(stream: Stream): number {
   return channels.get(stream)?.unreadBytes ?? 0
 }
@@ -45,18 +46,18 @@ export class StreamChannel implements Channel {
   /** The other side has said that it will send no more. */
   #ended: boolean
   #broken: Error | undefined
-  /** The read that waits, if one does: called whenever there may be something new. */
+  /** Wakes the pending read, if any, when data, the end or an error arrives. */
   #onArrival: (() => void) | undefined
-  /** Writes take turns, so that each is one run of bytes. */
+  /** Writes are serialized so that their bytes do not interleave. */
   #lastWrite: Promise<void> = Promise.resolve()
   #writesWaiting = 0
   #isClosing = false
 
-  /** Takes over a stream at once: bytes that came early are kept, those that come late are not lost. */
+  /** Attaches to the stream synchronously, so that no bytes are lost, whether they arrived earlier or arrive later. */
   constructor(
     stream: Stream,
     peer: PeerId,
-    { clock, unreadMost = limits.channelReadBytesMax }: { clock: Clock; unreadMost?: number },
+    { clock, unreadMost = networkLimits.channelReadBytesMax }: { clock: Clock; unreadMost?: number },
   ) {
     this.peer = peer
     this.#stream = stream
@@ -114,7 +115,8 @@ export class StreamChannel implements Channel {
     }
   }
 
-  // When libp2p closes a connection, it first ends all its streams as if they were complete.
+  // Turns a close that this channel did not request into a reset. When libp2p closes a connection, it first ends all
+  // its streams as if they were complete.
   resetUnlessClosed(): void {
     const close = this.#stream.close.bind(this.#stream)
     this.#stream.close = async (options) => (this.#isClosing ? await close(options) : this.abort(connectionLost()))
@@ -131,11 +133,11 @@ export class StreamChannel implements Channel {
     let begun = false
     try {
       for (const part of inParts(pieces, () => this.#partBytes)) {
-        if (this.#stream.writableNeedsDrain) await this.#taken(signal)
+        if (this.#stream.writableNeedsDrain) await this.#waitForReader(signal)
         this.#send(part)
         begun = true
       }
-      if (this.#stream.writableNeedsDrain) await this.#taken(signal)
+      if (this.#stream.writableNeedsDrain) await this.#waitForReader(signal)
     } catch (error) {
       if (begun && signal?.aborted) this.abort(signal.reason)
       throw error
@@ -144,8 +146,8 @@ export class StreamChannel implements Channel {
     }
   }
 
-  /** Waits until the stream takes more. */
-  async #taken(signal: AbortSignal | undefined): Promise<void> {
+  /** Waits for the stream to drain and adapts the part size. Aborts the channel if the reader stalls. */
+  async #waitForReader(signal: AbortSignal | undefined): Promise<void> {
     const startMs = this.#clock.monotonicMs()
     let waitingBytes = this.#stream.writeBufferLength
     let cancel = () => {}
@@ -243,7 +245,7 @@ export class StreamChannel implements Channel {
     try {
       this.#stream.resume()
     } catch {
-      // What was buffered has been handed over; telling a connection that is closing to send more is what failed.
+      // The buffered data has been delivered. Only the window update failed, because the connection is closing.
     }
   }
 

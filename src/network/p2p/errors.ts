@@ -1,5 +1,5 @@
-// What can go wrong between this peer and others. Errors of libp2p are translated here or where they are caught; no caller
-// sees one.
+// The error codes of the network layer. libp2p's errors are translated into these where they are caught, so callers
+// never see a libp2p error.
 import { CodedError } from '../../base/errors.ts'
 
 export type NetErrorCode =

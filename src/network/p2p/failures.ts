@@ -1,8 +1,15 @@
-// Why a dial or a listen failed, as a sentence for people who want to know what to do.
+// Turns the errors of a failed dial or listen into messages that give the user the cause and what to do.
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { NetError } from './errors.ts'
 
+const untrusted = 'its TLS certificate is from an unknown authority; NODE_EXTRA_CA_CERTS can name one of your own'
+
 const plainReasons: Record<string, string> = {
+  DEPTH_ZERO_SELF_SIGNED_CERT: untrusted,
+  SELF_SIGNED_CERT_IN_CHAIN: untrusted,
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: untrusted,
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: untrusted,
+  EPROTO: 'the TLS handshake failed: that port may have no TLS, or no certificate for this name',
   ECONNREFUSED: 'nobody listens there (connection refused)',
   ECONNRESET: 'the other side hung up',
   EHOSTUNREACH: 'there is no route to that host',
@@ -24,8 +31,8 @@ const namedReasons: Record<string, string> = {
 }
 
 /**
- * The error of a failed dial: OTHER_NETWORK if that is what the peer said, and nobody or somebody else answers at its other
- * addresses; else DIAL_FAILED with each reason once.
+ * The error for a failed dial. It is OTHER_NETWORK if every address that reached the peer failed for that reason.
+ * Otherwise it is DIAL_FAILED, and lists the distinct reasons.
  */
 export function dialFailure(error: unknown, target: string): NetError {
   const reasons = flatten(error).map(dialReason)
@@ -47,7 +54,7 @@ const itself = 'that is this peer itself'
 /** Reasons that say nothing about this peer: nobody answers at the address, or somebody else. */
 const notAboutPeer = new Set([...Object.values(plainReasons), 'no answer in time', anotherPeer, itself])
 
-// The upgrader keeps only the message of what went wrong in a handshake, so the message has to tell.
+// libp2p's upgrader keeps only the message of a handshake error, so this has to match on the text.
 function dialReason(error: unknown): string {
   const { name = '', message = '' } = error as Error
   // The code of a failed query is about the DNS server, and not about the peer.
@@ -85,8 +92,10 @@ export function listenFailure(error: unknown, listen: string[]): NetError {
       { retryable: true, cause: error },
     )
   const code = Object.keys(plainReasons).find((known) => message.includes(known))
-  const last = sentenceOf(error).split('\n').at(-1)?.trim()
-  // libp2p says nothing of addresses that no transport takes.
-  const why = code ? plainReasons[code] : last || 'potluck listens on IP addresses and TCP ports alone'
-  return new NetError('LISTEN_FAILED', `could not listen on ${listen.join(', ')}: ${why}`, { cause: error })
+  const why = code ? plainReasons[code] : sentenceOf(error).trim().split('\n').at(-1)?.trim()
+  const advice = code === 'EACCES' ? '; ports below 1024 need privileges, so use a higher one or a reverse proxy' : ''
+  // libp2p lists each address that failed on a line of its own.
+  const failed = listen.filter((address) => message.includes(`\n  ${address}: `))
+  const named = failed.length > 0 ? failed : listen
+  return new NetError('LISTEN_FAILED', `could not listen on ${named.join(', ')}: ${why}${advice}`, { cause: error })
 }

@@ -1,5 +1,6 @@
-// A host is this peer on the network: a libp2p node behind the ports of core, so that nothing of libp2p shows. Identity and
-// network are part of every handshake. Closing takes seconds at most, whatever other peers do.
+// The host is this peer's network stack: a libp2p node behind the ports of core, so that no libp2p type is exposed.
+// Every handshake checks identity and network. Closing takes seconds at most, whatever other peers do.
+
 import type { Connection, Libp2p } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Abortable } from '../../base/abort.ts'
@@ -32,6 +33,7 @@ import { reopenGossipStreams } from './gossip/reopen-streams.ts'
 import { peerIdOf } from './identity.ts'
 import { TableDatastore } from './libp2p/datastore.ts'
 import { createNode, type Node } from './libp2p/node.ts'
+import { networkLimits } from './limits.ts'
 import { LocalDiscovery, servicesOf } from './local-discovery.ts'
 import { Libp2pNetwork } from './network.ts'
 import { libp2pPeerId, plainPeerId, remotePeerOf } from './peer-id.ts'
@@ -44,6 +46,7 @@ import type { RendezvousStatus } from './rendezvous/transport.ts'
 import { Keyring, noAdmission } from './secrets/keyring.ts'
 import type { Secrets } from './secrets/secrets.ts'
 import { Ed25519Signer } from './signer.ts'
+import type { ReadCertificate } from './websocket/listener.ts'
 
 export interface HostDeps extends ActivityDeps {
   clock: Clock
@@ -51,10 +54,12 @@ export interface HostDeps extends ActivityDeps {
   log: Log
   /** Where libp2p keeps what it knows about other peers, and the records that it keeps for the DHT. */
   datastore: Table
+  /** Registers protocols before the first connection. */
+  beforeStart?: (network: Network) => Promise<unknown>
 }
 
 export interface HostOptions {
-  /** As `newIdentity` made it. */
+  /** A private key from `newIdentity`. */
   identity: Uint8Array
   /** Multiaddrs; port 0 takes a free one. */
   listen: string[]
@@ -64,17 +69,21 @@ export interface HostOptions {
   network: { kind: 'private'; secrets: Secrets } | { kind: 'open' }
   /** Whether to look for peers on the local network by multicast DNS. */
   mdns: boolean
-  /** Whether to ask a router to map a port to this peer; not if left out. */
+  /** Whether to ask the router to map a port to this peer. Off by default. */
   upnp?: boolean
-  /** Multiaddrs to tell others instead of those that were found. */
+  /** Multiaddrs to announce instead of the detected ones. */
   announce?: readonly string[]
-  /** The setting of that name; off if left out, and in the open network. */
+  /** The `rendezvous` setting. Off by default, and always off in the open network. */
   rendezvous?: string
-  /** How this peer relays for others; without a limit once it can be reached, if left out. */
+  /** How this peer relays for others. By default it does so once it is reachable, without a rate limit. */
   relay?: ReachOptions
-  /** Connections that it takes; `limits.connectionsMax` if left out. */
+  /** Defaults to `limits.connectionsMax`. */
   connectionsMax?: number
-  /** Version of this program, as other peers are told; none if left out. */
+  /** For listening on `/tls/ws`. */
+  certificate?: ReadCertificate
+  /** IP addresses or networks of trusted reverse proxies. */
+  proxies?: readonly string[]
+  /** The potluck version that identify reports to other peers. */
   version?: string
 }
 
@@ -85,14 +94,14 @@ export interface HostStatus {
   relaying: RelayStatus
   /** Bootstrap addresses that do not answer. */
   unreached: string[]
-  /** Those among them that answer, and have another secret. */
+  /** The addresses in `unreached` whose peers refuse us because they have a different secret. */
   refusing: string[]
   clocksAheadMs: number[]
   rendezvous: RendezvousStatus
 }
 
 export interface KnownPeer extends PeerInfo {
-  /** Protocols that identify told; none of a peer that was never met. */
+  /** The protocols that identify reported. Empty for a peer that has never been connected. */
   protocols: string[]
 }
 
@@ -105,30 +114,32 @@ export interface Host extends AsyncDisposable {
   /** Services for machines that have no cluster key. */
   readonly door: Pick<Door, 'handle' | 'receive'>
   readonly admission: Admission
-  /** What opens the index of a hub: the first is current, all of them do. Undefined in the open network, where none is needed. */
+  /** All valid access tokens for a hub's index, the current one first. Undefined in the open network. */
   hubTokens(): string[] | undefined
   /** Where a peer was last reached, or what the DHT says about it; undefined if neither knows. */
   findPeer(peer: PeerId, options?: Abortable): Promise<KnownPeer | undefined>
   /** Undefined in the open network. */
   secrets(): Secrets | undefined
-  /** Puts other secrets in force, in a private network. With `only`, connections to all other peers are closed. */
+  /** Replaces the secrets of a private network. With `only`, connections to all other peers are closed. */
   changeSecrets(secrets: Secrets, options?: { only?: readonly PeerId[] | undefined }): void
-  /** Other settings from now on. Throws ADDRESS_INVALID or RENDEZVOUS_UNAVAILABLE, and nothing has changed. */
+  /** Applies new settings. Throws ADDRESS_INVALID or RENDEZVOUS_UNAVAILABLE without changing anything. */
   change(options: { announce: readonly string[]; relayRate: number; rendezvous?: string }): Promise<void>
+  /** Replaces the bootstrap addresses and hubs that are dialed for ever. */
+  stayConnected(targets: readonly (string | PeerInfo)[]): void
   status(): HostStatus
   /** How others reach this peer. */
   reach(): Reach
-  /** Hears, again and again, that another machine runs with the identity of this peer, and where. */
+  /** Calls `listen` with the location each time another machine is found running with this peer's identity. */
   onOwnCopy(listen: (place: string) => void): () => void
-  /** Somebody with our identity was seen at these addresses. If they are not ours, it is looked whether a copy is there. */
+  /** Reports addresses at which our identity was seen. Those that are not ours are checked for a copy of this peer. */
   suspectCopyAt(addresses: string[]): void
-  /** What keeps it reachable. */
+  /** The worker loops that keep this peer reachable. */
   readonly loops: readonly WorkerLoop[]
 }
 
 /**
- * Starts this peer on the wire. Throws ADDRESS_INVALID, IDENTITY_INVALID, SECRET_INVALID, PORT_IN_USE, LISTEN_FAILED.
- * Bootstrap peers are dialed in the background: that none answers yet is no failure.
+ * Starts the host. Throws ADDRESS_INVALID, IDENTITY_INVALID, SECRET_INVALID, PORT_IN_USE, LISTEN_FAILED.
+ * Bootstrap peers are dialed in the background, so it succeeds even if none of them answers.
  */
 export async function openHost(deps: HostDeps, options: HostOptions): Promise<Host> {
   const { clock, log } = deps
@@ -142,27 +153,25 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
   const created = await createNode({ ...deps, datastore, signer }, { ...options, keyring })
   const { node, gossip, dhts, ownCopy, rendezvous } = created
   const listening = (): Multiaddr[] => created.components.transportManager.getAddrs()
-  const network = new Libp2pNetwork({ node, ownCopy, clock, log, ...(keyring && { listening }) })
-  const dht = new Libp2pDht({ node, network, networks: dhts, datastore, clock, log })
+  const network = new Libp2pNetwork({ ...created, clock, log, ...(keyring && { listening }) })
+  const autoDialer = autoDialerOf({ ...deps, node, network }, options)
+  const dht = new Libp2pDht({ node, network, networks: dhts, datastore, clock, log, autoDialer })
   scope.defer(() => rendezvous.change('off'))
   scope.defer(() => stopNode(node, clock, log))
   if (keyring) scope.defer(forwardVisitors({ ...created, network, clock }))
   if (keyring) await rendezvous.begin(options.rendezvous ?? 'off')
   await startPunching({ ...created, clock, log }, scope)
   ownCopy.suspect(await formerAddresses(node, options))
-  try {
-    await node.start()
-  } catch (error) {
-    throw listenFailure(error, options.listen)
-  }
+  await deps.beforeStart?.(network)
+  await startNode(created, options.listen)
   scope.defer(reopenGossipStreams({ ...created, clock, log }))
   const broadcast = new GossipBroadcast({ gossip, log, keyring })
   const reachable = await keepReachable(
-    { ...deps, ...created, network },
+    { ...deps, ...created, network, isChosen: (peer) => autoDialer.isHub(peer) },
     { ...(options.relay ?? { alwaysRelay: false, relayRate: 0 }), private: keyring !== undefined },
     scope,
   )
-  const autoDialer = startAutoDialer({ ...deps, node, network, ownCopy, keyring, listening }, options, scope)
+  startAutoDialer({ ...deps, autoDialer, node, network, ownCopy, keyring, listening }, options, scope)
   const protectedPeers = () =>
     new Set([...autoDialer.bootstrapPeers(), ...reachable.relayPeers(), ...(keyring?.provenPeers() ?? [])])
   const isUseful = (connection: Connection) => network.wasUseful(connection)
@@ -193,11 +202,33 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
       ...statusOf({ network, dht, autoDialer, reachable, isOpen: !keyring }),
       rendezvous: rendezvous.status(),
     }),
+    stayConnected: (targets) => autoDialer.stayConnected(targets) && reachable.hubsChanged(),
     reach: reachable.reach,
-    onOwnCopy: (listen) => ownCopy.onMet(listen),
+    onOwnCopy: (listen) => ownCopy.onDetected(listen),
     suspectCopyAt: (addresses) => ownCopy.suspect(dialableAddresses(network.self, addresses)),
     loops: reachable.loops,
     [Symbol.asyncDispose]: () => closing.close(),
+  }
+}
+
+/** Starts the node. Throws unless it listens on every address, except plain TCP over IPv6, which is a default. */
+async function startNode({ node, components, webSocket }: Node, listen: string[]): Promise<void> {
+  const transports = components.transportManager.getTransports()
+  const unserved = listen.find((text) => transports.every((one) => one.listenFilter([parseAddress(text)]).length === 0))
+  if (unserved)
+    throw new NetError(
+      'LISTEN_FAILED',
+      `could not listen on ${unserved}: potluck listens on IP addresses and TCP ports alone, optionally with /ws or /tls/ws`,
+    )
+  const ports = listen.map((text) => /^.*\/tcp\/[1-9]\d*/.exec(text)?.[0])
+  const twice = ports.find((port, at) => port && listen[ports.indexOf(port)] !== listen[at])
+  if (twice) throw new NetError('LISTEN_FAILED', `could not listen twice on ${twice}: give WebSocket a port of its own`)
+  try {
+    await node.start()
+    if (webSocket.failure) throw webSocket.failure.error
+  } catch (error) {
+    const { failure } = webSocket
+    throw failure ? listenFailure(failure.error, [failure.address]) : listenFailure(error, listen)
   }
 }
 
@@ -247,7 +278,7 @@ function statusOf({
   }
 }
 
-/** Where this identity was when it last ran, which may have been on another machine. */
+/** The addresses that this identity had when it last ran, possibly on another machine. */
 async function formerAddresses(node: Libp2p, { bootstrap }: HostOptions): Promise<Multiaddr[]> {
   const former = await node.peerStore.get(node.peerId).catch(() => undefined)
   const self = plainPeerId(node.peerId)
@@ -300,17 +331,25 @@ function startLocalDiscovery(deps: HostDeps & LocalParts, onPeer: (info: PeerInf
   runWorkers(scope, deps, [scope.use(discovery)])
 }
 
-function startAutoDialer(deps: HostDeps & LocalParts, options: HostOptions, scope: Scope): AutoDialer {
+function autoDialerOf(deps: HostDeps & Pick<LocalParts, 'node' | 'network'>, options: HostOptions): AutoDialer {
   const { node, network, clock, random, log } = deps
   const isPrivate = options.network.kind === 'private'
   const onOtherNetwork = (peer: PeerId) => void node.peerStore.delete(libp2pPeerId(peer)).catch(() => {})
-  const autoDialer = new AutoDialer(
+  return new AutoDialer(
     { network, clock, random, log, onOtherNetwork },
     {
       bootstrap: options.bootstrap,
-      connectionsWanted: isPrivate ? limits.connectionsWantedPrivate : limits.connectionsWanted,
+      connectionsWanted: isPrivate ? networkLimits.connectionsWantedPrivate : networkLimits.connectionsWanted,
     },
   )
+}
+
+function startAutoDialer(
+  deps: HostDeps & LocalParts & { autoDialer: AutoDialer },
+  options: HostOptions,
+  scope: Scope,
+): void {
+  const { node, autoDialer, log } = deps
   const [loop] = runWorkers(scope, deps, [autoDialer]) as [WorkerLoop]
   const found = (id: { toString(): string }, addresses: string[]) => {
     if (autoDialer.found({ peer: plainPeerId(id), addresses })) loop.wake()
@@ -328,13 +367,12 @@ function startAutoDialer(deps: HostDeps & LocalParts, options: HostOptions, scop
     autoDialer.disconnected(plainPeerId(detail))
     loop.wake()
   })
-  void node.peerStore.all({ limit: limits.discoveredMax }).then(
+  void node.peerStore.all({ limit: networkLimits.discoveredMax }).then(
     (peers) => {
       for (const { id } of peers) found(id, [])
     },
     (error) => log.warn(`the peers known from before could not be read: ${sentenceOf(error)}`),
   )
-  return autoDialer
 }
 
 // libp2p closes every connection and waits for the other side; those that take too long are aborted.

@@ -1,5 +1,5 @@
-// The identity of a peer: an Ed25519 private key in libp2p's protobuf form (68 bytes). Its public half is the PeerId. Where
-// it is stored is decided elsewhere.
+// The identity of a peer: an Ed25519 private key in libp2p's protobuf form (68 bytes). Its public half is the PeerId.
+// Where it is stored is decided elsewhere.
 import { createPrivateKey, generateKeyPairSync, type KeyObject } from 'node:crypto'
 import { privateKeyFromProtobuf, privateKeyFromRaw, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
@@ -7,7 +7,7 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import type { PeerId } from '../../core/peer.ts'
 import { NetError } from './errors.ts'
 
-/** A new identity, as the bytes to keep. Whoever has them is this peer. */
+/** Generates an identity. The bytes are secret: anyone who has them can act as this peer. */
 export function newIdentity(): Uint8Array {
   return identityOf(generateKeyPairSync('ed25519').privateKey)
 }
@@ -38,7 +38,7 @@ export function privateKeyOf(identity: Uint8Array): Ed25519PrivateKey {
     const key = privateKeyFromProtobuf(identity)
     if (key.type === 'Ed25519') return key
   } catch {
-    // Falls through to the one sentence that helps.
+    // libp2p's error would not help the user. Throw the one below.
   }
   throw new NetError(
     'IDENTITY_INVALID',

@@ -18,7 +18,7 @@ export class IpNetworks {
       try {
         this.#list.addSubnet(ip, Number(bits), familyOf(ip))
       } catch {
-        // Text that is no network is ignored.
+        // Ignore invalid entries.
       }
     }
   }
@@ -43,7 +43,10 @@ const notPublic = new IpNetworks([
   'ff00::/8',
 ])
 
-/** True for an IP address that is not public: loopback, private, carrier-grade NAT, link-local, unspecified or multicast. */
+/**
+ * True for an IP address that is not public: loopback, private, carrier-grade NAT, link-local, unspecified or
+ * multicast.
+ */
 export function isLocalIp(ip: string): boolean {
   return notPublic.has(ip)
 }
@@ -61,7 +64,7 @@ export function isSameIpv6Network(a: string, b: string): boolean {
   return familyOf(a) === 'ipv6' && familyOf(b) === 'ipv6' && new IpNetworks([`${a}/64`]).has(b)
 }
 
-// To ask `isIPv6` has V8 compile large regular expressions, which takes longer than all else here.
+// Avoids `isIPv6`: it makes V8 compile large regular expressions, which takes longer than the rest of this module.
 function familyOf(ip: string): 'ipv4' | 'ipv6' {
   return ip.includes(':') ? 'ipv6' : 'ipv4'
 }

@@ -1,5 +1,5 @@
-// Finds peers on the local network by multicast DNS, over IPv4 and IPv6, in the format of libp2p's specification. The service names
-// and the addresses are read at each use, so a new cluster secret or a new address needs no restart.
+// Finds peers on the local network by multicast DNS, over IPv4 and IPv6, in the format of libp2p's specification. The
+// service names and the addresses are read at each use, so a new cluster secret or a new address needs no restart.
 import { networkInterfaces } from 'node:os'
 import makeSocket, { type MulticastDNS, type QueryPacket, type ResponsePacket } from 'multicast-dns'
 import { isBridgePort } from '../../base/bridge-port.ts'
@@ -13,6 +13,7 @@ import { limits } from '../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
 import { isAddress, parseAddress, peerOfAddress } from './addresses.ts'
+import { networkTimes } from './limits.ts'
 import { type LocalLink, localLinks } from './local-links.ts'
 
 export interface LocalDiscoveryDeps {
@@ -32,10 +33,10 @@ type Answers = NonNullable<ResponsePacket['answers']>
 const addressKey = 'dnsaddr='
 const textBytesMax = 255
 const ttl = 120
-/** On one link, as RFC 6762 requires in section 6. */
+/** The minimum interval between answers on one link (RFC 6762, section 6). */
 const answerEveryMs = 1_000
 
-/** One for each valid secret, so that a member which has missed a rotation still finds the others. */
+/** The mDNS service names: one per valid secret, so that a member that has missed a rotation still finds the others. */
 export function servicesOf(keyIds: readonly string[] | undefined): string[] {
   return keyIds?.map((keyId) => `_potluck-${keyId}._udp.local`) ?? ['_p2p._udp.local']
 }
@@ -66,12 +67,15 @@ interface Link extends LocalLink {
   socket: MulticastDNS
   /** The services that wait for an answer. */
   asked: Set<string>
-  /** Set while the link rests after an answer. */
+  /** Set during the `answerEveryMs` pause after an answer. */
   cancelRest?: (() => void) | undefined
   failure?: string | undefined
 }
 
-/** The system passes a group's packets to every socket on the wildcard address, so for IPv4 one socket listens and the links only send. */
+/**
+ * Queries and answers on each network interface (`Link`). The system passes multicast packets to every socket on the
+ * wildcard address, so for IPv4 one socket listens and the interfaces' sockets only send.
+ */
 export class LocalDiscovery implements Worker, Disposable {
   readonly name = 'looking for peers on the local network'
   readonly #deps: LocalDiscoveryDeps
@@ -94,7 +98,8 @@ export class LocalDiscovery implements Worker, Disposable {
   async step(): Promise<StepResult> {
     this.#listener ??= this.#listen()
     this.#followInterfaces()
-    // Earlier releases read only the first question of a query. The known answer keeps this peer from answering itself.
+    // One query per service, because earlier potluck versions read only the first question. The query includes this
+    // peer's own record as a known answer, which keeps it from answering itself.
     for (const link of this.#links.values())
       for (const name of this.#deps.services()) {
         const query = { questions: [{ name, type: 'PTR' as const }], answers: answersFor(name, this.#instance, []) }
@@ -102,7 +107,7 @@ export class LocalDiscovery implements Worker, Disposable {
           link.failure = error?.message
         })
       }
-    return { next: 'later', delayMs: times.mdnsEveryMs, idleMs: times.idleDiscoveryMs }
+    return { next: 'later', delayMs: networkTimes.mdnsEveryMs, idleMs: times.idleDiscoveryMs }
   }
 
   [Symbol.dispose](): void {
@@ -112,7 +117,7 @@ export class LocalDiscovery implements Worker, Disposable {
 
   #listen(): MulticastDNS {
     const socket = makeSocket()
-    socket.on('response', (response) => this.#hear(response))
+    socket.on('response', (response) => this.#onResponse(response))
     socket.on('query', (query, { address }) => {
       const asked = this.#askedIn(query)
       if (asked.length === 0) return
@@ -146,7 +151,7 @@ export class LocalDiscovery implements Worker, Disposable {
     })
     if (link.family === 'IPv4') return
     socket.on('query', (query, { address }) => hasSender(address) && this.#answer(link, this.#askedIn(query)))
-    socket.on('response', (response, { address }) => hasSender(address) && this.#hear(response))
+    socket.on('response', (response, { address }) => hasSender(address) && this.#onResponse(response))
   }
 
   #close({ key, socket, cancelRest }: Link): void {
@@ -155,7 +160,7 @@ export class LocalDiscovery implements Worker, Disposable {
     socket.destroy()
   }
 
-  #hear({ answers = [], additionals = [] }: ResponsePacket): void {
+  #onResponse({ answers = [], additionals = [] }: ResponsePacket): void {
     const { services, onFound } = this.#deps
     for (const info of peersIn([...answers, ...additionals], services(), this.#instance)) onFound(info)
   }

@@ -1,4 +1,4 @@
-// The networks on which multicast DNS is used, and which of them a packet came from. Pure.
+// Selects the network interfaces ("links") to use for multicast DNS, and tells which one a packet came from. Pure.
 import { BlockList } from 'node:net'
 import type { NetworkInterfaceInfo } from 'node:os'
 import type { Options } from 'multicast-dns'
@@ -11,7 +11,7 @@ export interface LocalLink {
   hasSender(address: string): boolean
 }
 
-/** One for each interface: over IPv4 if it has such an address. Loopback is used only without any other IPv4 network. */
+/** One link per interface, over IPv4 if it has such an address. Loopback is used only if no other has IPv4. */
 export function localLinks(
   interfaces: NodeJS.Dict<NetworkInterfaceInfo[]>,
   system: { name: NodeJS.Platform; isBridgePort(name: string): boolean },

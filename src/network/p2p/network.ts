@@ -1,6 +1,8 @@
 // The Network port over a libp2p node: connected peers, dialing, and streams as Channels. It has no queue: libp2p joins
 // dials to one peer, and limits connections and streams.
+
 import type { Connection, IdentifyResult, Libp2p, Peer } from '@libp2p/interface'
+import type { TransportManager } from '@libp2p/interface-internal'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -10,6 +12,7 @@ import type { Log } from '../../base/log.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { Channel, Connected, HandlerOptions, Network } from '../../core/ports.ts'
+import { isRendezvous } from '../../core/rendezvous.ts'
 import { times } from '../../core/times.ts'
 import {
   bareAddress,
@@ -20,14 +23,16 @@ import {
   relayOfAddress,
 } from './addresses.ts'
 import { StreamChannel } from './channel.ts'
+import { overtake } from './connections/overtake.ts'
 import { NetError } from './errors.ts'
 import { dialFailure } from './failures.ts'
 import { optimistic } from './libp2p/optimistic-negotiation.ts'
+import { networkLimits, networkTimes } from './limits.ts'
 import type { OwnCopy } from './own-copy.ts'
 import { libp2pPeerId, plainPeerId, remotePeerOf } from './peer-id.ts'
 import { announcedAddresses } from './reach/announced-addresses.ts'
 
-/** What a peer says of itself. */
+/** A peer's protocols and addresses, as identify reports them. */
 interface Identity {
   protocols: string[]
   addresses: Multiaddr[]
@@ -41,26 +46,29 @@ interface PeerEvent {
 export class Libp2pNetwork implements Network {
   readonly self: PeerId
   readonly #node: Libp2p
+  readonly #transports: TransportManager | undefined
   readonly #ownCopy: Pick<OwnCopy, 'ask'> | undefined
   readonly #listening: (() => Multiaddr[]) | undefined
   readonly #clock: Clock
   readonly #log: Log
   readonly #listeners: Listeners<PeerEvent>
   readonly #directListeners: Listeners<PeerId>
-  /** Peers that identify has told about: exactly those that listeners think connected. */
+  /** Peers that have completed identify. These are exactly the peers reported to listeners as connected. */
   readonly #identified = new Map<PeerId, Identity>()
   readonly #useful = new WeakSet<Connection>()
 
-  /** `listening`: for a private cluster, whose members are told these addresses whatever else is announced. */
+  /** `listening` is given in a private cluster: members always get these addresses besides the announced ones. */
   constructor(deps: {
     node: Libp2p
     ownCopy?: Pick<OwnCopy, 'ask'>
     listening?: () => Multiaddr[]
+    components?: { transportManager: TransportManager }
     clock: Clock
     log: Log
   }) {
     this.#listening = deps.listening
     this.#node = deps.node
+    this.#transports = deps.components?.transportManager
     this.#ownCopy = deps.ownCopy
     this.#clock = deps.clock
     this.#log = deps.log
@@ -108,9 +116,9 @@ export class Libp2pNetwork implements Network {
     return this.#useful.has(connection)
   }
 
-  /** Also throws ADDRESS_INVALID, and OTHER_NETWORK if the peer refuses us for our network. */
+  /** Besides the errors of `Network.connect`, throws ADDRESS_INVALID, and OTHER_NETWORK if our networks differ. */
   async connect(target: string | PeerInfo, options: Abortable = {}): Promise<PeerId> {
-    if (typeof target !== 'string') return await this.#identify(await this.#dial(target, options), options)
+    if (typeof target !== 'string') return await this.#waitForIdentify(await this.#dial(target, options), options)
     const address = parseAddress(target)
     const peer = peerOfAddress(address)
     if (peer === this.self) {
@@ -120,7 +128,7 @@ export class Libp2pNetwork implements Network {
         : 'is the address of this peer itself'
       throw new NetError('DIAL_FAILED', `${target} ${whose}`)
     }
-    return await this.#identify(await this.#dialAddresses([address], target, options), options)
+    return await this.#waitForIdentify(await this.#dialAddresses([address], target, options), options)
   }
 
   async open(peer: PeerId | PeerInfo, protocols: string[], options: Abortable = {}): Promise<Channel> {
@@ -129,9 +137,9 @@ export class Libp2pNetwork implements Network {
     const connection = await this.#dial(info, options)
     try {
       const isNew = connection !== before && !connection.direct
-      return await this.#openOn(connection, isNew ? await this.#agreed(info.peer, protocols) : protocols, options)
+      return await this.#openOn(connection, isNew ? await this.#proposal(info.peer, protocols) : protocols, options)
     } catch (error) {
-      // A connection may have died without anybody noticing until now; one that is gone is worth a second dial.
+      // The connection may have died unnoticed. If it turns out to be closed, dial once more.
       if (options.signal?.aborted || connection.status === 'open') throw error
       return await this.#openOn(await this.#dial(info, options), protocols, options)
     }
@@ -152,11 +160,11 @@ export class Libp2pNetwork implements Network {
       (stream, connection) => {
         const channel = new StreamChannel(stream, remotePeerOf(connection), {
           clock: this.#clock,
-          unreadMost: limits.servedUnreadBytesMax,
+          unreadMost: networkLimits.servedUnreadBytesMax,
         })
         void this.#serve(channel, handler)
       },
-      { maxInboundStreams: streamsMax, maxOutboundStreams: limits.streamsOutMax },
+      { maxInboundStreams: streamsMax, maxOutboundStreams: networkLimits.streamsOutMax },
     )
     return () => this.#node.unhandle(protocol)
   }
@@ -169,8 +177,9 @@ export class Libp2pNetwork implements Network {
     return this.#directListeners.add(listen)
   }
 
-  // A peer that does not admit us can only say so by hanging up after the handshake, when the dial has already succeeded.
-  async #identify(connection: Connection, { signal }: Abortable): Promise<PeerId> {
+  // Waits for identify to complete. A peer that does not admit us can only say so by hanging up after the handshake,
+  // when the dial has already succeeded.
+  async #waitForIdentify(connection: Connection, { signal }: Abortable): Promise<PeerId> {
     const peer = remotePeerOf(connection)
     const done = Promise.withResolvers<void>()
     const onClose = () => done.reject(hungUp(peer))
@@ -178,7 +187,7 @@ export class Libp2pNetwork implements Network {
       if (event.peer === peer && event.connected) done.resolve()
     })
     // A peer that does not identify itself still counts as connected.
-    const cancel = this.#clock.timer(times.handshakeMs, done.resolve)
+    const cancel = this.#clock.timer(networkTimes.handshakeMs, done.resolve)
     connection.addEventListener('close', onClose)
     try {
       if (connection.status !== 'open') throw hungUp(peer)
@@ -200,9 +209,9 @@ export class Libp2pNetwork implements Network {
     }
   }
 
-  // A new connection is alive, and a round trip through a relay is long: a protocol that the peer spoke last time is used
-  // without negotiation.
-  async #agreed(peer: PeerId, protocols: string[]): Promise<string[] | { optimistic: string }> {
+  // Picks a protocol that the peer supported last time, if any, for use without negotiation. That saves a slow round
+  // trip on a new relayed connection, which is already known to be alive.
+  async #proposal(peer: PeerId, protocols: string[]): Promise<string[] | { optimistic: string }> {
     const stored = await this.#node.peerStore.get(libp2pPeerId(peer)).catch(() => undefined)
     const known = protocols.find((protocol) => stored?.protocols.includes(protocol))
     return known === undefined ? protocols : { optimistic: known }
@@ -221,7 +230,8 @@ export class Libp2pNetwork implements Network {
         this.#clock,
         times.dialMs,
         `opening a stream to ${peer}`,
-        (signal) => connection.newStream(protocols, { ...how, signal, maxOutboundStreams: limits.streamsOutMax }),
+        (signal) =>
+          connection.newStream(protocols, { ...how, signal, maxOutboundStreams: networkLimits.streamsOutMax }),
         options,
       )
       const channel = new StreamChannel(stream, peer, { clock: this.#clock })
@@ -260,13 +270,18 @@ export class Libp2pNetwork implements Network {
   }
 
   async #dialAddresses(addresses: Multiaddr[], target: string, options: Abortable): Promise<Connection> {
+    // Without an address the DHT is asked for one.
+    const queued = (signal: AbortSignal): Promise<Connection> =>
+      this.#node.dial(addresses.length > 0 ? addresses : libp2pPeerId(target as PeerId), { signal })
+    const extra = addresses
+      .filter((address) => this.#transports && !isRendezvous(`${address}`))
+      .map((address) => (signal: AbortSignal) => this.#dialAlone(address, signal))
     try {
       return await withDeadline(
         this.#clock,
         times.dialMs,
         `connecting to ${target}`,
-        // Without an address the DHT is asked for one.
-        (signal) => this.#node.dial(addresses.length > 0 ? addresses : libp2pPeerId(target as PeerId), { signal }),
+        (signal) => overtake(this.#clock, queued, extra, signal),
         options,
       )
     } catch (error) {
@@ -277,7 +292,16 @@ export class Libp2pNetwork implements Network {
     }
   }
 
-  // An inbound connection comes from a port at which nobody listens.
+  /** Dials one address outside libp2p's queue, unless another dial has succeeded meanwhile. */
+  async #dialAlone(address: Multiaddr, signal: AbortSignal): Promise<Connection> {
+    const peer = peerOfAddress(address)
+    const open = peer && this.#best(libp2pPeerId(peer))
+    if (open && (open.direct || relayOfAddress(address))) return open
+    return await this.#transports!.dial(address, { signal })
+  }
+
+  // The addresses at which a connected peer can be dialed. An inbound connection's remote address is left out: the peer
+  // does not listen on that port.
   #dialable(peer: PeerId, { remoteAddr, direction }: Pick<Connection, 'remoteAddr' | 'direction'>): string[] {
     const told = reachableFrom(remoteAddr, this.#identified.get(peer)?.addresses ?? [])
     const all = direction === 'inbound' ? told : [remoteAddr, ...told]
@@ -290,20 +314,20 @@ export class Libp2pNetwork implements Network {
     const peer = plainPeerId(id)
     const known = this.#identified.has(peer)
     this.#identified.set(peer, { protocols, addresses: signedPeerRecord?.addresses ?? listenAddrs })
-    if (!known) this.#listeners.tell({ peer, connected: true })
+    if (!known) this.#listeners.emit({ peer, connected: true })
   }
 
   #onConnection(connection: Connection): void {
     this.#expectIdentity(connection)
     const others = this.#node.getConnections(connection.remotePeer).filter((other) => other !== connection)
     if (!connection.direct || others.length === 0 || others.some(({ direct }) => direct)) return
-    this.#directListeners.tell(remotePeerOf(connection))
+    this.#directListeners.emit(remotePeerOf(connection))
   }
 
-  // libp2p identifies a peer once. If that fails, potluck does not know of the connection, which would still keep libp2p from
-  // making another one.
+  // Aborts the connection if identify does not complete in time. libp2p tries only once. After a failure the peer is
+  // never reported to listeners, yet the connection would keep libp2p from making another one.
   #expectIdentity(connection: Connection): void {
-    const cancel = this.#clock.timer(times.identifyMs + times.identifySlackMs, () => {
+    const cancel = this.#clock.timer(networkTimes.identifyMs + networkTimes.identifySlackMs, () => {
       if (!this.#identified.has(remotePeerOf(connection)))
         connection.abort(new NetError('STREAM_BROKEN', 'it did not say what it speaks'))
     })
@@ -317,7 +341,7 @@ export class Libp2pNetwork implements Network {
   }
 
   #onDisconnect(peer: PeerId): void {
-    if (this.#identified.delete(peer)) this.#listeners.tell({ peer, connected: false })
+    if (this.#identified.delete(peer)) this.#listeners.emit({ peer, connected: false })
   }
 }
 

@@ -12,6 +12,7 @@ import { withBackpressure } from './libp2p/backpressure.ts'
 import { leanNoise } from './libp2p/lean-noise.ts'
 import { yamuxWithWindows } from './libp2p/stream-windows.ts'
 import { TcpTransport } from './libp2p/tcp.ts'
+import { networkTimes } from './limits.ts'
 import { Libp2pNetwork } from './network.ts'
 
 export interface OutboundHost extends AsyncDisposable {
@@ -27,11 +28,15 @@ export async function openOutboundHost(deps: { clock: Clock; random: Random; log
     transports: [(components: Parameters<TcpTransport['attach']>[0]) => tcp.attach(components)],
     connectionEncrypters: [leanNoise()],
     streamMuxers: [withBackpressure(yamuxWithWindows(), deps)],
-    connectionManager: { dialTimeout: times.dialMs, addressDialTimeout: times.dialAddressMs, reconnectRetries: 0 },
+    connectionManager: {
+      dialTimeout: times.dialMs,
+      addressDialTimeout: networkTimes.dialAddressMs,
+      reconnectRetries: 0,
+    },
     connectionMonitor: { enabled: false },
     // Addresses that a peer reports are never stored, and so never dialed.
     peerStore: { addressFilter: () => false },
-    services: { identify: identify({ timeout: times.identifyMs }) },
+    services: { identify: identify({ timeout: networkTimes.identifyMs }) },
   })) as unknown as Libp2p
   return {
     network: new Libp2pNetwork({ ...deps, node }),

@@ -1,7 +1,7 @@
-// Whether another machine runs with the identity of this peer, because its home was copied. libp2p refuses connections to one's
-// own PeerId, so two copies would never hear of each other while nobody else is there to compare what they say. So this peer
-// dials the places where its identity was, or is said to be. Whoever answers with it and is another process is a copy, and the
-// handshake tells both sides.
+// Detects another machine that runs with this peer's identity because the home directory was copied. libp2p refuses
+// connections to its own PeerId, so without a third peer to compare their claims, two copies would never notice each
+// other. This peer therefore dials its former addresses and those reported for it. If a different process answers with
+// the same identity, it is a copy, and both sides learn that from the handshake.
 import { randomBytes } from 'node:crypto'
 import type { MessageStream, SecuredConnection } from '@libp2p/interface'
 import type { TransportManager } from '@libp2p/interface-internal'
@@ -18,13 +18,14 @@ import { times } from '../../core/times.ts'
 import { bareAddress, ipOfAddress, relayOfAddress } from './addresses.ts'
 import { peerIdOf, privateKeyOf } from './identity.ts'
 import { noiseSignatureOf, signedByNoise } from './libp2p/internals.ts'
+import { networkTimes } from './limits.ts'
 import { plainPeerId } from './peer-id.ts'
 
 type Answer = 'copy' | 'self'
 
 export class OwnCopy extends WakeableWorker {
   readonly name = 'looking for a copy of this home'
-  /** Every process has another one, which tells this one from a copy. */
+  /** Unique to this process, which distinguishes it from a copy. */
   readonly noiseKey: Uint8Array = randomBytes(32)
   readonly #self: PeerId
   readonly #signature: Uint8Array | Promise<Uint8Array>
@@ -32,11 +33,11 @@ export class OwnCopy extends WakeableWorker {
   readonly #listeners: Listeners<string>
   readonly #places = new Set<string>()
   #relays = new Set<string>()
-  /** Who answered with this identity, by address. */
+  /** By address: whether this process or a copy answered there. */
   readonly #answers = new Map<string, Answer>()
   #node: { transportManager: Pick<TransportManager, 'dial'>; own: () => readonly Multiaddr[] } | undefined
-  #metMs = Number.NEGATIVE_INFINITY
-  #metAt = ''
+  #detectedMs = Number.NEGATIVE_INFINITY
+  #detectedAt = ''
 
   constructor({ clock, log }: { clock: Clock; log: Log }, identity: Uint8Array) {
     super()
@@ -46,22 +47,22 @@ export class OwnCopy extends WakeableWorker {
     this.#signature = privateKeyOf(identity).sign(signedByNoise(this.noiseKey))
   }
 
-  /** To be called before the first step. `own`: where this process is reached now. */
+  /** Must be called before the first step. `own` returns this process's current addresses. */
   attach(transportManager: Pick<TransportManager, 'dial'>, own: () => readonly Multiaddr[]): void {
     this.#node = { transportManager, own }
   }
 
-  /** Hears of each time that a copy was met, and where; at once of one that was met already. */
-  onMet(listen: (place: string) => void): () => void {
-    if (this.#isMet()) listen(this.#metAt)
+  /** Calls `listen` with the location each time a copy is detected, and immediately if one was detected recently. */
+  onDetected(listen: (place: string) => void): () => void {
+    if (this.#isDetected()) listen(this.#detectedAt)
     return this.#listeners.add(listen)
   }
 
   status(): string {
-    return this.#isMet() ? 'a copy of this home runs on another machine' : 'no copy of this home was met'
+    return this.#isDetected() ? 'a copy of this home runs on another machine' : 'no copy of this home was met'
   }
 
-  /** Somebody with this identity was, or is said to be, at these addresses. */
+  /** Adds addresses to check: this identity used them before, or was reported there. */
   suspect(addresses: readonly Multiaddr[]): void {
     const own = new Set(this.#node?.own().map(bareAddress))
     for (const address of addresses.map(bareAddress)) {
@@ -71,7 +72,7 @@ export class OwnCopy extends WakeableWorker {
     }
   }
 
-  /** This peer is reached elsewhere now. */
+  /** Called when this peer's addresses change. A new relay address triggers a check. */
   moved(): void {
     if (this.#relayed().some((place) => !this.#relays.has(place))) this.wake()
   }
@@ -83,22 +84,22 @@ export class OwnCopy extends WakeableWorker {
       signal.throwIfAborted()
       if ((await this.ask(multiaddr(place), signal)) === 'self') this.#places.delete(place)
     }
-    return { next: 'later', delayMs: this.#isMet() ? times.copyMetEveryMs : times.copyLookEveryMs }
+    return { next: 'later', delayMs: this.#isDetected() ? times.duplicateRecheckMs : networkTimes.copyCheckEveryMs }
   }
 
-  /** Where this peer is reached through relays: they connect one of two copies with the other. */
+  /** This peer's relayed addresses. If a copy uses the same relay, dialing them reaches that copy. */
   #relayed(): string[] {
     const own = this.#node?.own() ?? []
     return own.filter((address) => relayOfAddress(address) !== undefined).map(bareAddress)
   }
 
-  /** Who answers there with this identity; undefined if nobody does. */
+  /** Dials our own PeerId at `address`. Undefined if neither this process nor a copy answers. */
   async ask(address: Multiaddr, signal?: AbortSignal): Promise<Answer | undefined> {
     const place = bareAddress(address)
     const dial = (limit: AbortSignal) =>
       this.#node!.transportManager.dial(multiaddr(`${place}/p2p/${this.#self}`), { signal: limit })
     this.#answers.delete(place)
-    // It never succeeds: libp2p hangs up once it knows who that is.
+    // The dial always fails, because libp2p rejects its own PeerId. By then `secured` has recorded the answer.
     await withDeadline(this.#clock, times.dialMs, 'looking for a copy', dial, signal ? { signal } : {}).catch(() => {})
     signal?.throwIfAborted()
     const answer = this.#answers.get(place)
@@ -116,20 +117,20 @@ export class OwnCopy extends WakeableWorker {
     const isDialed = stream.direction === 'outbound'
     if (remote && isDialed) this.#answers.set(bareAddress(remote), answer)
     if (answer === 'self') return
-    this.#metMs = this.#clock.monotonicMs()
-    this.#metAt = placeOf(remote)
-    this.#listeners.tell(this.#metAt)
-    // Whoever is called has yet to read who we are, and hangs up then: libp2p would do so here at once.
+    this.#detectedMs = this.#clock.monotonicMs()
+    this.#detectedAt = placeOf(remote)
+    this.#listeners.emit(this.#detectedAt)
+    // Wait until the copy has read our identity and hung up. libp2p would close the connection too early for that.
     if (isDialed) await this.#closed(stream)
   }
 
-  #isMet(): boolean {
-    return this.#clock.monotonicMs() - this.#metMs < 2 * times.copyMetEveryMs
+  #isDetected(): boolean {
+    return this.#clock.monotonicMs() - this.#detectedMs < 2 * times.duplicateRecheckMs
   }
 
   #closed(stream: MessageStream): Promise<void> {
     return new Promise((resolve) => {
-      const cancel = this.#clock.timer(times.copyHangsUpMs, resolve)
+      const cancel = this.#clock.timer(networkTimes.copyHangsUpMs, resolve)
       stream.addEventListener('close', () => {
         cancel()
         resolve()

@@ -1,5 +1,5 @@
-// Multiaddrs as few bytes, for keys that people may have to type. An IP or DNS address with a TCP port is in binary form. Any other
-// is a zero and its text, so that no table of protocols is needed to carry it.
+// A compact encoding of multiaddrs, for keys that people may have to type. An IP or DNS address with a TCP port uses
+// the binary form. Any other is a zero byte followed by its text, so decoding it needs no table of protocols.
 import { multiaddr } from '@multiformats/multiaddr'
 
 const common = /^\/(?:ip4|ip6|dns|dns4|dns6)\/[^/]+\/tcp\/\d+$/

@@ -23,7 +23,7 @@ export function remotePeerOf({ remotePeer }: Pick<Connection, 'remotePeer'>): Pe
   return plainPeerId(remotePeer)
 }
 
-/** The PeerId that another peer named by its multihash; undefined if it is none. */
+/** Decodes a PeerId that another peer sent as a multihash. Undefined if it is invalid. */
 export function peerOfMultihash(multihash: Uint8Array): PeerId | undefined {
   try {
     return plainPeerId(peerIdFromMultihash(Digest.decode(multihash)))

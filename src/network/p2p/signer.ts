@@ -1,5 +1,5 @@
-// Signs with this peer's identity and verifies others' signatures. A PeerId contains its public key. Parsing that key costs
-// a third of a verification, so recently used ones are cached.
+// Signs with this peer's identity and verifies others' signatures. A PeerId contains its public key. Parsing that key
+// costs a third of a verification, so recently used ones are cached.
 import { createPrivateKey, createPublicKey, type KeyObject, sign, verify } from 'node:crypto'
 import { Lru } from '../../base/lru.ts'
 import { limits } from '../../core/limits.ts'
@@ -44,7 +44,7 @@ export class Ed25519Signer implements Signer {
 function publicKeyOf(peer: PeerId): KeyObject | undefined {
   try {
     const id = libp2pPeerId(peer)
-    // Other ways to write the same id would be other peers to everybody who compares text.
+    // Reject other encodings of the same ID: code that compares PeerIds as text would see a different peer.
     if (id.type !== 'Ed25519' || id.toString() !== peer) return undefined
     return createPublicKey({ key: { kty: 'OKP', crv: 'Ed25519', x: base64(id.publicKey.raw) }, format: 'jwk' })
   } catch {

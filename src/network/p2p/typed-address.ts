@@ -1,4 +1,4 @@
-// The address of a machine as people know it: a host name or an IP address, perhaps with a port, or a multiaddr.
+// Parses a machine's address as a user types it: a host name or IP address with an optional port, or a multiaddr.
 import { isIP } from 'node:net'
 import { parseAddress } from './addresses.ts'
 import { NetError } from './errors.ts'

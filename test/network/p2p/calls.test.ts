@@ -1,4 +1,4 @@
-// Calls between real hosts: many at once both ways, and a wire that is cut in the middle.
+// Calls between real hosts: many concurrent ones in both directions, and a connection that is cut during a call.
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import { systemClock } from '../../../src/base/clock.ts'
@@ -38,7 +38,7 @@ test('thousands of calls of all sizes go both ways at once, each with its own an
   await Promise.all(lanes.flat())
 })
 
-test('a cut wire fails what is under way and may be tried again; the next call finds its way', async () => {
+test('a cut connection fails pending calls with a retryable error, and the next call reconnects', async () => {
   await using here = await testHost()
   await using there = await testHost()
   await using wire = await wireTo(there)

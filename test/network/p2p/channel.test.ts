@@ -1,4 +1,4 @@
-// Channels over real sockets: nothing lost, nobody overrun, and no broken stream that looks like a clean end.
+// Channels over real sockets: no data is lost, backpressure works, and a broken stream never looks like a clean end.
 import assert from 'node:assert/strict'
 import test, { after, before } from 'node:test'
 import type { Channel } from '../../../src/core/ports.ts'
@@ -49,7 +49,7 @@ function numbered(from: number, length: number): Uint8Array {
   return bytes
 }
 
-test('what is written arrives whole and in order, and comes back', async () => {
+test('written data arrives complete and in order, in both directions', async () => {
   const { ours, theirs } = await pair('echo')
   const echo = (async () => {
     for (let pieces = await theirs.read(); pieces; pieces = await theirs.read()) await theirs.write(pieces)
@@ -68,7 +68,7 @@ test('what is written arrives whole and in order, and comes back', async () => {
   assert.equal(await ours.read(), undefined, 'the end stays the end')
 })
 
-test('bytes that come before anybody reads are kept', async () => {
+test('bytes that arrive before the first read are kept', async () => {
   const arrived = Promise.withResolvers<Channel>()
   await there.network.handle('/test/early', { streamsMax: 8 }, async (channel) => arrived.resolve(channel))
   const ours = await here.network.open(there.network.self, ['/test/early'])
@@ -79,7 +79,7 @@ test('bytes that come before anybody reads are kept', async () => {
   await theirs.close()
 })
 
-test('a reader that stalls holds the writer back, and loses nothing when it goes on', async () => {
+test('a stalled reader blocks the writer, and loses nothing when it resumes', async () => {
   const { ours, theirs } = await pair('stalled')
   const total = 48 * MiB
   let written = 0
@@ -108,7 +108,7 @@ test('a reader that stalls holds the writer back, and loses nothing when it goes
   await theirs.close()
 })
 
-test('both sides stall each other without a deadlock of one that reads', async () => {
+test('backpressure in both directions does not deadlock a side that reads', async () => {
   const { ours, theirs } = await pair('both')
   const total = 16 * MiB
   const send = async (channel: Channel) => {
@@ -135,7 +135,7 @@ test('writes of many callers at once are not mixed', async () => {
   await theirs.close()
 })
 
-test('abort rejects what waits at both ends with a reason', async () => {
+test('abort rejects pending operations at both ends with a reason', async () => {
   const { ours, theirs } = await pair('abort')
   const writing = (async () => {
     for (;;) await ours.write([new Uint8Array(MiB)])
@@ -148,7 +148,7 @@ test('abort rejects what waits at both ends with a reason', async () => {
   await assert.rejects(readAll(theirs), { code: 'STREAM_BROKEN' })
 })
 
-test('a signal ends a wait for bytes and leaves the channel usable; in the middle of a write it ends the channel', async () => {
+test('an aborted read leaves the channel usable; an abort in the middle of a write breaks it', async () => {
   const { ours, theirs } = await pair('signal')
   const controller = new AbortController()
   const reading = ours.read({ signal: controller.signal })
@@ -177,7 +177,7 @@ test('a handler that throws breaks its stream, and nothing else', async () => {
   assert.equal(there.network.connected().length, 1)
 })
 
-test('a connection that goes away in the middle is no clean end', async () => {
+test('a lost connection is not reported as the end of the stream', async () => {
   await using guest = await testHost()
   await using wire = await wireTo(there)
   const arrived = Promise.withResolvers<Channel>()

@@ -42,7 +42,7 @@ async function send(channel: Channel, mibs: number, onSent = () => {}): Promise<
   return hash.digest('hex')
 }
 
-test('both ends learn the proven identity, and the visitor is no connection of the host', async () => {
+test('both ends learn the proven identity, and the visitor does not become a libp2p connection', async () => {
   await using host = await testHost()
   host.door.handle(service, async (channel) => channel.write([Buffer.from(channel.peer)]))
   const channel = await visit(host)
@@ -54,7 +54,7 @@ test('both ends learn the proven identity, and the visitor is no connection of t
   assert.equal(await member.network.connect(addressOf(host)), host.network.self)
 })
 
-test('a shut door, an unknown service, another peer and a closed port are told apart', async () => {
+test('a closed door, an unknown service, a wrong peer and a closed port give distinct errors', async () => {
   await using host = await testHost()
   await assert.rejects(visit(host), { code: 'PROTOCOL_UNSUPPORTED' })
   const stop = host.door.handle(service, (channel) => digestOf(channel).then(() => {}))

@@ -1,4 +1,4 @@
-// Hosts over real sockets: who is let in, what a failed dial says, and that strangers and accidents do no harm.
+// Hosts over real sockets: which peers are admitted, the errors of failed dials, and robustness against bad input.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
@@ -39,7 +39,7 @@ async function roundTrip(channel: Channel): Promise<number> {
   return bytes
 }
 
-test('two peers of one cluster meet, see each other, and part', async () => {
+test('two peers of one cluster connect, list each other, and disconnect', async () => {
   await using here = await testHost()
   const there = await testHost()
   const events: string[] = []
@@ -168,23 +168,23 @@ test('a dial begins to secure the connection before the other side has said anyt
   await assert.rejects(dialing, /that was all/)
 })
 
-test('a port in use and an address that is not ours are named', async () => {
+test('the errors for a port in use and for a foreign listen address name them', async () => {
   await using here = await testHost()
   const taken = addressOf(here).split('/p2p/')[0] ?? ''
   const port = taken.split('/').at(-1)
   await assert.rejects(testHost({ listen: [taken] }), { code: 'PORT_IN_USE', message: new RegExp(`port ${port} `) })
-  await assert.rejects(testHost({ listen: ['/ip4/192.0.2.1/tcp/4101'] }), {
+  await assert.rejects(testHost({ listen: ['/ip4/127.0.0.1/tcp/0', '/ip4/192.0.2.1/tcp/4101'] }), {
     code: 'LISTEN_FAILED',
-    message: /192\.0\.2\.1/,
+    message: /listen on \/ip4\/192\.0\.2\.1\/tcp\/4101: /,
   })
-  await assert.rejects(testHost({ listen: ['/ip4/127.0.0.1/tcp/0/ws'] }), {
+  await assert.rejects(testHost({ listen: ['/ip4/127.0.0.1/tcp/0', '/ip4/127.0.0.1/tcp/0/http'] }), {
     code: 'LISTEN_FAILED',
-    message: /IP addresses and TCP ports alone$/,
+    message: /IP addresses and TCP ports alone/,
   })
   await assert.rejects(testHost({ listen: ['localhost:4101'] }), { code: 'ADDRESS_INVALID' })
 })
 
-test('a peer that starts later than we do is met, and met again after a restart, without being told twice', async () => {
+test('a peer that starts later is connected automatically, and again after a restart', async () => {
   const identity = newIdentity()
   const first = await testHost({ identity })
   const address = addressOf(first)
@@ -297,7 +297,7 @@ async function tcpServer(t: TestContext, serve: (socket: import('node:net').Sock
   return `/ip4/127.0.0.1/tcp/${(server.address() as { port: number }).port}`
 }
 
-test('a protocol that is served again right after it was withdrawn is told to others', async () => {
+test('a protocol that is registered again right after its removal is announced to other peers', async () => {
   await using here = await testHost()
   await using there = await testHost()
   const serve = () => here.network.handle('/again/1', { streamsMax: 1 }, async () => {})

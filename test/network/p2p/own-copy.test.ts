@@ -1,4 +1,4 @@
-// Two machines with one identity, and nobody else: both find out, whoever of them knows where the other is.
+// Two machines with one identity and no third peer: both detect it, if either one knows the other's address.
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import type { Host } from '../../../src/network/p2p/host.ts'
@@ -14,7 +14,7 @@ function placesMet(host: Host): string[] {
 }
 
 for (const network of ['private', 'open'] as const) {
-  test(`a copied home looks where it ran before, and both copies hear of it (${network} network)`, async () => {
+  test(`a copied peer dials its former address, and both copies detect each other (${network} network)`, async () => {
     const options = { identity: newIdentity(), ...(network === 'open' && { network: { kind: network } }) }
     const datastore = new MemoryTable()
     const before = await testHost({ ...options, datastore })
@@ -30,7 +30,7 @@ for (const network of ['private', 'open'] as const) {
   })
 }
 
-test('whoever connects to a copy hears what that is; a peer that reaches itself is none', async () => {
+test('dialing a copy reports it as one, and a peer that dials itself does not', async () => {
   const identity = newIdentity()
   await using one = await testHost({ identity })
   await using other = await testHost({ identity })
@@ -41,7 +41,7 @@ test('whoever connects to a copy hears what that is; a peer that reaches itself 
   await until('the other knows too', () => others.length > 0)
 })
 
-test('two copies that nobody can dial meet through their relay', async () => {
+test('two copies that cannot be dialed detect each other through their relay', async () => {
   await using relay = await testHost()
   const options = { identity: newIdentity(), listen: [], bootstrap: [addressOf(relay)] }
   await using one = await testHost(options)

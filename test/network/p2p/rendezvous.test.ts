@@ -6,13 +6,13 @@ import * as dagCbor from '@ipld/dag-cbor'
 import { multiaddr } from '@multiformats/multiaddr'
 import fc from 'fast-check'
 import { parseRendezvous, rendezvousAddress, underSetting } from '../../../src/core/rendezvous.ts'
-import { parseSetting } from '../../../src/peer/home/config.ts'
 import { claimedAddresses } from '../../../src/network/members/member-list.ts'
 import { isAddress } from '../../../src/network/p2p/addresses.ts'
 import { identityFromSeed, peerIdOf } from '../../../src/network/p2p/identity.ts'
 import { decodeInvite, encodeInvite, encodeTicket } from '../../../src/network/p2p/secrets/invite.ts'
 import { furtherAddresses, worksElsewhere } from '../../../src/network/p2p/secrets/invite-addresses.ts'
 import { rendezvousCheck } from '../../../src/peer/health/doctor/rendezvous-check.ts'
+import { parseSetting } from '../../../src/peer/home/config.ts'
 
 const key = 'k'.repeat(43)
 const [self, nas, desk] = [1, 2, 3].map((seed) => peerIdOf(identityFromSeed(new Uint8Array(32).fill(seed))))
@@ -51,14 +51,14 @@ test('an address keeps its key and its first nodes, survives libp2p, and is neve
     assert.ok(!isAddress(other))
 })
 
-test("a machine's own setting goes before the nodes in an address", () => {
+test("a machine's own setting overrides the nodes in an address", () => {
   const addresses = ['/ip4/192.0.2.1/tcp/1', `${rendezvousAddress(key, 'public')}/p2p/${nas}`]
   assert.deepEqual(underSetting(addresses, undefined), addresses)
   assert.deepEqual(underSetting(addresses, 'off'), [addresses[0]])
   assert.deepEqual(underSetting(addresses, 'dht.example:49737'), [addresses[0], `${meeting}/p2p/${nas}`])
 })
 
-test('an invite names the members that help from elsewhere, where earlier releases do not look', () => {
+test('an invite lists remotely reachable members in a field that earlier releases ignore', () => {
   const own = [`/ip4/192.168.1.7/tcp/4101/p2p/${self}`, `${meeting}/p2p/${self}`]
   const further = furtherAddresses(own, [
     { peer: desk, addresses: ['/ip4/127.0.0.1/tcp/1', '/ip4/192.168.1.8/tcp/1', '/ip4/100.64.0.2/tcp/1', 'junk'] },
@@ -75,7 +75,7 @@ test('an invite names the members that help from elsewhere, where earlier releas
   }
 })
 
-test('a member that works from elsewhere is never crowded out of an invite', () => {
+test('a remotely reachable member is never crowded out of an invite', () => {
   const address = fc
     .oneof(
       fc.ipV4(),

@@ -1,4 +1,4 @@
-// Signatures: libp2p's own checks take them, and nothing else passes.
+// Signatures: libp2p verifies the ones that potluck makes, and invalid ones are rejected.
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import { peerIdFromString } from '@libp2p/peer-id'
@@ -7,7 +7,7 @@ import type { PeerId } from '../../../src/core/peer.ts'
 import { newIdentity, privateKeyOf } from '../../../src/network/p2p/identity.ts'
 import { Ed25519Signer } from '../../../src/network/p2p/signer.ts'
 
-test('a signature holds for its bytes, its signer, and every other implementation', async () => {
+test('a signature is valid only for its bytes and signer, and libp2p accepts it', async () => {
   const identity = newIdentity()
   const [mine, other] = [new Ed25519Signer(identity), new Ed25519Signer(newIdentity())]
   const id = peerIdFromString(mine.self)
@@ -25,7 +25,7 @@ test('a signature holds for its bytes, its signer, and every other implementatio
   }
 })
 
-test('what is no Ed25519 PeerId has signed nothing', () => {
+test('verification fails for anything but an Ed25519 PeerId', () => {
   const signer = new Ed25519Signer(newIdentity())
   const bytes = new Uint8Array(3)
   const signature = signer.sign(bytes)

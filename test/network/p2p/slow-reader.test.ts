@@ -1,4 +1,4 @@
-// A channel whose other side takes little: on a stream of libp2p that is stuck as long as the test wants, in virtual time.
+// A channel with a slow remote reader, in virtual time, on a libp2p stream that the test can block.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Logger } from '@libp2p/interface'
@@ -47,7 +47,7 @@ function scene() {
   return { clock, stream, channel: new StreamChannel(stream, 'other' as PeerId, { clock }) }
 }
 
-test('a stream is dropped when its other side takes nothing, or next to nothing, for a while', async () => {
+test('a stream is aborted when its reader stalls or reads almost nothing for too long', async () => {
   for (const drip of [0, 100]) {
     const { clock, stream, channel } = scene()
     const written = assert.rejects(channel.write([new Uint8Array(1_000_000)]), /taken next to nothing/)
@@ -63,7 +63,7 @@ test('a stream is dropped when its other side takes nothing, or next to nothing,
   }
 })
 
-test('a slow one that goes on taking is not', async () => {
+test('a slow reader that keeps making progress is not dropped', async () => {
   const { clock, stream, channel } = scene()
   let done = false
   const written = channel.write([new Uint8Array(1_000_000)]).then(() => {

@@ -1,17 +1,17 @@
-// Strangers in the open network get from a relay what libp2p's relays give, and no more: some bytes and minutes. What was
-// cut off is never taken for an end.
+// In the open network, a relay limits the bytes and duration of strangers' circuits as libp2p's relays do. A circuit
+// that was cut off is never mistaken for a clean end.
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { multiaddr } from '@multiformats/multiaddr'
 import { systemClock } from '../../../src/base/clock.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import { systemRandom } from '../../../src/base/random.ts'
-import { limits } from '../../../src/core/limits.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
 import { StreamChannel } from '../../../src/network/p2p/channel.ts'
 import { newIdentity } from '../../../src/network/p2p/identity.ts'
 import { TableDatastore } from '../../../src/network/p2p/libp2p/datastore.ts'
 import { createNode, type Node } from '../../../src/network/p2p/libp2p/node.ts'
+import { networkLimits } from '../../../src/network/p2p/limits.ts'
 import { acceptReservation, requestReservation } from '../../../src/network/p2p/relay/reservations.ts'
 import { Ed25519Signer } from '../../../src/network/p2p/signer.ts'
 import { MemoryTable } from '../../twins/table.ts'
@@ -52,14 +52,14 @@ test('the byte limit of a circuit applies to each direction separately', async (
   const connection = await dial()
   const stream = await connection.newStream(['/test/echo'], { runOnLimitedConnection: true })
   const channel = new StreamChannel(stream, 'there' as PeerId, { clock: systemClock })
-  const bytes = limits.strangerCircuitBytes * 0.75
+  const bytes = networkLimits.strangerCircuitBytes * 0.75
   await channel.write([new Uint8Array(bytes)])
   for (let received = 0; received < bytes; ) for (const piece of (await channel.read())!) received += piece.byteLength
   const left = Number(connection.limits?.bytes)
-  assert.ok(left > 0 && left < limits.strangerCircuitBytes - bytes, `${left} bytes are left`)
+  assert.ok(left > 0 && left < networkLimits.strangerCircuitBytes - bytes, `${left} bytes are left`)
 })
 
-test('a circuit of strangers ends after its bytes, and both sides see that it broke', async (t) => {
+test('a circuit of strangers ends at its byte limit, and both sides see an error', async (t) => {
   const { there, dial } = await relayed(t)
   let received = 0
   let end: unknown
@@ -88,5 +88,8 @@ test('a circuit of strangers ends after its bytes, and both sides see that it br
   await assert.rejects(sending(), { code: 'STREAM_BROKEN' })
   await until('the other side has seen it', () => end !== undefined)
   assert.equal((end as { code?: string }).code, 'STREAM_BROKEN', String(end))
-  assert.ok(received > limits.strangerCircuitBytes / 2 && received <= limits.strangerCircuitBytes, `${received} bytes`)
+  assert.ok(
+    received > networkLimits.strangerCircuitBytes / 2 && received <= networkLimits.strangerCircuitBytes,
+    `${received} bytes`,
+  )
 })

@@ -1,5 +1,5 @@
-// A wire that tests can cut or hold: a TCP relay in front of a host. Cutting it is what a pulled cable looks like after the
-// sockets notice; holding it is a peer that has stopped answering without going away.
+// A TCP proxy in front of a host, which tests can cut or hold. Cutting it simulates a pulled cable once the sockets
+// have noticed; holding it simulates a peer that stops answering without disconnecting.
 import { connect, createServer, type Socket } from 'node:net'
 import type { Host } from '../../../src/network/p2p/host.ts'
 import { addressOf } from './hosts.ts'

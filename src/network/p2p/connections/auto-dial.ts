@@ -1,34 +1,38 @@
 // Keeps this peer connected: a Worker that dials bootstrap addresses, peers that were discovered (by mDNS, the DHT, or
-// known from before a restart) while connections are few, and peers whose connection was lost. Each has a backoff of its
-// own. Bootstrap addresses are never given up: such a peer may start long after this one.
+// known from before a restart) while connections are few, and peers whose connection was lost. Each has a backoff of
+// its own. Bootstrap addresses and hubs are never given up: such a peer may start long after this one.
 
 import { backOffMs, withJitter } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Random } from '../../../base/random.ts'
-import type { StepResult, Worker } from '../../../base/worker.ts'
+import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../../core/peer.ts'
 import type { Network } from '../../../core/ports.ts'
 import { times } from '../../../core/times.ts'
 import { counted } from '../../../core/units.ts'
+import { networkLimits } from '../limits.ts'
 
 interface Target {
   dial: string | PeerInfo
-  /** Unknown for an address without one, until it has answered. */
+  /** Undefined for an address without a PeerId, until a dial succeeds. */
   peer: PeerId | undefined
-  /** Bootstrap addresses are tried for ever; discovered peers are given up until they are discovered again. */
+  /** Bootstrap addresses and hubs are tried for ever; discovered peers are given up until they are discovered again. */
   isBootstrap: boolean
   failures: number
   dueMs: number
-  /** It answered the last time that this peer is of another network. */
+  /** The last dial was refused because this peer belongs to a different network. */
   isRefused?: boolean
+  wasTried?: boolean
 }
 
 const failuresMost = 8
+/** Concurrent dials to bootstrap addresses and hubs, in addition to those to discovered peers. libp2p allows 100. */
+const bootstrapDialsMax = 48
 
-export class AutoDialer implements Worker {
+export class AutoDialer extends WakeableWorker {
   readonly name = 'connecting to peers'
   readonly #network: Network
   readonly #clock: Clock
@@ -37,33 +41,57 @@ export class AutoDialer implements Worker {
   readonly #onOtherNetwork: (peer: PeerId) => void
   readonly #connectionsWanted: number
   readonly #targets = new Map<string, Target>()
+  readonly #dialing = new Set<Target>()
 
   constructor(
     deps: { network: Network; clock: Clock; random: Random; log: Log; onOtherNetwork: (peer: PeerId) => void },
     options: { bootstrap: string[]; connectionsWanted: number },
   ) {
+    super()
     this.#network = deps.network
     this.#clock = deps.clock
     this.#random = deps.random
     this.#log = deps.log
     this.#onOtherNetwork = deps.onOtherNetwork
     this.#connectionsWanted = options.connectionsWanted
-    for (const address of options.bootstrap) {
-      const peer = /\/p2p\/([^/]+)$/.exec(address)?.[1] as PeerId | undefined
-      if (peer !== this.#network.self)
-        this.#targets.set(address, { dial: address, peer, isBootstrap: true, failures: 0, dueMs: 0 })
-    }
+    this.stayConnected(options.bootstrap)
   }
 
-  /** A discovered peer. True if it is new. */
+  /** Replaces the bootstrap addresses and hubs. True if there is a new one. */
+  stayConnected(wanted: readonly (string | PeerInfo)[]): boolean {
+    const byKey = new Map(wanted.map((dial) => [typeof dial === 'string' ? dial : `hub ${dial.peer}`, dial]))
+    for (const [key, { isBootstrap }] of this.#targets) if (isBootstrap && !byKey.has(key)) this.#targets.delete(key)
+    const { size } = this.#targets
+    for (const [key, dial] of byKey) {
+      const peer = typeof dial === 'string' ? (/\/p2p\/([^/]+)$/.exec(dial)?.[1] as PeerId | undefined) : dial.peer
+      const known = this.#targets.get(key)
+      if (known) known.dial = dial
+      else if (peer !== this.#network.self)
+        this.#targets.set(key, { dial, peer, isBootstrap: true, failures: 0, dueMs: 0 })
+    }
+    const hasNew = this.#targets.size > size
+    if (hasNew) this.wake()
+    return hasNew
+  }
+
+  isHub(peer: PeerId): boolean {
+    return this.#targets.has(`hub ${peer}`)
+  }
+
+  /** True until each bootstrap address and hub has answered or failed once. */
+  get isFirstDialPending(): boolean {
+    return this.#targets.values().some(({ isBootstrap, wasTried }) => isBootstrap && !wasTried)
+  }
+
+  /** Adds a discovered peer. Returns true if it is new. */
   found(info: PeerInfo): boolean {
     if (info.peer === this.#network.self || this.#targets.has(info.peer)) return false
-    if (this.#targets.size >= limits.discoveredMax) return false
+    if (this.#targets.size >= networkLimits.discoveredMax) return false
     this.#targets.set(info.peer, { dial: info, peer: info.peer, isBootstrap: false, failures: 0, dueMs: 0 })
     return true
   }
 
-  /** A peer has just said where it listens. True if that is news, and it is dialed there without a backoff. */
+  /** Updates a peer's addresses. If they are new, resets its backoff and returns true. */
   moved(info: PeerInfo): boolean {
     const target = this.#targets.get(info.peer)
     if (!target) return this.found(info)
@@ -79,27 +107,28 @@ export class AutoDialer implements Worker {
     for (const target of this.#targets.values()) if (target.peer === peer) Object.assign(target, { dueMs, failures: 0 })
   }
 
-  /** A peer has connected, perhaps through a relay: its own address is worth a dial now. */
+  /** Clears the backoff of a peer that has connected. It may have used a relay, so a direct dial is worth trying. */
   connected(peer: PeerId): void {
     for (const target of this.#targets.values()) if (target.peer === peer) target.dueMs = 0
   }
 
-  /** Bootstrap peers, as far as they are known. */
+  /** The PeerIds of the bootstrap peers and hubs, as far as they are known. */
   bootstrapPeers(): PeerId[] {
     return [...this.#targets.values()].flatMap(({ isBootstrap, peer }) => (isBootstrap && peer ? [peer] : []))
   }
 
   /** Bootstrap addresses whose peers have another secret. */
   refusing(): string[] {
-    return [...this.#targets].flatMap(([address, { isBootstrap, isRefused }]) =>
-      isBootstrap && isRefused ? [address] : [],
+    return [...this.#targets.values()].flatMap(({ dial, isRefused }) =>
+      typeof dial === 'string' && isRefused ? dial : [],
     )
   }
 
-  /** Bootstrap addresses that have not answered the last time. */
+  /** Bootstrap addresses whose last dial failed. */
   unreached(): string[] {
-    const isBootstrap = [...this.#targets].filter(([, { isBootstrap, failures }]) => isBootstrap && failures > 0)
-    return isBootstrap.map(([address]) => address)
+    return [...this.#targets.values()].flatMap(({ dial, failures }) =>
+      typeof dial === 'string' && failures > 0 ? dial : [],
+    )
   }
 
   status(): string {
@@ -113,35 +142,47 @@ export class AutoDialer implements Worker {
     const connected = new Map(this.#network.connected().map(({ peer, relayed }) => [peer, { relayed }]))
     const open: Target[] = []
     for (const [key, target] of this.#targets) {
-      const line = target.peer && connected.get(target.peer)
-      if (!line || (line.relayed && needsDirectConnection(target))) open.push(target)
-      else if (target.isBootstrap) target.failures = 0
+      const connection = target.peer && connected.get(target.peer)
+      if (!connection || (connection.relayed && needsDirectConnection(target))) open.push(target)
+      // Connected, but the dial is still waiting for identify.
+      else if (this.#dialing.has(target)) continue
+      else if (target.isBootstrap) Object.assign(target, { failures: 0, wasTried: true })
       else this.#targets.delete(key)
     }
     const room = Math.max(0, this.#connectionsWanted - connected.size)
     const nowMs = this.#clock.monotonicMs()
-    const due = open.filter(({ dueMs }) => dueMs <= nowMs)
-    const found = due.filter(({ isBootstrap }) => !isBootstrap).slice(0, Math.min(room, limits.dialsInBackgroundMax))
-    const chosen = [...due.filter(({ isBootstrap }) => isBootstrap), ...found].slice(0, limits.dialsInBackgroundMax)
-    await Promise.all(chosen.map((target) => this.#dial(target, signal)))
-    if (chosen.length > 0 && due.length > chosen.length && room > 0) return { next: 'now' }
+    // The longest-waiting targets come first, or dead addresses would be due again before a live one is dialed.
+    const due = open.filter((one) => one.dueMs <= nowMs && !this.#dialing.has(one)).sort((a, b) => a.dueMs - b.dueMs)
+    const next = (wantsBootstrap: boolean, most: number): Target[] => {
+      const isOfKind = ({ isBootstrap }: Target): boolean => isBootstrap === wantsBootstrap
+      return due.filter(isOfKind).slice(0, Math.max(0, most - [...this.#dialing].filter(isOfKind).length))
+    }
+    // Not awaited: a dial that gets no answer must not hold up those that become due meanwhile.
+    for (const target of [
+      ...next(true, bootstrapDialsMax),
+      ...next(false, Math.min(room, limits.dialsInBackgroundMax)),
+    ])
+      void this.#dial(target, signal)
     const soonest = Math.min(...open.map(({ dueMs }) => dueMs).filter((dueMs) => dueMs > nowMs))
     const delayMs = Math.min(Math.max(soonest - this.#clock.monotonicMs(), 100), times.redialMostMs)
     return { next: 'later', delayMs }
   }
 
   async #dial(target: Target, signal: AbortSignal): Promise<void> {
+    this.#dialing.add(target)
     try {
       target.peer = await this.#network.connect(target.dial, { signal })
       target.failures = 0
       target.isRefused = false
-      // Discovered peers come back with `disconnected`.
+      // `disconnected` adds a discovered peer again when its connection closes.
       if (!target.isBootstrap) this.#targets.delete(target.peer)
       else target.dueMs = this.#clock.monotonicMs() + times.redialFirstMs
     } catch (error) {
-      if (signal.aborted) return
-      this.#failed(target, error)
+      if (!signal.aborted) this.#failed(target, error)
     }
+    target.wasTried = true
+    this.#dialing.delete(target)
+    this.wake()
   }
 
   #failed(target: Target, error: unknown): void {
@@ -156,15 +197,15 @@ export class AutoDialer implements Worker {
     if (otherNetwork || target.failures >= failuresMost) this.#targets.delete(target.peer)
   }
 
-  /** Doubling up to a minute, with jitter, so that a cluster that lost its switch does not dial in step. */
+  /** Exponential backoff up to a minute, with jitter, so that peers do not all redial at once after an outage. */
   #backOffMs(failures: number): number {
     const redial = { firstMs: times.redialFirstMs, mostMs: times.redialMostMs }
     return withJitter(backOffMs(failures + 1, redial), this.#random)
   }
 }
 
-// A bootstrap peer may have connected to us through another relay before we dialed it, but it grants reservations only on a
-// direct connection.
+// A bootstrap peer may have connected to us through another relay before we dialed it, but it grants reservations only
+// on a direct connection.
 function needsDirectConnection({ dial, isBootstrap }: Target): boolean {
   return isBootstrap && typeof dial === 'string' && !dial.includes('/p2p-circuit')
 }

@@ -9,12 +9,12 @@ import type { Log } from '../../../base/log.ts'
 import type { Scope } from '../../../base/scope.ts'
 import { runWorkers, type StepResult, type Worker } from '../../../base/worker.ts'
 import { sha256 } from '../../../core/block.ts'
-import { limits } from '../../../core/limits.ts'
 import { times } from '../../../core/times.ts'
 import { counted } from '../../../core/units.ts'
 import type { DhtNetwork } from '../dht/dht.ts'
 import { neededContacts } from '../dht/routing-table.ts'
 import type { Gossip } from '../libp2p/internals.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
 import type { AutoDialer } from './auto-dial.ts'
 
 /** The parts of a connection that are used here. */
@@ -34,7 +34,7 @@ export interface IdleCloserDeps<C extends ConnectionView> {
 export class IdleCloser<C extends ConnectionView> implements Worker {
   readonly name = 'closing idle connections'
   readonly #deps: IdleCloserDeps<C>
-  /** Monotonic time at which each was last seen new or busy, by its id. */
+  /** By connection ID: the monotonic time at which it was first seen or last seen busy. */
   #usedMs = new Map<string, number>()
   #closed = 0
 
@@ -54,14 +54,14 @@ export class IdleCloser<C extends ConnectionView> implements Worker {
     this.#usedMs = new Map(
       open.map((connection) => [connection.id, isBusy(connection) ? nowMs : (before.get(connection.id) ?? nowMs)]),
     )
-    const surplus = open.length - limits.connectionsKept
+    const surplus = open.length - networkLimits.connectionsKept
     if (surplus > 0) {
       const kept = needed()
       const idle = open.filter(
         (connection) =>
           connection.direction === 'outbound' &&
           connection.direct &&
-          nowMs - this.#usedMs.get(connection.id)! >= times.connectionIdleMs &&
+          nowMs - this.#usedMs.get(connection.id)! >= networkTimes.connectionIdleMs &&
           !kept.has(connection.remotePeer.toString()),
       )
       idle.sort((a, b) => this.#usedMs.get(a.id)! - this.#usedMs.get(b.id)!)
@@ -69,21 +69,25 @@ export class IdleCloser<C extends ConnectionView> implements Worker {
       this.#closed += chosen.length
       await Promise.all(chosen.map((connection) => close(connection, signal)))
     }
-    return { next: 'later', delayMs: times.connectionsLookMs, idleMs: surplus > 0 ? undefined : times.idlePollMs }
+    return {
+      next: 'later',
+      delayMs: networkTimes.idleConnectionsPollMs,
+      idleMs: surplus > 0 ? undefined : times.idlePollMs,
+    }
   }
 }
 
 // These run on every connection. A stream that is still being negotiated has no protocol.
 const backgroundProtocol = /^$|^\/(meshsub|ipfs\/id|ipfs\/ping)\//
 
-/** Whether a stream is open that is about more than the connection itself. */
+/** Whether the connection has an open stream other than those of the background protocols. */
 export function isBusy({ streams }: Pick<ConnectionView, 'streams'>): boolean {
   return streams.some(({ protocol }) => !backgroundProtocol.test(protocol ?? ''))
 }
 
 /**
- * Closes idle connections until the scope ends, except to bootstrap peers, gossip's mesh, peers that the DHT needs, relays, and
- * peers that this one relays for: others reach them, or this peer, over connections that may be idle.
+ * Closes idle connections until the scope ends, except to bootstrap peers, gossip's mesh, peers that the DHT needs,
+ * relays, and peers that this one relays for: others reach them, or this peer, over connections that may be idle.
  */
 export function closeIdleConnections(
   deps: {

@@ -1,21 +1,23 @@
 // The order in which a peer's addresses are dialed, one after the other: direct before relayed, and unlikely ones last,
 // since each attempt may cost seconds. A private address comes first if this machine is in that network, and after the
 // relays if not. Addresses that failed recently come last for a while, longer each time; none is left out.
+// A dial times out after a few dead addresses, so among failed addresses the least recently tried comes first.
+
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { backOffMs } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
-import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { isRendezvous } from '../../../core/rendezvous.ts'
-import { times } from '../../../core/times.ts'
-import { ipOfAddress, isLoopbackAddress, relayOfAddress } from '../addresses.ts'
+import { ipOfAddress, isLoopbackAddress, peerOfAddress, relayOfAddress } from '../addresses.ts'
 import { type Interfaces, IpNetworks, isLocalIp, machineInterfaces } from '../ip.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
+import { isWebSocket } from '../websocket/address.ts'
 
 export interface DialOrderDeps {
   clock: Clock
   interfaces?: Interfaces
-  /** Whether there is a connection to a peer: a relay that is at hand is the quicker one. */
+  /** Used to prefer relays that are already connected, since dialing through them is faster. */
   isConnected: (peer: PeerId) => boolean
 }
 
@@ -23,7 +25,10 @@ export class DialOrder {
   readonly #clock: Clock
   readonly #interfaces: Interfaces
   readonly #isConnected: (peer: PeerId) => boolean
-  readonly #failed = new Lru<string, { failures: number; untilMs: number }>(limits.failedAddressesMax)
+  readonly #failed = new Lru<string, { failures: number; untilMs: number; atMs: number }>(
+    networkLimits.failedAddressesMax,
+  )
+  readonly #lastWorked = new Lru<PeerId | undefined, string>(networkLimits.failedAddressesMax)
   #networks: { own: IpNetworks; untilMs: number } | undefined
 
   constructor(deps: DialOrderDeps) {
@@ -33,7 +38,17 @@ export class DialOrder {
   }
 
   compare(a: Multiaddr, b: Multiaddr): number {
-    return this.rank(a) - this.rank(b)
+    return (
+      this.rank(a) - this.rank(b) ||
+      this.#turnOf(a) - this.#turnOf(b) ||
+      Number(isWebSocket(a)) - Number(isWebSocket(b))
+    )
+  }
+
+  /** Tie-breaker: addresses that never failed or that worked last come first, then the oldest failure. */
+  #turnOf(address: Multiaddr): number {
+    const text = address.toString()
+    return this.#lastWorked.peek(peerOfAddress(address)) === text ? -1 : (this.#failed.peek(text)?.atMs ?? -1)
   }
 
   /** Lower is tried earlier. */
@@ -41,10 +56,10 @@ export class DialOrder {
     const relay = relayOfAddress(address)
     const isConnected = relay !== undefined && this.#isConnected(relay)
     const text = address.toString()
-    // It has a backoff of its own. Behind the failed addresses of another home, its turn might never come.
+    // The rendezvous has its own backoff. If it ranked behind the peer's failed addresses, it might never be tried.
     if (isRendezvous(text)) return 2.5
     if (this.#hasFailed(text)) return 6
-    // A relay that did not answer does not answer for others either.
+    // If dialing the relay itself has failed, so will every address that leads through it.
     if (relay !== undefined && !isConnected && this.#hasFailed(text.split('/p2p-circuit')[0]!)) return 6
     if (relay !== undefined) return isConnected ? 3 : 4
     const ip = ipOfAddress(address)
@@ -60,19 +75,24 @@ export class DialOrder {
   failed(address: Multiaddr): void {
     const key = address.toString()
     const failures = (this.#failed.get(key)?.failures ?? 0) + 1
-    const waitMs = backOffMs(failures, { firstMs: times.failedAddressFirstMs, mostMs: times.failedAddressMostMs })
-    this.#failed.set(key, { failures, untilMs: this.#clock.monotonicMs() + waitMs })
+    const waitMs = backOffMs(failures, {
+      firstMs: networkTimes.failedAddressFirstMs,
+      mostMs: networkTimes.failedAddressMostMs,
+    })
+    const atMs = this.#clock.monotonicMs()
+    this.#failed.set(key, { failures, untilMs: atMs + waitMs, atMs })
   }
 
   worked(address: Multiaddr): void {
     this.#failed.delete(address.toString())
+    this.#lastWorked.set(peerOfAddress(address), address.toString())
   }
 
-  // A machine changes its networks when it wakes somewhere else.
+  // Cached only briefly, because a laptop may wake up on a different network.
   #ownNetworks(): IpNetworks {
     const nowMs = this.#clock.monotonicMs()
     if (!this.#networks || this.#networks.untilMs <= nowMs)
-      this.#networks = { own: new IpNetworks(this.#interfaces()), untilMs: nowMs + times.interfacesMs }
+      this.#networks = { own: new IpNetworks(this.#interfaces()), untilMs: nowMs + networkTimes.interfacesMs }
     return this.#networks.own
   }
 }

@@ -1,7 +1,7 @@
-// Pings every connection, a new one at once, and closes those that do not answer: a peer that lost power, or was forgotten
-// by a NAT, says no goodbye. libp2p's own monitor opens a stream for each ping, which among hundreds of peers cost more
-// than all else; here the stream multiplexer pings. Relays that this peer depends on are pinged more often, and all
-// connections after the machine was asleep.
+// Pings every connection periodically, a new one at the next poll, and closes those that do not answer: a power loss or
+// an expired NAT mapping does not close the socket. It uses yamux's pings, because libp2p's monitor opens a stream per
+// ping, which is the largest cost among hundreds of peers. Relays that this peer depends on are pinged more often, and
+// all connections are pinged at the first poll after the machine wakes from sleep.
 
 import type { Connection } from '@libp2p/interface'
 import { withDeadline } from '../../../base/abort.ts'
@@ -13,13 +13,14 @@ import type { StepResult, Worker } from '../../../base/worker.ts'
 import { times } from '../../../core/times.ts'
 import { counted } from '../../../core/units.ts'
 import { pingMuxer } from '../libp2p/internals.ts'
+import { networkTimes } from '../limits.ts'
 
 /** The parts of a connection that are used here. */
 export type ConnectionView = Pick<Connection, 'id' | 'status' | 'abort'> & { rtt?: number | undefined }
 
 export interface KeepaliveDeps<C extends ConnectionView> {
   connections: () => C[]
-  /** Whether others reach this peer over it. */
+  /** Whether the connection leads to a relay that this peer needs in order to be reachable. */
   isVital: (connection: C) => boolean
   /** The round trip in milliseconds. Throws if there is no answer. */
   ping: (connection: C, signal: AbortSignal) => Promise<number>
@@ -53,17 +54,21 @@ export class Keepalive<C extends ConnectionView> implements Worker {
     this.#pingedMs = new Map(open.map(({ id }) => [id, before?.get(id) ?? Number.NEGATIVE_INFINITY]))
     for (const connection of open) {
       if (this.#pinging.has(connection.id)) continue
-      const everyMs = isVital(connection) ? times.pingVitalEveryMs : times.pingEveryMs
+      const everyMs = isVital(connection) ? networkTimes.pingVitalEveryMs : networkTimes.pingEveryMs
       if (nowMs - this.#pingedMs.get(connection.id)! < everyMs) continue
       this.#pingedMs.set(connection.id, nowMs)
       void this.#ping(connection, signal)
     }
-    return { next: 'later', delayMs: times.pingLookMs, idleMs: open.some(isVital) ? undefined : times.idleLookMs }
+    return {
+      next: 'later',
+      delayMs: networkTimes.pingPollMs,
+      idleMs: open.some(isVital) ? undefined : times.idleCheckMs,
+    }
   }
 
   async #ping(connection: C, signal: AbortSignal): Promise<void> {
     const { isVital, ping, clock, log } = this.#deps
-    const limitMs = isVital(connection) ? times.pingVitalMs : times.pingMs
+    const limitMs = isVital(connection) ? networkTimes.pingVitalMs : networkTimes.pingMs
     this.#pinging.add(connection.id)
     try {
       connection.rtt = await withDeadline(clock, limitMs, 'waiting for a ping', (each) => ping(connection, each), {

@@ -1,19 +1,19 @@
-// The limits on connections and on handshakes under way. Newcomers are not refused, because then silent connections could
-// keep everybody out. Instead a connection is evicted: one from the site that has more than its share, or the least useful
-// one. Members, bootstrap peers and relays are protected.
-import type { Connection, Libp2p, MultiaddrConnection } from '@libp2p/interface'
+// The limits on connections and on handshakes under way. Newcomers are not refused, because then silent connections
+// could keep everybody out. Instead a connection is evicted: one from the site that has more than its share, or the
+// least useful one. Members, bootstrap peers and relays are protected.
+import type { Connection, Libp2p, MultiaddrConnection, Upgrader, UpgraderOptions } from '@libp2p/interface'
 import type { Clock } from '../../../base/clock.ts'
 import type { Scope } from '../../../base/scope.ts'
 import { limits } from '../../../core/limits.ts'
-import { times } from '../../../core/times.ts'
 import { siteOf } from '../addresses.ts'
 import { NetError } from '../errors.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
 import { isBusy } from './close-idle.ts'
 
 export interface Candidate {
-  /** The network that it comes from (`siteOf`). */
+  /** The network that the connection comes from (`siteOf`). */
   site: string
-  /** Never evicted while there are others. */
+  /** Never evicted while there are unprotected connections. */
   isProtected: boolean
   /** Has answered something that this peer asked. */
   isUseful: boolean
@@ -26,17 +26,17 @@ export interface Candidate {
 /** The connection to close when there are too many. Undefined only for an empty list. */
 export function toEvict<G extends Candidate>(candidates: readonly G[]): G | undefined {
   const others = candidates.filter(({ isProtected }) => !isProtected)
-  // All are protected: the newest has to go.
+  // All are protected, so evict the newest.
   if (others.length === 0) return candidates.toSorted((a, b) => a.ageMs - b.ageMs)[0]
   const [largestSite] = [...Map.groupBy(others, ({ site }) => site).values()].sort((a, b) => b.length - a.length)
-  const crowd = largestSite!.length > limits.connectionsPerSite ? largestSite! : others
+  const crowd = largestSite!.length > networkLimits.connectionsPerSite ? largestSite! : others
   return crowd.toSorted((a, b) => worth(a) - worth(b) || b.ageMs - a.ageMs)[0]
 }
 
 function worth({ isUseful, isBusy, ageMs }: Candidate): number {
   if (isUseful) return 3
   if (isBusy) return 2
-  return ageMs < times.connectionIdleMs ? 1 : 0
+  return ageMs < networkTimes.connectionIdleMs ? 1 : 0
 }
 
 /** Keeps the number of connections within its limit until the scope ends. */
@@ -44,7 +44,7 @@ export function limitConnections(
   deps: {
     node: Libp2p
     most?: number | undefined
-    /** Peers whose connections stay. */
+    /** Peers whose connections are evicted last. */
     protectedPeers: () => ReadonlySet<string>
     isUseful: (connection: Connection) => boolean
     clock: Clock
@@ -72,9 +72,9 @@ export function limitConnections(
   scope.defer(() => node.removeEventListener('connection:open', onOpen))
 }
 
-/** Handshakes under way. */
-export class Handshakes {
-  /** With the site that each comes from, oldest first. */
+/** Limits the number of inbound handshakes in progress. */
+export class HandshakeLimiter {
+  /** Maps each socket to its site, oldest first. */
   readonly #waiting = new Map<Pick<MultiaddrConnection, 'abort'>, string>()
   readonly #most: number
 
@@ -82,7 +82,10 @@ export class Handshakes {
     this.#most = most
   }
 
-  /** When there are too many, closes the oldest from the site that has most. Call the result when the handshake ends. */
+  /**
+   * Registers a handshake. Above the limit, aborts the oldest handshake of the site that has the most. Call the
+   * returned function when the handshake ends.
+   */
   enter(socket: Pick<MultiaddrConnection, 'abort' | 'remoteAddr'>): () => void {
     this.#waiting.set(socket, siteOf(socket.remoteAddr))
     if (this.#waiting.size > this.#most) {
@@ -93,4 +96,23 @@ export class Handshakes {
     }
     return () => this.#waiting.delete(socket)
   }
+}
+
+/** Wraps an upgrader to limit inbound handshakes and to let the door intercept its visitors' sockets. */
+export function admitting(
+  upgrader: Upgrader,
+  {
+    handshakes,
+    door,
+  }: { handshakes: HandshakeLimiter; door: { intercept(socket: MultiaddrConnection): Promise<boolean> } | undefined },
+): Upgrader {
+  const upgradeInbound = async (socket: MultiaddrConnection, options: UpgraderOptions): Promise<void> => {
+    const leave = handshakes.enter(socket)
+    try {
+      if (!(await door?.intercept(socket))) await upgrader.upgradeInbound(socket, options)
+    } finally {
+      leave()
+    }
+  }
+  return Object.create(upgrader, { upgradeInbound: { value: upgradeInbound } })
 }

@@ -1,15 +1,16 @@
-// The Dht port over libp2p's Kademlia. A private network has one DHT. The open network has two, the public one and that of
-// the local network: both are queried, and a key is announced to a server in the DHT in which that server was found.
+// The Dht port over libp2p's Kademlia. A private network has one DHT. The open network has two, the public one and that
+// of the local network: both are queried, and a key is announced to a server in the DHT in which that server was found.
 //
-// libp2p's provide() does one lookup and opens one stream for each key and server. This sends many keys to one server over
-// one stream.
+// libp2p's provide() does one lookup and opens one stream for each key and server. This sends many keys to one server
+// over one stream.
+
 import type { Libp2p, PeerInfo as Libp2pPeerInfo } from '@libp2p/interface'
 import type { QueryEvent } from '@libp2p/kad-dht'
 import { multiaddr } from '@multiformats/multiaddr'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { type Abortable, linkedController, withDeadline } from '../../../base/abort.ts'
-import type { Clock } from '../../../base/clock.ts'
+import { type Clock, sleep } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { ByteReader } from '../../../base/frames.ts'
 import type { Log } from '../../../base/log.ts'
@@ -19,13 +20,15 @@ import { sha256 } from '../../../core/block.ts'
 import { dhtKeys, isSha256Key } from '../../../core/dht-key.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../../core/peer.ts'
-import type { Dht, Network } from '../../../core/ports.ts'
+import type { Connected, Dht, Network, ServerWatch } from '../../../core/ports.ts'
 import { times } from '../../../core/times.ts'
 import { compareDistance } from '../../../core/xor-distance.ts'
 import { bareAddress, withoutLoopback } from '../addresses.ts'
+import type { AutoDialer } from '../connections/auto-dial.ts'
 import { NetError } from '../errors.ts'
 import type { Kad } from '../libp2p/internals.ts'
-import { plainPeerId } from '../peer-id.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
+import { libp2pPeerId, plainPeerId } from '../peer-id.ts'
 import type { LookupPath } from './lookup-path.ts'
 import { addProviderMessage, findNodeMessage, providerEntry } from './messages.ts'
 import { forget } from './routing-table.ts'
@@ -36,13 +39,14 @@ export interface Lookup extends Abortable {
   path?: LookupPath
 }
 
-/** One Kademlia network that this peer is a server of. */
+/** One Kademlia network that this peer takes part in, as a server or a client. */
 export interface DhtNetwork extends ValueNetwork {
   kad: Kad
 }
 
 const rawCodec = 0x55
 const closestMax = 20
+const joinPollMs = 20
 
 export class Libp2pDht implements Dht {
   readonly #node: Libp2p
@@ -51,10 +55,26 @@ export class Libp2pDht implements Dht {
   readonly #clock: Clock
   readonly #log: Log
   readonly #values: DhtValuesDeps
-  /** In which networks a server was found: what is announced to it belongs there. */
-  readonly #foundIn = new Lru<PeerId, Set<DhtNetwork>>(limits.dhtServersRemembered)
+  /** The DHTs in which each server was found. Announcements to that server use these. */
+  readonly #foundIn = new Lru<PeerId, Set<DhtNetwork>>(networkLimits.dhtServersRemembered)
 
-  constructor(deps: DhtValuesDeps & { node: Libp2p; network: Network; networks: DhtNetwork[] }) {
+  readonly #autoDialer: AutoDialer
+  #hasJoined = false
+  /** Monotonic time after which no lookup waits for the first server. */
+  #joinUntilMs: number | undefined
+
+  readonly watch: ServerWatch = {
+    onChange: (listen) => {
+      for (const { kad } of this.#networks) kad.routingTable.addEventListener('peer:add', listen)
+      this.#network.onPeer(({ peer }) => this.#foundIn.peek(peer) && listen())
+    },
+    isConnected: (server) => this.#node.getConnections(libp2pPeerId(server)).length > 0,
+  }
+
+  constructor(
+    deps: DhtValuesDeps & { node: Libp2p; network: Network; networks: DhtNetwork[]; autoDialer: AutoDialer },
+  ) {
+    this.#autoDialer = deps.autoDialer
     this.#node = deps.node
     this.#network = deps.network
     this.#networks = deps.networks
@@ -67,7 +87,30 @@ export class Libp2pDht implements Dht {
     return this.#networks.reduce((sum, { kad }) => sum + kad.routingTable.size, 0)
   }
 
+  joining({ signal }: Abortable): Promise<void> | undefined {
+    if (!this.#isJoining()) return undefined
+    return sleep(this.#clock, joinPollMs, signal).then(() => this.joining({ signal }))
+  }
+
+  async listsSelf(multihash: Uint8Array, options: Abortable): Promise<boolean> {
+    const { controller, detach } = linkedController(options.signal)
+    const [key, lookup] = [
+      CID.createV1(rawCodec, Digest.decode(multihash)),
+      { signal: controller.signal, path: undefined },
+    ]
+    try {
+      for await (const { peer } of merged(this.#networks.map((network) => this.#providersIn(network, key, lookup))))
+        if (peer === this.#network.self) return true
+      options.signal?.throwIfAborted()
+      return false
+    } finally {
+      detach()
+      controller.abort(new Error('the search has ended'))
+    }
+  }
+
   async closest(key: Uint8Array, options: Lookup = {}): Promise<PeerInfo[]> {
+    await this.joining(options)
     const found = new Map<PeerId, PeerInfo & { position: Uint8Array }>()
     const target = sha256(key)
     const lookups = this.#networks.map(async (network) => {
@@ -92,9 +135,9 @@ export class Libp2pDht implements Dht {
   }
 
   /**
-   * Resolves when the server has worked off all of them: each batch ends with a question, and its answer both says so and
-   * keeps us from sending faster than the server writes. Takes keys from `dhtKeys`. Rejects like `Network.open`, or with
-   * STREAM_BROKEN.
+   * Resolves when the server has processed all keys. Each batch ends with a FIND_NODE, whose response acknowledges the
+   * batch and keeps us from sending faster than the server writes. Takes keys from `dhtKeys`. Rejects like
+   * `Network.open`, or with STREAM_BROKEN.
    */
   async addProviders(server: PeerInfo, multihashes: Uint8Array[], options: Abortable = {}): Promise<void> {
     if (multihashes.length === 0) return
@@ -107,14 +150,15 @@ export class Libp2pDht implements Dht {
     const attempts = this.#networksOf(server).map(async ({ protocol }) => {
       if (usual.length > 0) await this.#announce(server, protocol, entry, usual, options)
       if (others.length === 0) return
-      // Some servers reset the stream at such a key. They are given its fallback key instead, and must not count as failed.
+      // Some servers reset the stream on a key that is not SHA-256. That is not a failure, because `dhtKeys` also
+      // gives such content a SHA-256 key.
       await this.#announce(server, protocol, entry, others, options).catch((error: unknown) => {
         if (codeOf(error) !== 'STREAM_BROKEN') throw error
       })
     })
     const results = await Promise.allSettled(attempts)
     options.signal?.throwIfAborted()
-    // A server is in both networks of an open one if it speaks both: one that took them is enough.
+    // In the open network a server may be in both DHTs. Success in one is enough.
     const failures = results.filter((result) => result.status === 'rejected')
     if (failures.length === results.length) throw failures[0]?.reason
   }
@@ -157,7 +201,28 @@ export class Libp2pDht implements Dht {
     return [...own.filter((value) => value !== undefined), ...(await Promise.all(asked)).flat()]
   }
 
+  /** Whether lookups should still wait: a connected server enters the routing table only after identify and a ping. */
+  #isJoining(): boolean {
+    if (this.#hasJoined) return false
+    // Wait for a bootstrap peer: a local peer that answers sooner may know nothing of the wider network.
+    const bootstrap = new Set(this.#autoDialer.bootstrapPeers())
+    const counts = (peer: PeerId): boolean => bootstrap.size === 0 || bootstrap.has(peer)
+    const contacts = this.#networks.flatMap(({ kad }) => [...kad.routingTable.kb.toIterable()])
+    if (contacts.some(({ peerId }) => counts(plainPeerId(peerId)))) this.#hasJoined = true
+    if (this.#hasJoined) return false
+    if (this.#autoDialer.isFirstDialPending) return true
+    const isServer = ({ peer, protocols }: Connected): boolean =>
+      counts(peer) && (protocols.length === 0 || this.#networks.some(({ protocol }) => protocols.includes(protocol)))
+    if (!this.#network.connected().some(isServer)) {
+      this.#hasJoined = contacts.length > 0
+      return false
+    }
+    this.#joinUntilMs ??= this.#clock.monotonicMs() + networkTimes.dialAddressMs
+    return this.#clock.monotonicMs() < this.#joinUntilMs
+  }
+
   async #serversNear(key: Uint8Array, options: Abortable): Promise<PeerInfo[]> {
+    await this.joining(options)
     try {
       return this.size() === 0 ? [] : await this.closest(key, options)
     } catch (error) {
@@ -168,7 +233,7 @@ export class Libp2pDht implements Dht {
 
   #onEvent({ kad }: DhtNetwork, event: QueryEvent, path: LookupPath | undefined): void {
     path?.note(event)
-    // A peer that neither answers nor is connected is gone. It would slow down later lookups, of others too.
+    // Remove a peer that neither answers nor is connected. It would slow down later lookups, also other peers'.
     const isGone = event.name === 'QUERY_ERROR' && this.#node.getConnections(event.from).length === 0
     if (isGone) void forget(kad.routingTable, event.from)
   }
@@ -184,7 +249,7 @@ export class Libp2pDht implements Dht {
         if (event.name === 'PROVIDER') yield* event.providers.map(infoOf)
       }
     } catch (error) {
-      // A search that fails has found what it has found; one that was stopped is the caller's business.
+      // A failed search just ends with the providers found so far. The caller handles an abort.
       if (!signal.aborted) this.#log.debug(`a search in the DHT failed: ${sentenceOf(error)}`)
     }
   }
@@ -199,8 +264,8 @@ export class Libp2pDht implements Dht {
     const channel = await this.#network.open(server, [protocol], options)
     try {
       const answers = new ByteReader((readOptions) => channel.read(readOptions))
-      for (let at = 0; at < multihashes.length; at += limits.dhtBatchKeys) {
-        const batch = multihashes.slice(at, at + limits.dhtBatchKeys)
+      for (let at = 0; at < multihashes.length; at += networkLimits.dhtBatchKeys) {
+        const batch = multihashes.slice(at, at + networkLimits.dhtBatchKeys)
         const messages = batch.map((multihash) => addProviderMessage(multihash, entry))
         await withDeadline(
           this.#clock,
@@ -208,7 +273,7 @@ export class Libp2pDht implements Dht {
           `announcing to ${server.peer}`,
           async (signal) => {
             await channel.write([...messages, findNodeMessage(batch[0]!)], { signal })
-            if (!(await answers.frame(limits.dhtMessageBytesMax, { signal })))
+            if (!(await answers.frame(networkLimits.dhtMessageBytesMax, { signal })))
               throw new NetError('STREAM_BROKEN', `${server.peer} does not take announcements`, { retryable: true })
           },
           options,

@@ -1,5 +1,5 @@
 // Statistics of one DHT lookup, from kad-dht's query events: how many peers were queried, how many failed, and how many
-// hops away the answer was. A peer in our routing table is one hop away, a peer that it told us of two.
+// hops away the answer was. A peer in our routing table is one hop away; a peer named in its response is two.
 import type { QueryEvent } from '@libp2p/kad-dht'
 
 export class LookupPath {
@@ -13,14 +13,14 @@ export class LookupPath {
     return this.#asked
   }
 
-  /** Those of them that did not answer. */
+  /** The asked peers that did not answer. */
   get failed(): number {
     return this.#failed
   }
 
   /**
-   * Steps to the server nearest to the key, for `closest`, or to the one that first named a provider, for `findProviders`: 0
-   * when this peer knew one itself. Undefined when nothing was found.
+   * Steps to the server nearest to the key, for `closest`, or to the one that first named a provider, for
+   * `findProviders`: 0 when this peer knew one itself. Undefined when nothing was found.
    */
   get hops(): number | undefined {
     return this.#hops
@@ -30,7 +30,7 @@ export class LookupPath {
     switch (event.name) {
       case 'DIAL_PEER':
         this.#asked++
-        // Peers of the routing table are all asked before any answer comes; others have been told of.
+        // A peer that no response has named yet must come from the routing table.
         this.#place(event.peer, 1)
         return
       case 'PEER_RESPONSE':
@@ -43,7 +43,7 @@ export class LookupPath {
         if (event.providers.length > 0) this.#hops ??= this.#stepsTo(event.from)
         return
       case 'FINAL_PEER':
-        // They come nearest first.
+        // These events arrive nearest peer first.
         this.#hops ??= this.#stepsTo(event.peer.id)
     }
   }

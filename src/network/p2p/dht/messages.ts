@@ -1,5 +1,5 @@
-// Messages of the Kademlia DHT that potluck sends itself, as protobuf (libp2p specs, kad-dht: RPC messages). libp2p does
-// the rest of the protocol.
+// Messages of the Kademlia DHT that potluck sends itself, as protobuf (libp2p specs, kad-dht: RPC messages). libp2p
+// does the rest of the protocol.
 import { frameOf } from '../../../base/frames.ts'
 import { bytesField, firstField, varintField } from '../../../base/protobuf.ts'
 
@@ -8,28 +8,28 @@ const peer = { id: 1, addresses: 2 } as const
 const record = { key: 1, value: 2, received: 5 } as const
 const types = { putValue: 0, getValue: 1, addProvider: 2, findNode: 4 } as const
 
-/** One's own entry in ADD_PROVIDER messages: PeerId as multihash, addresses as binary multiaddrs. Made once, used often. */
+/** Encodes this peer's reusable entry for ADD_PROVIDER. `peerId` is a multihash; `addresses` are binary multiaddrs. */
 export function providerEntry(peerId: Uint8Array, addresses: Uint8Array[]): Uint8Array {
   const own = [...bytesField(peer.id, peerId), ...addresses.flatMap((address) => bytesField(peer.addresses, address))]
   return Buffer.concat(bytesField(message.providers, ...own))
 }
 
-/** "This peer provides the key", with its length in front. It is not answered. */
+/** A length-prefixed ADD_PROVIDER. The server sends no response. */
 export function addProviderMessage(key: Uint8Array, entry: Uint8Array): Uint8Array {
   return frameOf([...head(types.addProvider, key), entry])
 }
 
-/** "Who is near the key?", with its length in front. It is answered after everything sent before it was worked off. */
+/** A length-prefixed FIND_NODE. The server responds after it has processed all earlier messages on the stream. */
 export function findNodeMessage(key: Uint8Array): Uint8Array {
   return frameOf(head(types.findNode, key))
 }
 
-/** "Keep this record", with its length in front. A server that does answers with the same. */
+/** A length-prefixed PUT_VALUE. A server that stores the record echoes the message. */
 export function putValueMessage(key: Uint8Array, value: Uint8Array): Uint8Array {
   return frameOf([...head(types.putValue, key), ...bytesField(message.record, value)])
 }
 
-/** "What is kept under the key?", with its length in front. */
+/** A length-prefixed GET_VALUE. */
 export function getValueMessage(key: Uint8Array): Uint8Array {
   return frameOf(head(types.getValue, key))
 }
@@ -40,7 +40,7 @@ export function valueIn(answer: Uint8Array): Uint8Array | undefined {
   return kept && valueOfRecord(kept)
 }
 
-/** A value as servers keep it: with its key, and when it came. */
+/** Encodes a DHT record as servers store it: key, value and time of receipt. */
 export function valueRecord(key: Uint8Array, value: Uint8Array, receivedMs: number): Uint8Array {
   const received = new Date(receivedMs).toISOString().replace('Z', '000000Z')
   const parts = [

@@ -1,6 +1,7 @@
-// Lets this peer's DHT server keep provider records for every kind of multihash. kad-dht decodes the key of ADD_PROVIDER and
-// GET_PROVIDERS as a CID, which succeeds only for SHA-256 because such a multihash is also a CIDv0. For any other it resets the
-// stream. It files records by multihash, so handing it the key wrapped in a CIDv1 is enough.
+// Lets this peer's DHT server keep provider records for every kind of multihash. kad-dht decodes the key of
+// ADD_PROVIDER and GET_PROVIDERS as a CID, which succeeds only for SHA-256 because such a multihash is also a CIDv0.
+// For any other it resets the stream. It files records by multihash, so handing it the key wrapped in a CIDv1 is
+// enough.
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { codecs } from '../../../core/block.ts'
@@ -21,7 +22,7 @@ export function acceptAllMultihashes(rpc: KadRpc): void {
   }
 }
 
-/** Undefined for a key that kad-dht handles, or refuses with good reason. */
+/** The key as a CIDv1. Undefined if it needs no wrapping (SHA-256), or is too long or malformed. */
 function wrapped(key: Uint8Array): Uint8Array | undefined {
   if (isSha256Key(key) || key.byteLength > dhtKeyBytesMax) return undefined
   try {

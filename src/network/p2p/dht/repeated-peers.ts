@@ -1,18 +1,18 @@
-// Ignores peers that DHT responses name again and again. Every response names twenty servers, mostly the same as the one
-// before, and kad-dht handles each as a discovery: it updates the peer store and may dial. That was most of the work of a
-// lookup, and peers that had died were dialed after every response. Here a peer named moments ago at the same addresses is
-// skipped, and the addresses in a response are limited.
+// Ignores peers that DHT responses name again and again. Every response names twenty servers, mostly the same as the
+// one before, and kad-dht handles each as a discovery: it updates the peer store and may dial. That was most of the
+// work of a lookup, and peers that had died were dialed after every response. Here a peer named moments ago at the same
+// addresses is skipped, and the addresses in a response are limited.
 
 import { textOf } from '../../../base/bytes.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
 import { limits } from '../../../core/limits.ts'
-import { times } from '../../../core/times.ts'
 import type { KadResponses } from '../libp2p/internals.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
 
 export function skipRepeatedPeers(answers: KadResponses, clock: Clock): void {
-  const tell = answers.safeDispatchEvent
-  const mentioned = new Lru<string, { addresses: string; atMs: number }>(limits.dhtServersRemembered)
+  const dispatch = answers.safeDispatchEvent
+  const mentioned = new Lru<string, { addresses: string; atMs: number }>(networkLimits.dhtServersRemembered)
   answers.safeDispatchEvent = (type, init) => {
     const { id } = init.detail
     const multiaddrs = init.detail.multiaddrs
@@ -23,8 +23,8 @@ export function skipRepeatedPeers(answers: KadResponses, clock: Clock): void {
     const addresses = multiaddrs.map(({ bytes }) => textOf(bytes)).join()
     const nowMs = clock.monotonicMs()
     const before = mentioned.get(peer)
-    if (before && before.addresses === addresses && nowMs - before.atMs < times.dhtMentionMs) return true
+    if (before && before.addresses === addresses && nowMs - before.atMs < networkTimes.dhtMentionMs) return true
     mentioned.set(peer, { addresses, atMs: nowMs })
-    return tell.call(answers, type, { detail: { id, multiaddrs } })
+    return dispatch.call(answers, type, { detail: { id, multiaddrs } })
   }
 }

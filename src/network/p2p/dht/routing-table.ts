@@ -1,7 +1,7 @@
-// Limits the routing table of a private DHT. kad-dht dials every peer that a response names until it knows 1,280, so among
-// hundreds of peers everybody is connected to everybody. Here each bucket has as many servers as Kademlia asks for, and
-// only the first few of them are dialed for it; others are added when they connect. A peer that disconnects is removed at
-// once, instead of when its bucket is full. kad-dht has no setting for either.
+// Limits the routing table of a private DHT. kad-dht dials every peer that a response names until it knows 1,280, so
+// among hundreds of peers everybody is connected to everybody. Here a bucket holds at most Kademlia's k servers. Only
+// the first few are dialed to fill it; the rest are added only if already connected. A peer that disconnects is removed
+// at once, instead of when its bucket is full. kad-dht has no setting for either.
 //
 // Source: Maymounkov and Mazieres, "Kademlia: A Peer-to-peer Information System Based on the XOR Metric" (2002).
 import type { Libp2p, PeerId as Libp2pPeerId } from '@libp2p/interface'
@@ -9,11 +9,11 @@ import { withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { sha256 } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
-import { times } from '../../../core/times.ts'
 import { compareDistance, sharedBits } from '../../../core/xor-distance.ts'
 import type { Kad, KadContact, KadTable } from '../libp2p/internals.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
 
-/** Keeps the table for as long as the node lives. */
+/** Applies the limits for the lifetime of the node. */
 export function limitRoutingTable(
   { node, clock }: { node: Libp2p; clock: Clock },
   { routingTable }: Pick<Kad, 'routingTable'>,
@@ -28,7 +28,7 @@ export function limitRoutingTable(
     let known = verifying
     for (const { kadId } of kb.toIterable()) if (sharedBits(own, kadId) === distance) known++
     const isConnected = node.getConnections(contact.peerId).length > 0
-    if (known >= (isConnected ? limits.dhtServersPerDistance : limits.dhtDialedPerDistance)) return false
+    if (known >= (isConnected ? networkLimits.dhtServersPerDistance : networkLimits.dhtDialedPerDistance)) return false
     if (isConnected) {
       routingTable.safeDispatchEvent('peer:ping', { detail: contact.peerId })
       return true
@@ -37,7 +37,7 @@ export function limitRoutingTable(
     try {
       // kad-dht verifies one contact after the other: dead ones must not hold up the rest for long.
       const dial = (signal: AbortSignal) => node.dial(contact.peerId, { signal })
-      await withDeadline(clock, times.dialAddressMs, 'connecting to a server of the DHT', dial, options)
+      await withDeadline(clock, networkTimes.dialAddressMs, 'connecting to a server of the DHT', dial, options)
       routingTable.safeDispatchEvent('peer:ping', { detail: contact.peerId })
       return true
     } catch {
@@ -50,8 +50,8 @@ export function limitRoutingTable(
 }
 
 /**
- * The contacts to which a peer at `own` stays connected: the nearest, and from each bucket the few that have been known for
- * longest, through which every key can be found.
+ * The contacts to which a peer at `own` stays connected: the nearest, and from each bucket the few that have been known
+ * for longest, through which every key can be found.
  */
 export function neededContacts(own: Uint8Array, contacts: readonly KadContact[]): Set<string> {
   const nearest = contacts.toSorted((a, b) => compareDistance(own, a.kadId, b.kadId)).slice(0, limits.dhtReplicas)
@@ -60,7 +60,7 @@ export function neededContacts(own: Uint8Array, contacts: readonly KadContact[])
   for (const { peerId, kadId } of contacts) {
     const distance = sharedBits(own, kadId)
     const count = perDistance.get(distance) ?? 0
-    if (count < limits.dhtDialedPerDistance) needed.add(peerId.toString())
+    if (count < networkLimits.dhtDialedPerDistance) needed.add(peerId.toString())
     perDistance.set(distance, count + 1)
   }
   return needed

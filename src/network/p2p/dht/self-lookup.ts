@@ -4,9 +4,9 @@
 import { withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import type { StepResult, Worker } from '../../../base/worker.ts'
-import { limits } from '../../../core/limits.ts'
 import type { Dht } from '../../../core/ports.ts'
 import { times } from '../../../core/times.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
 
 export class SelfLookup implements Worker {
   readonly name = 'looking itself up in the DHT'
@@ -29,13 +29,13 @@ export class SelfLookup implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     if (this.#dht.size() === 0) {
       this.#lookups = 0
-      return { next: 'later', delayMs: times.neighboursFirstMs, idleMs: times.idleLookMs }
+      return { next: 'later', delayMs: networkTimes.neighboursFirstMs, idleMs: times.idleCheckMs }
     }
-    if (this.#lookups < limits.neighbourLookups) {
+    if (this.#lookups < networkLimits.neighbourLookups) {
       const lookUp = (limited: AbortSignal) => this.#dht.closest(this.#self, { signal: limited })
       await withDeadline(this.#clock, times.lookUpMs, 'looking itself up in the DHT', lookUp, { signal })
       this.#lookups++
     }
-    return { next: 'later', delayMs: times.neighboursSecondMs, idleMs: times.idlePollMs }
+    return { next: 'later', delayMs: networkTimes.neighboursSecondMs, idleMs: times.idlePollMs }
   }
 }

@@ -1,6 +1,6 @@
-// Values in the DHT, read and written server by server. libp2p's own read fails if a single server cannot be corrected, and
-// its own write does not say how many servers stored the value. As a server, this peer validates values and never replaces
-// an IPNS record by an older one, which libp2p would.
+// Values in the DHT, read and written server by server. libp2p's own read fails if it cannot update a server that has
+// an outdated value, and its own write does not say how many servers stored the value. As a server, this peer validates
+// values and never replaces an IPNS record by an older one, which libp2p would.
 import { Key } from 'interface-datastore'
 import { base32 } from 'multiformats/bases/base32'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
@@ -10,12 +10,11 @@ import { ByteReader } from '../../../base/frames.ts'
 import type { Log } from '../../../base/log.ts'
 import { ipnsPeerOf } from '../../../core/ipns-name.ts'
 import { compareIpnsRecords, type IpnsRecord, verifyIpnsRecord } from '../../../core/ipns-record.ts'
-import { limits } from '../../../core/limits.ts'
 import type { PeerInfo } from '../../../core/peer.ts'
 import type { Network, Signer } from '../../../core/ports.ts'
-import { times } from '../../../core/times.ts'
 import { NetError } from '../errors.ts'
 import type { TableDatastore } from '../libp2p/datastore.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
 import { getValueMessage, putValueMessage, valueIn, valueOfRecord, valueRecord } from './messages.ts'
 
 export interface DhtValuesDeps {
@@ -25,7 +24,7 @@ export interface DhtValuesDeps {
   log: Log
 }
 
-/** Where values of one DHT are: its protocol, and the prefix of what this peer keeps for it. */
+/** One DHT's protocol name, and the datastore prefix under which this peer stores its values. */
 export interface ValueNetwork {
   protocol: string
   prefix: string
@@ -46,7 +45,7 @@ export async function sendValue(
   return answers.some((answer) => answer !== undefined)
 }
 
-/** The values that a server has: none, or one of each network. */
+/** Asks a server for a key's value. Returns at most one value per network. */
 export async function requestValue(
   deps: DhtValuesDeps,
   server: PeerInfo,
@@ -60,7 +59,7 @@ export async function requestValue(
   return answers.flatMap((answer) => (answer && valueIn(answer)) ?? [])
 }
 
-/** One question; undefined if there was no answer, which is how a server says that it does not take a value. */
+/** Sends one request. Returns undefined if there is no response, which is also how a server rejects a value. */
 async function ask(
   { network, clock, log }: DhtValuesDeps,
   server: PeerInfo,
@@ -73,7 +72,7 @@ async function ask(
     try {
       await channel.write([message], { signal })
       const answers = new ByteReader((readOptions) => channel.read(readOptions))
-      const answer = await answers.frame(limits.dhtMessageBytesMax, { signal })
+      const answer = await answers.frame(networkLimits.dhtMessageBytesMax, { signal })
       await channel.close({ signal })
       return answer
     } catch (error) {
@@ -82,7 +81,7 @@ async function ask(
     }
   }
   try {
-    return await withDeadline(clock, times.dhtValueMs, `asking ${server.peer}`, question, options)
+    return await withDeadline(clock, networkTimes.dhtValueMs, `asking ${server.peer}`, question, options)
   } catch (error) {
     options.signal?.throwIfAborted()
     log.debug(`${server.peer} gave no answer in the DHT: ${sentenceOf(error)}`)
@@ -90,7 +89,7 @@ async function ask(
   }
 }
 
-/** What this peer itself keeps for a network under a key. */
+/** Reads a DHT value from the local datastore. */
 export async function storedValue(
   datastore: TableDatastore,
   prefix: string,
@@ -103,7 +102,7 @@ export async function storedValue(
   }
 }
 
-/** Keeps a value of this peer's own as a server would. */
+/** Stores a value that this peer publishes in the local datastore, as a DHT server would. */
 export async function storeValue(
   { datastore, clock }: DhtValuesDeps,
   prefix: string,

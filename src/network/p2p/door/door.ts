@@ -1,6 +1,6 @@
-// The door lets a machine without any cluster key talk to one service of this peer, over its TCP port or the rendezvous. A visitor
-// never becomes a libp2p connection, so it cannot reach the DHT, identify, gossip or the relay. While no service is
-// registered, inbound sockets go to libp2p untouched.
+// The door lets a visitor, a machine without any cluster key, talk to one service of this peer over TCP, WebSocket or
+// the rendezvous. A visitor never becomes a libp2p connection, so it cannot reach the DHT, identify, gossip or the
+// relay. While no service is registered, inbound sockets go to libp2p untouched.
 import type { MultiaddrConnection, Stream, StreamMuxer } from '@libp2p/interface'
 import * as multistream from '@libp2p/multistream-select'
 import { abortable, withDeadline } from '../../../base/abort.ts'
@@ -8,11 +8,11 @@ import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Channel } from '../../../core/ports.ts'
-import { times } from '../../../core/times.ts'
 import { StreamChannel } from '../channel.ts'
-import { Handshakes } from '../connections/limit.ts'
+import { HandshakeLimiter } from '../connections/limit.ts'
 import { NetError } from '../errors.ts'
 import { rawStream } from '../libp2p/internals.ts'
+import { networkTimes } from '../limits.ts'
 import { doorLimits } from './limits.ts'
 import { greeting, openSession } from './session.ts'
 import { Tunnel } from './tunnel.ts'
@@ -33,7 +33,7 @@ export class Door {
   readonly #deps: { clock: Clock; log: Log }
   readonly #identity: Uint8Array
   readonly #services = new Map<string, Service>()
-  readonly #waiting = new Handshakes(doorLimits.waitingMax)
+  readonly #waiting = new HandshakeLimiter(doorLimits.waitingMax)
   readonly #accepted = new Set<MultiaddrConnection>()
 
   constructor(deps: { clock: Clock; log: Log }, identity: Uint8Array) {
@@ -52,10 +52,15 @@ export class Door {
     }
   }
 
-  /** Takes over an inbound socket if it begins with the greeting. Otherwise returns false, with none of its bytes consumed. */
+  /**
+   * Takes over an inbound socket whose first byte is that of the door's `greeting`. Otherwise returns false, with none
+   * of its bytes consumed.
+   */
   async intercept(socket: MultiaddrConnection): Promise<boolean> {
     if (this.#services.size === 0) return false
-    const first = await withDeadline(this.#deps.clock, times.handshakeMs, 'a handshake', () => peekFirstByte(socket))
+    const first = await withDeadline(this.#deps.clock, networkTimes.handshakeMs, 'a handshake', () =>
+      peekFirstByte(socket),
+    )
     if (first !== greeting[0]) return false
     this.#serve(socket).catch((error) => {
       this.#deps.log.debug(`a visitor from ${socket.remoteAddr} was dropped: ${sentenceOf(error)}`)

@@ -1,5 +1,6 @@
-// Lets a visitor reach the door of a member that it cannot dial, through one that it can. A peer forwards only to connected
-// peers that ask for it by speaking `forwardedProtocol`, and its own door is open for that only while there is one.
+// Lets a visitor (a machine without a cluster key) reach the door of a member that it cannot dial, through a member that
+// it can dial. A peer forwards only to connected peers that opt in by supporting `forwardedProtocol`, and offers the
+// forwarding service only while such a peer is connected.
 import type { Libp2p } from '@libp2p/interface'
 import { withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -12,9 +13,9 @@ import { plainPeerId } from '../peer-id.ts'
 import type { Door } from './door.ts'
 import { doorLimits } from './limits.ts'
 
-/** At the door of the member in between: one frame with a PeerId, one byte in reply, and then the visitor's bytes. */
+/** The forwarding member's door service. The visitor sends a framed PeerId, gets one byte back, then is forwarded. */
 export const forwardService = '/potluck/forward/1'
-/** From that member to the peer behind it, which passes the stream to `Door.receive`. */
+/** The protocol from the forwarding member to the target peer, which passes the stream to `Door.receive`. */
 export const forwardedProtocol = '/potluck/forwarded/1'
 
 interface ForwardDeps {
@@ -24,7 +25,7 @@ interface ForwardDeps {
   clock: Clock
 }
 
-/** Returns the way to stop. */
+/** Starts forwarding. Returns a function that stops it. */
 export function forwardVisitors({ node, network, door, clock }: ForwardDeps): () => void {
   const targets = new Set<PeerId>()
   let close: (() => void) | undefined

@@ -1,4 +1,5 @@
-// The visitor's end of the door: a channel to one service of a peer, without a host and without any cluster key.
+// The client side of the door. Opens a channel to one service of a peer, without a running `Host` or any cluster key.
+
 import type { Connection, MultiaddrConnection, Upgrader } from '@libp2p/interface'
 import * as multistream from '@libp2p/multistream-select'
 import { tcp } from '@libp2p/tcp'
@@ -19,6 +20,8 @@ import { gatherReads } from '../libp2p/read-gathering.ts'
 import { coalesceWrites } from '../libp2p/write-coalescing.ts'
 import { visit } from '../rendezvous/dial.ts'
 import { rendezvousLimits } from '../rendezvous/limits.ts'
+import { isWebSocket } from '../websocket/address.ts'
+import { dialWebSocket } from '../websocket/connection.ts'
 import { askToForward, forwardService } from './forward.ts'
 import { doorLimits } from './limits.ts'
 import { openSession, silentLogger } from './session.ts'
@@ -26,14 +29,17 @@ import { Tunnel } from './tunnel.ts'
 
 export interface KnockOptions extends Abortable {
   identity: Uint8Array
-  /** A direct TCP multiaddr or a rendezvous address. If it ends with `/p2p/…`, only that peer is accepted. */
+  /**
+   * A direct TCP or WebSocket multiaddr or a rendezvous address. If it ends with `/p2p/…`, only that peer is accepted.
+   */
   address: string
   service: string
 }
 
 /**
- * `signal` applies until the channel is returned. The caller aborts the channel, or closes it and reads to its end. Throws
- * ADDRESS_INVALID, DIAL_FAILED, RENDEZVOUS_UNAVAILABLE, and PROTOCOL_UNSUPPORTED if the peer does not offer the service.
+ * Opens a channel to a service at a peer's door. `signal` applies until the channel is returned. The caller aborts the
+ * channel, or closes it and reads to its end. Throws ADDRESS_INVALID, DIAL_FAILED, RENDEZVOUS_UNAVAILABLE, and
+ * PROTOCOL_UNSUPPORTED if the peer does not offer the service.
  */
 export async function knock({ clock, log }: { clock: Clock; log: Log }, options: KnockOptions): Promise<Channel> {
   const address = parseAddress(options.address)
@@ -90,8 +96,9 @@ export async function knockThrough(
 /** `end` closes only our half: closing all of the socket could reset it before the peer has read everything. */
 type Socket = MultiaddrConnection & { end(): void }
 
-/** libp2p's TCP transport returns whatever its upgrader makes of the socket. */
+/** Opens a raw socket. libp2p's TCP transport returns its upgrader's result, so it gets a pass-through upgrader. */
 async function dial(address: Multiaddr, signal: AbortSignal): Promise<Socket> {
+  if (isWebSocket(address)) return await dialWebSocket(address, signal)
   const upgrader = { upgradeOutbound: async (socket: MultiaddrConnection) => socket } as unknown as Upgrader
   const socket: Connection = await tcp()({ logger: silentLogger }).dial(address, { upgrader, signal })
   const plain = gatherReads(coalesceWrites(socket as unknown as MultiaddrConnection))

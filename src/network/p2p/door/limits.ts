@@ -1,7 +1,7 @@
-// Limits of the door. Anybody who can reach a peer's port can knock.
+// Limits of the door, the listener for peers without the cluster secret. Anybody who can reach the port can use it.
 
 export const doorLimits = {
-  /** Visitors that no handler has accepted yet. One more evicts the oldest from the site with the most. */
+  /** Visitors that no handler has accepted yet. One more evicts the oldest from the busiest network (`siteOf`). */
   waitingMax: 16,
   /** Accepted visitors at a time. Each may have a full stream window in memory. */
   acceptedMax: 8,
@@ -9,14 +9,14 @@ export const doorLimits = {
   acceptMs: 20_000,
   /** For connecting, the handshake and selecting a service. */
   knockMs: 15_000,
-  /** Visitors that are forwarded to other members at a time: fewer than `acceptedMax`, so that they cannot keep a recovery out. */
+  /** Concurrent visitors forwarded to other members. Below `acceptedMax`, so that they cannot block a recovery. */
   forwardedMax: 4,
-  /** For all of a forwarded visit. The door behind drops a visitor without a valid ticket much sooner. */
+  /** Timeout for a whole forwarded visit. The target's door drops a visitor without a valid ticket much sooner. */
   forwardMs: 90_000,
-  /** A member hears of an issuer's first ticket a moment after it was printed. */
+  /** Attempts to be forwarded. Members start forwarding to an admin a moment after it issues its first ticket. */
   forwardTries: 3,
   forwardRetryMs: 1_500,
-  /** A PeerId as text. */
+  /** Maximum size of a forwarding request, which is a PeerId as text. */
   peerBytesMax: 128,
   /** How often a finished visitor checks whether its last bytes have been sent. */
   flushPollMs: 50,

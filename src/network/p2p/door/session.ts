@@ -1,5 +1,6 @@
-// The layers of a door connection, shared by both ends: a greeting in each direction, Noise without a cluster key, and yamux
-// with a single stream for flow control and half-closing. The service is selected on that stream with multistream-select.
+// The layers of a door connection, shared by both ends: a greeting in each direction, Noise without a cluster key, and
+// yamux with a single stream for flow control and half-closing. The service is selected on that stream with
+// multistream-select.
 import type { ComponentLogger, Logger, MultiaddrConnection, StreamMuxer } from '@libp2p/interface'
 import type { NoiseComponents } from '@libp2p/noise'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
@@ -14,7 +15,10 @@ import { leanNoise } from '../libp2p/lean-noise.ts'
 import { yamuxWithWindows } from '../libp2p/stream-windows.ts'
 import { remotePeerOf } from '../peer-id.ts'
 
-/** A multistream-select line, so that a peer without an open door refuses it at once. libp2p's own first byte is 0x13. */
+/**
+ * The first bytes that each end sends. They form a multistream-select line, so that a peer without an open door refuses
+ * them at once. The first byte distinguishes them from a libp2p connection, which starts with 0x13.
+ */
 export const greeting: Uint8Array = Buffer.from('\x10/potluck/door/1\n', 'latin1')
 
 const ignore = () => {}
@@ -52,7 +56,7 @@ async function exchangeGreetings(socket: MultiaddrConnection, signal: AbortSigna
   const stream = byteStream(socket)
   try {
     await stream.write(Uint8Array.from(greeting), { signal })
-    // The first byte alone tells a refusal, which is shorter than a greeting.
+    // Check the first byte separately: a refusal is shorter than the greeting, so reading all of it could hang.
     for (const expected of [greeting.subarray(0, 1), greeting.subarray(1)]) {
       const received = await stream.read({ bytes: expected.byteLength, signal })
       if (!sameBytes(received.subarray(), expected)) throw new Error('another greeting')

@@ -1,17 +1,17 @@
-// Messages to everybody who subscribes to a topic, by gossipsub. Authors sign them. Some may be lost, so whoever needs all
-// of them also reconciles. In a private network they are encrypted for members: a hub forwards what it cannot read.
+// Broadcasts signed messages to a topic's subscribers with gossipsub. Messages can be lost, so a component that needs
+// all of them must also reconcile. In a private network they are encrypted: a hub forwards them but cannot read them.
 import type { GossipSub, GossipsubMessage } from '@libp2p/gossipsub'
 import { Listeners } from '../../../base/listeners.ts'
 import type { Log } from '../../../base/log.ts'
-import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Broadcast } from '../../../core/ports.ts'
 import { NetError } from '../errors.ts'
+import { networkLimits } from '../limits.ts'
 import { plainPeerId } from '../peer-id.ts'
 import type { Keyring } from '../secrets/keyring.ts'
 
 export interface BroadcastMessage {
-  /** The author, proven by signature, not whoever passed the message on. */
+  /** The author, proven by signature. It may differ from the peer that forwarded the message. */
   from: PeerId
   bytes: Uint8Array
 }
@@ -33,18 +33,18 @@ export class GossipBroadcast implements Broadcast {
     this.#gossip.addEventListener('gossipsub:message', ({ detail }) => this.#onMessage(detail))
   }
 
-  /** Sends to all who listen now; returns to how many peers it went, which may be none. Throws GOSSIP_TOO_LARGE and NOT_A_MEMBER. */
+  /** Returns how many peers the message was sent to, possibly 0. Throws GOSSIP_TOO_LARGE and NOT_A_MEMBER. */
   async publish(topic: string, bytes: Uint8Array): Promise<number> {
-    if (bytes.byteLength > limits.gossipBytesMax)
+    if (bytes.byteLength > networkLimits.gossipBytesMax)
       throw new NetError(
         'GOSSIP_TOO_LARGE',
-        `a message of ${bytes.byteLength} bytes is over the limit of ${limits.gossipBytesMax} for broadcasts`,
+        `a message of ${bytes.byteLength} bytes is over the limit of ${networkLimits.gossipBytesMax} for broadcasts`,
       )
     if (this.#keyring?.isStorage) return 0
     return (await this.#gossip.publish(topic, this.#keyring?.seal(topic, bytes) ?? bytes)).recipients.length
   }
 
-  /** Calls back for every message of others; the returned function stops that. */
+  /** Calls `listener` for every message from another peer. Returns a function that unsubscribes. */
   subscribe(topic: string, listener: (message: BroadcastMessage) => void): () => void {
     const listeners = this.#listeners.get(topic) ?? new Listeners(this.#log, `'${topic}'`)
     if (listeners.size === 0) this.#gossip.subscribe(topic)
@@ -69,6 +69,6 @@ export class GossipBroadcast implements Broadcast {
     const from = plainPeerId(msg.from)
     const bytes = this.#keyring ? this.#keyring.unseal(msg.topic, from, msg.data) : msg.data
     if (!bytes) this.#log.debug(`a message of ${from} on '${msg.topic}' was sealed by no member`)
-    else this.#listeners.get(msg.topic)?.tell({ from, bytes })
+    else this.#listeners.get(msg.topic)?.emit({ from, bytes })
   }
 }

@@ -3,6 +3,7 @@
 import type { Worker } from '../../../base/worker.ts'
 import { times } from '../../../core/times.ts'
 import { type Gossip, runHeartbeat } from '../libp2p/internals.ts'
+import { networkTimes } from '../limits.ts'
 
 export function gossipHeartbeat(gossip: Gossip): Worker {
   return {
@@ -10,7 +11,7 @@ export function gossipHeartbeat(gossip: Gossip): Worker {
     status: () => `${gossip.getPeers().length} peers gossip`,
     async step() {
       await runHeartbeat(gossip)
-      return { next: 'later', delayMs: times.gossipHeartbeatMs, idleMs: times.idleLookMs }
+      return { next: 'later', delayMs: networkTimes.gossipHeartbeatMs, idleMs: times.idleCheckMs }
     },
   }
 }

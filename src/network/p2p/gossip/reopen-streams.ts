@@ -1,11 +1,11 @@
 // Gossip across several connections to one peer. gossipsub opens one stream per peer, on a new connection. When that
 // connection closes and another stays (one relayed, one direct), nothing opens the stream again and messages are lost.
-// Identifying the peer again on the remaining connection does.
+// Running identify again on the remaining connection makes gossipsub reopen it.
 import type { Connection, Libp2p } from '@libp2p/interface'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
-import { times } from '../../../core/times.ts'
+import { networkTimes } from '../limits.ts'
 
 export interface GossipStreamsDeps {
   node: Libp2p
@@ -14,7 +14,7 @@ export interface GossipStreamsDeps {
   log: Log
 }
 
-/** Opens the stream of gossip to a peer again after its connection went; the returned function ends that. */
+/** Reopens the gossip stream to a peer when one of its connections closes. Returns a function that stops this. */
 export function reopenGossipStreams({ node, identify, clock, log }: GossipStreamsDeps): () => void {
   const waiting = new Map<string, () => void>()
   const reopen = (peer: Connection['remotePeer']) => {
@@ -30,7 +30,7 @@ export function reopenGossipStreams({ node, identify, clock, log }: GossipStream
     // Streams of the connection close a little after it.
     waiting.set(
       key,
-      clock.timer(times.gossipMendMs, () => reopen(remotePeer)),
+      clock.timer(networkTimes.gossipReopenMs, () => reopen(remotePeer)),
     )
   }
   node.addEventListener('connection:close', onClose)

@@ -1,6 +1,6 @@
-// Encryption of broadcasts. They pass through hubs, which are no members, so members encrypt them with a key that only
-// members have: ChaCha20-Poly1305 (RFC 8439) with a random nonce, bound to topic and author. This also keeps others from
-// publishing.
+// Encryption of broadcasts. They pass through hubs, which are not members, so members encrypt them with a key that only
+// members have: ChaCha20-Poly1305 (RFC 8439) with a random nonce, bound to topic and author. This also keeps
+// non-members from publishing.
 import { createCipheriv, createDecipheriv } from 'node:crypto'
 
 const nonceBytes = 12
@@ -15,7 +15,7 @@ export interface Envelope {
   from: string
 }
 
-/** `nonce` must be new for every message of a key: 12 random bytes are, for some thousand million messages. */
+/** `nonce` must never repeat for a key. 12 random bytes are safe for a few billion messages. */
 export function seal(key: Uint8Array, nonce: Uint8Array, envelope: Envelope, plain: Uint8Array): Uint8Array {
   const sealing = createCipheriv(cipher, key, nonce, options)
   sealing.setAAD(boundTo(envelope), { plaintextLength: plain.byteLength })

@@ -9,7 +9,7 @@ import { afterHandshakes } from './internals.ts'
 /** Listed after the stream muxers, where a peer ignores names that it does not know. */
 const offer = 'potluck-aes-256-gcm-1'
 const tagBytes = 16
-/** Copying this much is cheaper than a call of the cipher for each piece. */
+/** A message up to this size is joined before encryption: the copy is cheaper than one cipher call per piece. */
 const joinedBytesMax = 4_096
 /** At most 64 GiB. RFC 8446, section 5.5, allows about 360 GiB for one key. */
 const messagesPerKey = 2 ** 20

@@ -1,19 +1,19 @@
-// Backpressure for a whole connection: while too much of what a peer sent waits to be processed, nothing more is read from
-// its socket, and TCP slows it down. Some programs, Kubo among them, open a stream for each message without waiting for it.
-// A limit that resets streams would lose those messages unnoticed.
+// Backpressure for a whole connection: while too much of what a peer sent waits to be processed, nothing more is read
+// from its socket, and TCP slows it down. Some programs, Kubo among them, open a stream for each message without
+// waiting for it. A limit that resets streams would lose those messages unnoticed.
 //
-// What counts: streams on which the other side has finished sending, unread bytes, replies that it has not taken, and open
-// streams, which need memory. None of these needs more data from it to complete. The more is waiting on all connections,
-// the less each may have. A connection that stays paused answers no ping, and is closed for that.
+// The backlog consists of streams on which the peer has finished sending, unread bytes, unsent replies, and a fixed
+// amount of memory per open stream. None of these needs more data from the peer to complete. The larger the backlog of
+// all connections, the lower the limit for each. A connection that stays paused misses its pings and is closed.
 import type { MessageStream, StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import type { Clock } from '../../../base/clock.ts'
-import { limits } from '../../../core/limits.ts'
 import { unreadBytesOf } from '../channel.ts'
+import { networkLimits } from '../limits.ts'
 import { type RawStream, rawStream } from './internals.ts'
 
 /** How soon a paused connection is checked again. */
-const lookAgainMs = 5
-/** The fraction of what is left for all that one connection may have. */
+const recheckMs = 5
+/** The fraction of the remaining global budget that one connection may use. */
 const partOfRest = 1 / 4
 
 /** A muxer factory that applies backpressure to its connections. */
@@ -61,9 +61,9 @@ class InboundGate {
   #update(): void {
     const { status, readStatus } = this.#connection
     if (status !== 'open') return
-    // Reading resumes when half of that is processed, not after each stream.
+    // Hysteresis: resume only when the backlog is down to half of the limit.
     this.#isPaused = this.#isOver(this.#isPaused ? 0.5 : 1)
-    if (this.#isPaused) this.#clock.timer(lookAgainMs, () => this.#update())
+    if (this.#isPaused) this.#clock.timer(recheckMs, () => this.#update())
     if (this.#isPaused && readStatus === 'readable') this.#connection.pause()
     if (!this.#isPaused && readStatus === 'paused') this.#connection.resume()
   }
@@ -73,19 +73,19 @@ class InboundGate {
     let ended = 0
     for (const { direction, remoteWriteStatus } of this.#muxer.streams)
       if (direction === 'inbound' && remoteWriteStatus === 'closed') ended++
-    if (ended > limits.endedStreamsMax * part) return true
+    if (ended > networkLimits.endedStreamsMax * part) return true
     const bytes = this.#waitingBytes()
-    if (bytes <= limits.connectionWaitingBytesMin * part) return false
+    if (bytes <= networkLimits.connectionWaitingBytesMin * part) return false
     let all = 0
     for (const gate of this.#gates) all += gate.#waitingBytes()
-    const most = Math.min(limits.connectionWaitingBytesMax, (limits.waitingBytesMax - all) * partOfRest)
-    return bytes > Math.max(limits.connectionWaitingBytesMin, most) * part
+    const most = Math.min(networkLimits.connectionWaitingBytesMax, (networkLimits.waitingBytesMax - all) * partOfRest)
+    return bytes > Math.max(networkLimits.connectionWaitingBytesMin, most) * part
   }
 
   #waitingBytes(): number {
     let bytes = this.#connection.writeBufferLength
     for (const stream of this.#muxer.streams)
-      bytes += limits.streamBytes + stream.readBufferLength + unreadBytesOf(stream)
+      bytes += networkLimits.streamBytes + stream.readBufferLength + unreadBytesOf(stream)
     return bytes
   }
 }

@@ -1,6 +1,6 @@
-// libp2p's datastore over a Table, so that the peer store and the records of the DHT survive a restart. libp2p writes all
-// the time, and other peers can tell all of it again, so writes are batched about once a second; a crash may lose the last
-// ones. Strangers decide what is written here, so values, peers and records are limited.
+// libp2p's datastore over a Table, so that the peer store and the records of the DHT survive a restart. libp2p writes
+// all the time, and all of it can be learned from other peers again, so writes are batched about once a second; a crash
+// may lose the last ones. Untrusted peers control the data, so the numbers of values, peers and records are limited.
 import { NotFoundError } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { BaseDatastore } from 'datastore-core'
@@ -10,9 +10,8 @@ import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { Lru } from '../../../base/lru.ts'
 import type { ActivityDeps } from '../../../core/activities.ts'
-import { limits } from '../../../core/limits.ts'
 import type { Table } from '../../../core/ports.ts'
-import { times } from '../../../core/times.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
 
 const peersPrefix = '/peers/'
 const recordPrefixes = ['/dht/provider/', '/lan-dht/provider/']
@@ -36,11 +35,11 @@ export class TableDatastore extends BaseDatastore {
   #writing = new Map<string, Uint8Array | undefined>()
   #flushing: Promise<void> | undefined
   #cancelTimer: (() => void) | undefined
-  /** Keys of known peers, those heard of longest ago first. */
-  readonly #peers = new Lru<string, true>(limits.peersKnownMax)
+  /** Keys of known peers, least recently updated first. */
+  readonly #peers = new Lru<string, true>(networkLimits.peersKnownMax)
   /** Keys of values kept for the DHT, those stored longest ago first. */
-  readonly #values = new Lru<string, true>(limits.dhtValuesMax)
-  /** Records of providers in the DHT by who put them there. */
+  readonly #values = new Lru<string, true>(networkLimits.dhtValuesMax)
+  /** The number of DHT provider records per provider. */
   readonly #records = new Map<string, number>()
   #recordsInAll = 0
 
@@ -63,8 +62,10 @@ export class TableDatastore extends BaseDatastore {
 
   override async put(key: Key, value: Uint8Array): Promise<Key> {
     const name = key.toString()
-    if (value.byteLength > limits.datastoreValueBytesMax)
-      throw new Error(`a value of ${value.byteLength} bytes is over the limit of ${limits.datastoreValueBytesMax}`)
+    if (value.byteLength > networkLimits.datastoreValueBytesMax)
+      throw new Error(
+        `a value of ${value.byteLength} bytes is over the limit of ${networkLimits.datastoreValueBytesMax}`,
+      )
     const owner = recordOwner(name)
     if (owner !== undefined && this.#valueOf(name) === undefined) {
       if (!this.#hasRoom(owner)) throw new Error(`no more records are taken from ${owner}`)
@@ -78,7 +79,10 @@ export class TableDatastore extends BaseDatastore {
     }
     this.#set(name, value)
     this.#pendingBytes += value.byteLength
-    if (this.#pending.size >= limits.datastorePendingMax || this.#pendingBytes >= limits.datastorePendingBytes)
+    if (
+      this.#pending.size >= networkLimits.datastorePendingMax ||
+      this.#pendingBytes >= networkLimits.datastorePendingBytes
+    )
       await this.flush()
     return key
   }
@@ -144,12 +148,12 @@ export class TableDatastore extends BaseDatastore {
 
   #set(name: string, value: Uint8Array | undefined): void {
     this.#pending.set(name, value)
-    // Every lookup in the DHT renews the dates of addresses, which is not worth waking a disk.
+    // Every DHT lookup updates address timestamps. While the peer is idle, that is not worth waking a disk.
     if (this.#activity?.isIdle && name.startsWith(peersPrefix)) {
       this.#stopWaiting ??= this.#activity.onResume(() => void this.flush())
       return
     }
-    this.#cancelTimer ??= this.#clock.timer(times.datastoreDelayMs, () => {
+    this.#cancelTimer ??= this.#clock.timer(networkTimes.datastoreDelayMs, () => {
       this.#cancelTimer = undefined
       void this.flush()
     })
@@ -161,7 +165,7 @@ export class TableDatastore extends BaseDatastore {
     return this.#table.get(name)
   }
 
-  // kad-dht answers nobody who asks for a key with a provider that the peer store has forgotten: such records are hidden.
+  // Hides the records of providers that the peer store has evicted: kad-dht would fail every request for their keys.
   #isOfUse(name: string): boolean {
     const owner = recordOwner(name)
     if (owner === undefined || owner === anybody) return true
@@ -173,7 +177,10 @@ export class TableDatastore extends BaseDatastore {
   }
 
   #hasRoom(owner: string): boolean {
-    return this.#recordsInAll < limits.dhtRecordsMax && (this.#records.get(owner) ?? 0) < limits.dhtRecordsPerPeerMax
+    return (
+      this.#recordsInAll < networkLimits.dhtRecordsMax &&
+      (this.#records.get(owner) ?? 0) < networkLimits.dhtRecordsPerPeerMax
+    )
   }
 
   #count(owner: string, by: 1 | -1): void {
@@ -195,7 +202,7 @@ function isValue(name: string): boolean {
   return valuePrefixes.some((prefix) => name.startsWith(prefix))
 }
 
-/** Who put a provider record of the DHT here; those that do not say count as one. Undefined for what is no such record. */
+/** The provider named in a provider record's key, or `anybody` if it names none. Undefined for other keys. */
 function recordOwner(name: string): string | undefined {
   const [, kind, owner] = /^\/(?:lan-)?dht\/(provider)\/[^/]+(?:\/([^/]+))?$/.exec(name) ?? []
   return kind === undefined ? undefined : (owner ?? anybody)

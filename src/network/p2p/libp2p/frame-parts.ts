@@ -1,6 +1,6 @@
-// Frames of yamux, handed on in parts as their bytes come. The library keeps a frame until it is whole, and believes whatever length it
-// claims: anybody who could connect could make it keep 4 GiB. Here nothing is kept but a header, and each part counts against the
-// window of its stream at once.
+// A yamux frame decoder that emits data frames in parts as their bytes arrive. The library's decoder buffers a whole
+// frame and trusts its declared length, so any peer could make it buffer 4 GiB. This one buffers only a header, and
+// each part counts against its stream's window immediately.
 // Format: https://github.com/libp2p/specs/blob/master/yamux/README.md
 import { Uint8ArrayList } from 'uint8arraylist'
 import { NetError } from '../errors.ts'
@@ -13,10 +13,10 @@ const openingFlags = 0b11
 
 export class FrameParts {
   readonly #unread = new Uint8ArrayList()
-  /** What is still to come of a frame with data. */
+  /** The header for the remainder of a partly received data frame. */
   #rest: FrameHeader | undefined;
 
-  /** Throws STREAM_BROKEN for what is not yamux. */
+  /** Throws STREAM_BROKEN if a header has an unknown yamux version. */
   *emitFrames(bytes: Uint8Array | Uint8ArrayList): Generator<Frame> {
     this.#unread.append(bytes)
     while (this.#unread.byteLength >= (this.#rest ? 1 : headerBytes)) {

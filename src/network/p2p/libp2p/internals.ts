@@ -1,5 +1,5 @@
-// The parts of libp2p that its types hide, and that any release may change. No other file uses such parts. They are tried once
-// when the host opens: a missing one would otherwise show much later, for example as connections that close for no reason.
+// All access to libp2p's private APIs, which any libp2p version may change. Most are checked once when the host opens:
+// a missing one would otherwise show much later, for example as connections that close for no reason.
 import { createPrivateKey, createPublicKey } from 'node:crypto'
 import { Socket } from 'node:net'
 import type { GossipSub } from '@libp2p/gossipsub'
@@ -39,15 +39,15 @@ export function socketOf(connection: MultiaddrConnection): Socket {
   return (connection as MultiaddrConnection & { socket: Socket }).socket
 }
 
-/** How a connection that Noise has secured opens what comes; both steps can be replaced. */
+/** The two steps in which a Noise connection decrypts incoming data. Both can be replaced. */
 export interface NoiseRecords {
-  /** Cuts messages out of what comes. */
+  /** Splits incoming bytes into messages. */
   decoder: { decode(bytes: Uint8Array | Uint8ArrayList): Iterable<Uint8ArrayList> }
   decrypt(message: Uint8ArrayList): Uint8Array | Uint8ArrayList
   readonly handshake: { decrypt(message: Uint8ArrayList): Uint8Array | Uint8ArrayList }
 }
 
-/** Undefined where it works in another way, which is as good, only slower. */
+/** Undefined if Noise's internals have changed. The connection then still works, but more slowly. */
 export function recordsOf({ connection }: SecuredConnection): NoiseRecords | undefined {
   const records = connection as typeof connection & Partial<NoiseRecords>
   const used = [records.decrypt, records.handshake?.decrypt, records.decoder?.decode]
@@ -75,12 +75,12 @@ interface NoiseInside extends Record<(typeof handshakeRoles)[number], (...given:
   crypto: Record<'encrypt' | 'decrypt', (bytes: unknown, nonce: unknown, data: unknown, key: Uint8Array) => unknown>
 }
 
-/** Does nothing where Noise works in another way. */
+/** Installs the hooks in a Noise encrypter. Does nothing if Noise's internals have changed. */
 export function afterHandshakes(encrypter: object, { offers, onDone }: HandshakeHooks): void {
   const inside = encrypter as NoiseInside
   const { crypto, extensions } = inside
   if (!extensions || !crypto?.encrypt || !crypto.decrypt || !handshakeRoles.every((role) => role in inside)) return
-  // Noise shows a transport key only to its cipher.
+  // Noise passes a transport key only to its cipher, so capture it with a temporary fake cipher.
   const keyOf = (handshake: Handshake, direction: 'encrypt' | 'decrypt'): Uint8Array => {
     const cipher = crypto[direction]
     let found: Uint8Array | undefined
@@ -106,24 +106,24 @@ export function afterHandshakes(encrypter: object, { offers, onDone }: Handshake
   }
 }
 
-/** What the identity at the other end has signed for Noise: another thing for each process. */
+/** The remote identity's signature of its Noise key. It differs for each process. */
 export function noiseSignatureOf(connection: SecuredConnection['connection']): Uint8Array | undefined {
   const { handshake } = connection as typeof connection & { handshake?: { payload?: { identitySig?: Uint8Array } } }
   return handshake?.payload?.identitySig
 }
 
-/** What comes before the 32 bytes of a private key of X25519 in PKCS #8 (RFC 8410). */
-const beforeX25519Key = Buffer.from('302e020100300506032b656e04220420', 'hex')
+/** The PKCS #8 header of a 32-byte X25519 private key (RFC 8410). */
+const x25519Pkcs8Header = Buffer.from('302e020100300506032b656e04220420', 'hex')
 
-/** What an identity signs for a process whose Noise has this private key. */
+/** The payload that an identity signs in the handshake when Noise uses this private key. */
 export function signedByNoise(noiseKey: Uint8Array): Uint8Array {
-  // The crypto in JavaScript that Noise exports would first make tables, which took a tenth of a start.
-  const key = createPrivateKey({ key: Buffer.concat([beforeX25519Key, noiseKey]), format: 'der', type: 'pkcs8' })
+  // Use node:crypto. Noise's JavaScript implementation precomputes tables, which costs a tenth of the startup time.
+  const key = createPrivateKey({ key: Buffer.concat([x25519Pkcs8Header, noiseKey]), format: 'der', type: 'pkcs8' })
   const { x } = createPublicKey(key).export({ format: 'jwk' })
   return new Uint8Array(Buffer.concat([Buffer.from('noise-libp2p-static-key:'), Buffer.from(x!, 'base64url')]))
 }
 
-/** Has libp2p's TCP transport make a connection of this socket, instead of dialing. */
+/** Makes libp2p's TCP transport build a connection on an existing socket instead of dialing. */
 export function dialOver(
   transport: Transport,
   socket: Socket,
@@ -139,7 +139,7 @@ export async function pingMuxer(connection: Connection, signal: AbortSignal): Pr
   await muxerOf(connection).ping({ signal })
 }
 
-/** A frame of the stream multiplexer, as the specification of yamux has it. */
+/** A frame header as the yamux specification defines it. */
 export interface FrameHeader {
   type: number
   flag: number
@@ -156,7 +156,7 @@ interface FrameDecoder {
   emitFrames(bytes: Uint8Array | Uint8ArrayList): Iterable<Frame>
 }
 
-/** Gives a new muxer another way to cut frames out of what comes. */
+/** Replaces the frame decoder of a new muxer. */
 export function decodeFramesWith(muxer: StreamMuxer, decoder: FrameDecoder): void {
   const decoding = muxer as StreamMuxer & { decoder?: FrameDecoder }
   expectMethods('yamux', decoding.decoder, ['emitFrames'])
@@ -168,15 +168,15 @@ export interface FramedStream {
   sendFrame: (header: FrameHeader, data?: Uint8ArrayList) => boolean
 }
 
-/** Shows every stream of a connection, whoever opens it, before anything is sent on it. */
-export function onNewStream(muxer: StreamMuxer, show: (stream: FramedStream) => void): void {
+/** Calls `onStream` with each new inbound or outbound stream, before anything is sent on it. */
+export function onNewStream(muxer: StreamMuxer, onStream: (stream: FramedStream) => void): void {
   expectMethods('yamux', muxer, ['_newStream'])
   const making = muxer as StreamMuxer & { _newStream: (...how: unknown[]) => FramedStream }
   const make = making._newStream.bind(muxer)
   making._newStream = (...how) => {
     const stream = make(...how)
     expectMethods('yamux', stream, ['sendFrame'])
-    show(stream)
+    onStream(stream)
     return stream
   }
 }
@@ -189,7 +189,7 @@ function muxerOf(connection: Connection): PingingMuxer {
   return (connection as Connection & { muxer: PingingMuxer }).muxer
 }
 
-/** What a muxer takes for the time of a round trip, in milliseconds; less than 0 while it does not know. Can be replaced. */
+/** Exposes the muxer's replaceable `getRTT`: the round-trip time in milliseconds, negative until it is measured. */
 export function roundTripsOf(muxer: StreamMuxer): { getRTT: () => number } {
   return muxer as StreamMuxer & { getRTT: () => number }
 }
@@ -204,7 +204,8 @@ export interface KadContact {
 export interface KadTable {
   readonly size: number
   remove(peer: Libp2pPeerId): Promise<void>
-  /** 'peer:ping' tells who has been seen alive, so that connections to the nearest are kept. */
+  addEventListener(type: 'peer:add', listen: () => void): void
+  /** 'peer:ping' reports a peer as alive, so that kad-dht keeps the connections to the nearest peers. */
   safeDispatchEvent(type: 'peer:ping', init: { detail: Libp2pPeerId }): boolean
   readonly kb: {
     /** Whether a contact that a bucket has room for is alive: kad-dht dials and pings it. */
@@ -263,7 +264,7 @@ export async function checkInternals({ logger, upgrader, kads, gossip }: Interna
   }
   expectMethods('gossipsub', gossip, ['getMeshPeers', 'heartbeat'])
   expectMethods('gossipsub', gossip.score, ['background'])
-  // The keyring changes this map: were it a copy, secrets that have been replaced would go on connecting.
+  // The keyring mutates this map. If libp2p returned a copy, peers could still connect with replaced secrets.
   const encrypters = upgrader.getConnectionEncrypters()
   if (encrypters !== upgrader.getConnectionEncrypters()) throw changed('libp2p', 'encrypters')
   await checkConnection(tcp()({ logger }), upgrader)
@@ -271,7 +272,7 @@ export async function checkInternals({ logger, upgrader, kads, gossip }: Interna
 
 const rawMethods = ['onData', 'sendData']
 
-/** Makes a connection as any other, on a socket that leads nowhere. */
+/** Builds an ordinary connection on an unconnected socket, and checks its internals. */
 async function checkConnection(transport: Transport, upgrader: Upgrader): Promise<void> {
   const socket = new Socket()
   const [muxerFactory] = upgrader.getStreamMuxers().values()

@@ -1,7 +1,8 @@
 // Noise without a copy of every message. libp2p's record layer joins the pieces of each message into a buffer for the
 // plaintext, which only one of its two ciphers uses, and that for small messages alone.
 //
-// It also hands on each message by itself, and finds out that nothing is left by an error. Here all that has come is opened in one go.
+// It also emits each message separately, and detects the end of its input by catching an exception. This module
+// decrypts all received messages in one pass.
 
 import type { ConnectionEncrypter, MessageStream, SecuredConnection } from '@libp2p/interface'
 import { type NoiseComponents, noise } from '@libp2p/noise'
@@ -13,8 +14,8 @@ import { type NoiseRecords, recordsOf } from './internals.ts'
 const tagBytes = 16
 const lengthBytes = 2
 
-/** Who looks at each connection that was secured, and the Noise key of this process. */
-export interface Onlooker {
+/** Inspects each connection after its handshake, and supplies this process's static Noise key. */
+export interface HandshakeObserver {
   readonly noiseKey: Uint8Array
   secured(secured: SecuredConnection, stream: MessageStream): Promise<void>
 }
@@ -26,56 +27,58 @@ export function leanNoise({
 }: {
   offersAes?: boolean
   prologueBytes?: Uint8Array
-  onlooker?: Onlooker | undefined
+  onlooker?: HandshakeObserver | undefined
 } = {}): (components: NoiseComponents) => ConnectionEncrypter {
   return (components) => {
     const plain = (offersAes ? noiseWithAes : noise)({
       ...(prologueBytes && { prologueBytes }),
       ...(onlooker && { staticNoiseKey: onlooker.noiseKey }),
     })(components)
-    const shown = async (stream: MessageStream, securing: Promise<SecuredConnection>) => {
+    const inspected = async (stream: MessageStream, securing: Promise<SecuredConnection>) => {
       const secured = await securing
       await onlooker?.secured(secured, stream)
       return lean(secured)
     }
     return {
       protocol: plain.protocol,
-      secureInbound: (stream, options) => shown(stream, plain.secureInbound(stream, options)),
-      secureOutbound: (stream, options) => shown(stream, plain.secureOutbound(stream, options)),
+      secureInbound: (stream, options) => inspected(stream, plain.secureInbound(stream, options)),
+      secureOutbound: (stream, options) => inspected(stream, plain.secureOutbound(stream, options)),
     }
   }
 }
 
 function lean(secured: SecuredConnection): SecuredConnection {
-  copyWhatWaits(secured.connection)
+  copyQueuedWrites(secured.connection)
   const records = recordsOf(secured)
   if (!records) return secured
-  const opener = new Opener(records.handshake)
+  const opener = new MessageDecrypter(records.handshake)
   records.decoder = { decode: (bytes) => [opener.open(bytes)] }
   records.decrypt = (opened) => opened
   return secured
 }
 
-/** What is sent is encrypted at once, unless the socket is behind. With this its memory may be used again in either case. */
-function copyWhatWaits(connection: MessageStream): void {
+/**
+ * Copies data that has to be queued. Other data is encrypted immediately, so callers can always reuse their buffers.
+ */
+function copyQueuedWrites(connection: MessageStream): void {
   const send = connection.send.bind(connection)
   connection.send = (data) => send(connection.writableNeedsDrain ? Buffer.concat(piecesOf(data)) : data)
 }
 
-class Opener {
+class MessageDecrypter {
   readonly #cipher: NoiseRecords['handshake']
-  /** Of the message that has begun: how many bytes of its length have come, that length, and what is here of it. */
+  /** State of the current message: bytes of the length prefix read so far, the length, and the body received so far. */
   #headBytes = 0
   #length = 0
   #message = new Uint8ArrayList()
-  /** Pieces of which nothing is needed any more once that message is open. */
+  /** Buffers to free once the current message is decrypted. */
   #spent: Uint8Array[] = []
 
   constructor(cipher: NoiseRecords['handshake']) {
     this.#cipher = cipher
   }
 
-  /** Takes over the bytes, and gives the plaintext of all messages that are whole with them. Throws for one that was changed. */
+  /** Takes ownership of `bytes`. Returns the plaintext of all messages they complete. Throws if one was altered. */
   open(bytes: Uint8Array | Uint8ArrayList): Uint8ArrayList {
     const opened = new Uint8ArrayList()
     for (const piece of piecesOf(bytes)) {
@@ -89,7 +92,7 @@ class Opener {
     return opened
   }
 
-  /** Gives how many bytes it has taken. */
+  /** Returns the number of bytes consumed. */
   #take(piece: Uint8Array, at: number): number {
     if (this.#headBytes < lengthBytes) {
       this.#headBytes++

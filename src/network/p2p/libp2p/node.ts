@@ -1,4 +1,5 @@
 // The libp2p node that potluck runs on: its modules and settings, with the reason where the default would not do.
+
 import { gossipsub } from '@libp2p/gossipsub'
 import { type Identify, identify, identifyPush } from '@libp2p/identify'
 import type { Connection, Libp2p } from '@libp2p/interface'
@@ -19,11 +20,16 @@ import { skipRepeatedPeers } from '../dht/repeated-peers.ts'
 import { limitRoutingTable } from '../dht/routing-table.ts'
 import { ipnsValidator } from '../dht/values.ts'
 import { Door } from '../door/door.ts'
+import { NetError } from '../errors.ts'
 import { peerIdOf, privateKeyOf } from '../identity.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
 import { OwnCopy } from '../own-copy.ts'
+import { Proxies } from '../proxies.ts'
 import type { CircuitTransport } from '../relay/transport.ts'
 import { RendezvousTransport } from '../rendezvous/transport.ts'
 import type { Keyring } from '../secrets/keyring.ts'
+import type { ReadCertificate } from '../websocket/listener.ts'
+import { WebSocketTransport } from '../websocket/transport.ts'
 import { withBackpressure } from './backpressure.ts'
 import type { TableDatastore } from './datastore.ts'
 import { checkInternals, type Gossip, type Kad } from './internals.ts'
@@ -33,38 +39,47 @@ import { portMapping } from './port-mapping.ts'
 import { skipRepeatedMerges } from './repeated-merges.ts'
 import { yamuxWithWindows } from './stream-windows.ts'
 import { TcpTransport } from './tcp.ts'
-import { createTransports, type Libp2pComponents, pushAddresses, tcpWithDialOrder } from './transports.ts'
+import {
+  createTransports,
+  type Libp2pComponents,
+  pushAddresses,
+  tcpWithDialOrder,
+  withDialOrder,
+} from './transports.ts'
 
 export interface NodeOptions {
   identity: Uint8Array
   listen: string[]
-  /** Of a private network; undefined in the open one. */
+  /** The keys of the private network; undefined in the open network. */
   keyring: Pick<Keyring, 'isStorage' | 'attach' | 'apply'> | undefined
   /** Whether to ask a router to map a port. */
   upnp?: boolean | undefined
-  /** Multiaddrs to tell others instead of those that were found; none if empty. */
+  /** Multiaddrs to announce instead of the detected ones. Ignored if empty. */
   announce?: readonly string[] | undefined
   version?: string
   connectionsMax?: number
+  certificate?: ReadCertificate
+  proxies?: readonly string[]
 }
 
 export interface Node {
   /** Not started yet. */
   node: Libp2p
   gossip: Gossip
-  /** Asks a peer again what it speaks. */
+  /** Runs the identify protocol again on a connection. */
   identify: (connection: Connection) => Promise<unknown>
   dhts: DhtNetwork[]
   circuit: CircuitTransport
   components: Libp2pComponents
   tcp: TcpTransport
+  webSocket: WebSocketTransport
   rendezvous: RendezvousTransport
   ownCopy: OwnCopy
   door: Door
-  /** Where others have reached this peer; after a change `announce` tells everybody. */
+  /** The addresses at which others have reached this peer. Call `announce` after changing them. */
   confirmed: Multiaddr[]
   announce(): Promise<void>
-  /** Has others told these from now on instead of those that were found; none: those that were found. */
+  /** Announces these addresses instead of the detected ones. An empty list restores the detected ones. */
   announceOnly(addresses: Multiaddr[]): Promise<void>
 }
 
@@ -75,9 +90,8 @@ export async function createNode(
   const { identity, listen, keyring, upnp = false, announce = [], version = 'unreleased' } = options
   const { datastore } = deps
   const kads = keyring ? privateKads.map((kad) => ({ ...kad, clientMode: keyring.isStorage })) : openKads
-  const door = new Door(deps, identity)
-  const tcp = new TcpTransport({ ...deps, door })
-  const rendezvous = new RendezvousTransport({ ...deps, door }, identity)
+  const direct = directTransports(deps, options)
+  const { tcp, webSocket, rendezvous } = direct
   const ownCopy = new OwnCopy(deps, identity)
   const order: DialOrder = new DialOrder({ clock: deps.clock, isConnected: (peer) => transports.isConnected(peer) })
   const transports = createTransports(
@@ -90,7 +104,12 @@ export async function createNode(
     nodeInfo: { name: 'potluck', version, userAgent: `potluck/${version}` },
     addresses: { listen, announceFilter: transports.announced },
     datastore,
-    transports: [tcpWithDialOrder(order, tcp), transports.transport, (components) => rendezvous.attach(components)],
+    transports: [
+      tcpWithDialOrder(order, tcp),
+      () => withDialOrder(order, webSocket),
+      transports.transport,
+      (components) => rendezvous.attach(components),
+    ],
     connectionEncrypters: [
       keyring ? (components) => keyring.attach(components, ownCopy) : leanNoise({ onlooker: ownCopy }),
     ],
@@ -98,8 +117,8 @@ export async function createNode(
     connectionManager: connectionManager(order, options.connectionsMax ?? limits.connectionsMax),
     // connections/keepalive.ts does this at less cost.
     connectionMonitor: { enabled: false },
-    // An address counts from when it was first seen and is not renewed, so by default a server of the DHT forgets the
-    // addresses of a provider after an hour, though it is connected. The datastore bounds what is kept instead.
+    // libp2p measures an address's age from when it was first seen, so by default a DHT server forgets a provider's
+    // addresses after an hour even while it is connected. The datastore limits the number of peers instead.
     peerStore: { maxAddressAge: Number.POSITIVE_INFINITY, maxPeerAge: Number.POSITIVE_INFINITY },
     services: servicesOf(kads, deps, { upnp }),
   })
@@ -124,10 +143,8 @@ export async function createNode(
     dhts,
     circuit,
     components,
-    tcp,
-    rendezvous,
+    ...direct,
     ownCopy,
-    door,
     confirmed: transports.confirmed,
     announce: () => pushAddresses(node as unknown as Libp2p),
     announceOnly: (addresses) => {
@@ -137,14 +154,34 @@ export async function createNode(
   }
 }
 
+/** Creates the transports that need no relay, and the door that they share. */
+function directTransports(
+  given: { clock: Clock; random: Random; log: Log },
+  { identity, certificate = noCertificate, proxies = [] }: NodeOptions,
+): Pick<Node, 'door' | 'tcp' | 'webSocket' | 'rendezvous'> {
+  const deps = { ...given, door: new Door(given, identity) }
+  const tcp = new TcpTransport(deps)
+  const webSocket = new WebSocketTransport({
+    ...deps,
+    handshakes: tcp.handshakes,
+    certificate,
+    proxies: new Proxies(proxies, deps.log),
+  })
+  return { door: deps.door, tcp, webSocket, rendezvous: new RendezvousTransport(deps, identity) }
+}
+
+async function noCertificate(): Promise<never> {
+  throw new NetError('LISTEN_FAILED', 'there is no certificate')
+}
+
 function servicesOf(
   kads: KadInit[],
   deps: Parameters<typeof withIpns>[1] & { clock: Clock; log: Log },
   { upnp }: { upnp: boolean },
 ) {
   return {
-    identify: identify({ timeout: times.identifyMs }),
-    identifyPush: identifyPush({ timeout: times.identifyMs }),
+    identify: identify({ timeout: networkTimes.identifyMs }),
+    identifyPush: identifyPush({ timeout: networkTimes.identifyMs }),
     ping: ping(pingOptions),
     gossip: gossipsub(gossipOptions),
     ...(upnp && { portMapping: portMapping(deps) }),
@@ -156,21 +193,24 @@ function connectionManager(order: DialOrder, most: number): NonNullable<Libp2pIn
   return {
     // libp2p would refuse newcomers when it is full: connections/limit.ts closes the least useful connection instead.
     maxConnections: most + limits.handshakesMax,
-    inboundConnectionThreshold: limits.connectionsInPerSecond,
+    inboundConnectionThreshold: networkLimits.connectionsInPerSecond,
     maxIncomingPendingConnections: Number.POSITIVE_INFINITY,
-    inboundUpgradeTimeout: times.handshakeMs,
+    inboundUpgradeTimeout: networkTimes.handshakeMs,
     maxPeerAddrsToDial: limits.addressesPerPeerMax,
     dialTimeout: times.dialMs,
     // Addresses of a peer are dialed one after the other: a dead one must leave time for the rest.
-    addressDialTimeout: times.dialAddressMs,
+    addressDialTimeout: networkTimes.dialAddressMs,
     addressSorter: (a, b) => Math.sign(order.compare(a.multiaddr, b.multiaddr)) as -1 | 0 | 1,
-    // AutoDialer does this, and does not give up.
+    // AutoDialer reconnects instead.
     reconnectRetries: 0,
   }
 }
 
 // By default a second ping fails at once while the first waits for its answer, and a busy machine looks dead.
-const pingOptions = { maxInboundStreams: limits.pingStreamsMax, maxOutboundStreams: limits.pingStreamsMax }
+const pingOptions = {
+  maxInboundStreams: networkLimits.pingStreamsMax,
+  maxOutboundStreams: networkLimits.pingStreamsMax,
+}
 
 type KadInit = KadDHTInit & { protocol: string; datastorePrefix: string }
 
@@ -178,44 +218,44 @@ function withIpns(init: KadInit, deps: Parameters<typeof ipnsValidator>[0]): Kad
   return { ...init, validators: { ipns: ipnsValidator(deps, init.datastorePrefix) } }
 }
 
-// A query with an empty routing table ends at once: by default it hangs until a server comes. The SelfLookup worker looks
-// this peer's own place up when it starts.
-const anyKad = { allowQueryWithZeroPeers: true, initialQuerySelfInterval: times.neighboursRefreshMs }
+// A query with an empty routing table ends at once; by default it would hang until a server appears. kad-dht's first
+// self-query is postponed because the SelfLookup worker does it.
+const anyKad = { allowQueryWithZeroPeers: true, initialQuerySelfInterval: networkTimes.neighboursRefreshMs }
 
-// A server from the start, for peers with any address.
+// Acts as a DHT server from the start, and accepts peers with private as well as public addresses.
 const localKad = { ...anyKad, clientMode: false, peerInfoMapper: passthroughMapper }
 
-// By default a lookup follows ten disjoint paths with ten queries at once on each, as a defence against lying peers, and so
-// queries every peer that it knows near the key. Members do not lie, and one path that starts with the nearest few has mostly
-// found a provider after these.
+// By default a lookup follows ten disjoint paths with ten queries at once on each, as a defence against lying peers,
+// and so queries every peer that it knows near the key. Members do not lie, so one path is enough, and its first few
+// queries, to the nearest servers, usually find a provider.
 const privateKads: KadInit[] = [
   {
     ...localKad,
     protocol: '/potluck/kad/1.0.0',
     datastorePrefix: '/dht',
     disjointPaths: 1,
-    alpha: limits.dhtQuestionsMax,
+    alpha: networkLimits.dhtQuestionsMax,
   },
 ]
 
 const openKads: KadInit[] = [
   {
     ...localKad,
-    alpha: limits.openDhtQuestionsMax,
+    alpha: networkLimits.openDhtQuestionsMax,
     protocol: '/ipfs/lan/kad/1.0.0',
     datastorePrefix: '/lan-dht',
     logPrefix: 'libp2p:lan-dht',
     metricsPrefix: 'libp2p_lan_dht',
   },
-  // Serves once it knows a public address of its own.
-  { ...anyKad, alpha: limits.openDhtQuestionsMax, protocol: '/ipfs/kad/1.0.0', datastorePrefix: '/dht' },
+  // The public DHT switches to server mode once this peer has a public address.
+  { ...anyKad, alpha: networkLimits.openDhtQuestionsMax, protocol: '/ipfs/kad/1.0.0', datastorePrefix: '/dht' },
 ]
 
 const gossipOptions = {
   allowPublishToZeroTopicPeers: true,
   fallbackToFloodsub: false,
-  maxInboundDataLength: limits.gossipPacketBytesMax,
-  maxOutboundBufferSize: limits.gossipQueueBytesMax,
+  maxInboundDataLength: networkLimits.gossipPacketBytesMax,
+  maxOutboundBufferSize: networkLimits.gossipQueueBytesMax,
   // Many peers on one machine, or behind one NAT, are normal here.
   scoreParams: { IPColocationFactorWeight: 0 },
 }

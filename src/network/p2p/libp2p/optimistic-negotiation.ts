@@ -1,5 +1,5 @@
 // Saves a round trip of protocol negotiation where the reply is known: a relay speaks HOP, a peer with a reservation
-// speaks STOP, members secure connections alike. Data follows the proposal at once, and the reply is checked when it
+// speaks STOP, members use one security protocol. Data follows the proposal at once, and the reply is checked when it
 // arrives. The other side sees plain multistream-select.
 
 import type {
@@ -31,7 +31,7 @@ export class ExpectedReply {
     this.#expected = expected
   }
 
-  /** What is left after the reply; nothing while it has not come whole. Throws PROTOCOL_UNSUPPORTED for another reply. */
+  /** Returns the data after the reply, empty until that is complete. Throws PROTOCOL_UNSUPPORTED on a mismatch. */
   rest(data: Uint8Array | Uint8ArrayList): Uint8Array | Uint8ArrayList {
     if (this.#done) return data
     this.#seen.append(data)
@@ -63,7 +63,7 @@ export function secureOptimistically<C extends MultiaddrConnection>(connection: 
   return connection
 }
 
-/** Checks incoming data against the reply first. Returns the previous `onData`. */
+/** Makes the stream verify and strip the expected reply from incoming data. Returns the previous `onData`. */
 function compareReply(stream: MessageStream, reply: ExpectedReply): RawStream['onData'] {
   const inner = rawStream(stream)
   const onData = inner.onData.bind(inner)

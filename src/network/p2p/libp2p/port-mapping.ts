@@ -1,13 +1,13 @@
-// Asks the router of this machine for a port. What that needs is loaded once the peer has started: a router answers after seconds, and
-// nobody waits for it.
+// Asks the router to forward a port, by UPnP. The UPnP module is loaded only after startup: a router takes seconds to
+// answer, and nothing waits for the result.
 import { type Startable, start, stop } from '@libp2p/interface'
 import type { UPnPNATComponents } from '@libp2p/upnp-nat'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
-import { times } from '../../../core/times.ts'
+import { networkTimes } from '../limits.ts'
 
-/** A service of the node. libp2p believes a port to work once it is verified, which Reachability does. */
+/** A libp2p service. libp2p announces a mapped port only after it is verified, which `Reachability` does. */
 export function portMapping({ clock, log }: { clock: Clock; log: Log }): (components: UPnPNATComponents) => Startable {
   return (components) => {
     let cancel = () => {}
@@ -25,7 +25,7 @@ export function portMapping({ clock, log }: { clock: Clock; log: Log }): (compon
     }
     return {
       start() {
-        cancel = clock.timer(times.portMappingAfterMs, () => {
+        cancel = clock.timer(networkTimes.portMappingAfterMs, () => {
           mapping = begin()
         })
       },

@@ -1,12 +1,13 @@
-// libp2p merges into its peer store the protocol of every new stream, and the addresses in every provider record. Each merge locks,
-// decodes and encodes the whole peer, nearly always to find nothing new. Here one that adds nothing to a recent result is skipped.
+// libp2p merges into its peer store the protocol of every new stream, and the addresses in every provider record. Each
+// merge locks, decodes and encodes the whole entry, nearly always to find nothing new. This module caches recent
+// results and skips merges that would add nothing.
 import type { Libp2p, Peer, PeerData } from '@libp2p/interface'
 import type { Clock } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
 
-/** The store reports changes, but not that it has evicted or deleted a peer. */
+/** How long a result is cached. It is short because the store emits no event when it evicts or deletes a peer. */
 export const mergeRememberedMs = 1_000
-/** Only peers that are busy with this one gain anything. */
+/** The cache can be small: it helps only with peers that are sending many requests right now. */
 const peersMax = 64
 
 export function skipRepeatedMerges(
@@ -20,7 +21,7 @@ export function skipRepeatedMerges(
     const known = recent.get(id.toString())
     if (known && clock.monotonicMs() - known.atMs < mergeRememberedMs && includes(known.peer, data)) return known.peer
     const peer = await merge(id, data, options)
-    // Identify reads this peer's own protocols from the store, and each is merged only once.
+    // Never cache our own entry: identify reads our protocols from it, and a skipped merge would not be repeated.
     if (!id.equals(node.peerId)) recent.set(id.toString(), { peer, atMs: clock.monotonicMs() })
     return peer
   }

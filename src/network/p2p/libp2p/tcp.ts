@@ -1,9 +1,9 @@
-// libp2p's TCP transport with known local ports, as hole punching needs: a NAT that mapped a port for one connection lets
-// another peer reach the same port. A socket that is bound before it connects allows others on its port, as long as nobody
-// listens there.
+// libp2p's TCP transport with known local ports, as hole punching needs: a NAT that mapped a port for one connection
+// lets another peer reach the same port. A socket that is bound before it connects can share its port with other
+// sockets, as long as none of them listens.
 //
-// Each dial takes a random port. A single port for all dials would keep this peer from dialing the same address again for a
-// minute after a connection has closed.
+// Each dial takes a random port. A single port for all dials would keep this peer from dialing the same address again
+// for a minute after a connection has closed.
 
 import { createServer, isIP, type Socket } from 'node:net'
 import type { Connection, MultiaddrConnection, Transport, Upgrader, UpgraderOptions } from '@libp2p/interface'
@@ -13,11 +13,11 @@ import { abortable, linkedController } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { platform } from '../../../base/platform.ts'
 import type { Random } from '../../../base/random.ts'
-import { limits } from '../../../core/limits.ts'
 import { tcpEndpoint } from '../addresses.ts'
-import { Handshakes } from '../connections/limit.ts'
+import { admitting, HandshakeLimiter } from '../connections/limit.ts'
 import type { Door } from '../door/door.ts'
 import { NetError } from '../errors.ts'
+import { networkLimits } from '../limits.ts'
 import { dialOver } from './internals.ts'
 import { secureOptimistically } from './optimistic-negotiation.ts'
 import { gatherReads } from './read-gathering.ts'
@@ -25,14 +25,15 @@ import { coalesceWrites } from './write-coalescing.ts'
 
 type Components = TCPComponents & { upgrader: Upgrader }
 
-// Of the ports that IANA leaves to programs for the moment, those that Linux, too, gives to nobody else but connections.
+// The overlap of IANA's dynamic port range and Linux's default ephemeral range.
 const ports = { first: 49_152, count: 11_848 }
 
 export class TcpTransport {
   readonly #random: Random
   readonly #door: Pick<Door, 'intercept'> | undefined
   readonly #ports = new WeakMap<Connection, number>()
-  readonly #handshakes = new Handshakes()
+  /** WebSocket shares this limit. */
+  readonly handshakes = new HandshakeLimiter()
   #components: Components | undefined
   #tcp: Transport | undefined
 
@@ -46,10 +47,13 @@ export class TcpTransport {
     const plain = tcp()(components)
     this.#components = components
     this.#tcp = plain
-    // The original, with other dials: libp2p knows transports by their symbols.
+    // Inherit from the original transport, because libp2p recognizes transports by their symbols.
     const transport: Transport = Object.create(plain)
     transport.createListener = (options) =>
-      plain.createListener({ ...options, upgrader: withFewerRoundTrips(this.#limitingHandshakes(options.upgrader)) })
+      plain.createListener({
+        ...options,
+        upgrader: withFewerRoundTrips(admitting(options.upgrader, { handshakes: this.handshakes, door: this.#door })),
+      })
     transport.dial = (to, options) => this.#dial(to, options)
     return transport
   }
@@ -65,8 +69,8 @@ export class TcpTransport {
   }
 
   /**
-   * Dials an address with `/p2p/` tail from this local port. As `server` this side waits for the other to speak first in
-   * everything above TCP: two that dialed each other at once must agree about that, at the latest when they connect.
+   * Dials an address with `/p2p/` tail from this local port. As `server`, this side is the responder in all handshakes
+   * above TCP. In a simultaneous open, the two peers must have agreed on their roles by the time the socket connects.
    */
   async dialFrom(
     localPort: number,
@@ -86,8 +90,8 @@ export class TcpTransport {
   }
 
   /**
-   * Waits at this local port until the host of the address comes, instead of dialing it, and is the server then. Rejects
-   * with the signal's reason, or with why it cannot listen there.
+   * Listens on this local port for one connection from the host of `from`, and upgrades it as the server. Rejects with
+   * the signal's reason or with the listen error.
    */
   async acceptAt(localPort: number, from: Multiaddr, signal: AbortSignal): Promise<Connection> {
     if (!this.#components) throw new NetError('DIAL_FAILED', 'this peer is not on the network yet')
@@ -98,21 +102,9 @@ export class TcpTransport {
     })
   }
 
-  #limitingHandshakes(upgrader: Upgrader): Upgrader {
-    const upgradeInbound = async (socket: MultiaddrConnection, options: UpgraderOptions) => {
-      const leave = this.#handshakes.enter(socket)
-      try {
-        if (!(await this.#door?.intercept(socket))) await upgrader.upgradeInbound(socket, options)
-      } finally {
-        leave()
-      }
-    }
-    return Object.create(upgrader, { upgradeInbound: { value: upgradeInbound } })
-  }
-
   async #dial(to: Multiaddr, options: TCPDialOptions): Promise<Connection> {
     const more = { ...options, upgrader: withFewerRoundTrips(options.upgrader) }
-    for (let tries = 0; platform.sharesDialPorts && tries < limits.dialPortsTried; tries++) {
+    for (let tries = 0; platform.sharesDialPorts && tries < networkLimits.dialPortsTried; tries++) {
       try {
         return await this.#dialAs(to, more, this.randomPort())
       } catch (error) {
@@ -123,7 +115,7 @@ export class TcpTransport {
   }
 
   async #dialAs(to: Multiaddr, options: TCPDialOptions, localPort: number): Promise<Connection> {
-    // Whatever it does not know itself, the transport gives to net.connect.
+    // The transport passes unknown options on to net.connect.
     const more: TCPDialOptions & { localPort: number } = { ...options, localPort }
     const connection = await this.#tcp!.dial(to, more)
     this.#ports.set(connection, localPort)
@@ -131,7 +123,7 @@ export class TcpTransport {
   }
 }
 
-/** An upgrader that saves a round trip of negotiation, and small writes and reads. */
+/** An upgrader that saves a round trip of negotiation, and batches small writes and reads. */
 function withFewerRoundTrips(upgrader: Upgrader): Upgrader {
   const upgradeInbound = (socket: MultiaddrConnection, options: UpgraderOptions) =>
     upgrader.upgradeInbound(gatherReads(coalesceWrites(socket)), options)
@@ -152,14 +144,14 @@ function withFewerRoundTrips(upgrader: Upgrader): Upgrader {
 function withRole(upgrader: Upgrader, roleNow: () => 'client' | 'server'): Upgrader {
   const upgradeOutbound = (socket: MultiaddrConnection, options: UpgraderOptions) => {
     if (roleNow() === 'client') return upgrader.upgradeOutbound(socket, options)
-    // The multiplexer numbers its streams by this.
+    // The direction decides whether yamux uses odd or even stream IDs.
     socket.direction = 'inbound'
     return upgrader.upgradeOutbound(socket, { ...options, initiator: false })
   }
   return Object.create(upgrader, { upgradeOutbound: { value: upgradeOutbound } })
 }
 
-/** The first socket from this host. Others are closed. */
+/** Listens on `localPort` and returns the first socket from `host`. Sockets from other hosts are closed. */
 async function acceptOne(localPort: number, host: string | undefined, signal: AbortSignal): Promise<Socket> {
   const server = createServer({ noDelay: true, keepAlive: true })
   const coming = Promise.withResolvers<Socket>()
@@ -176,7 +168,7 @@ async function acceptOne(localPort: number, host: string | undefined, signal: Ab
   }
 }
 
-// Somebody listens on the port, uses it exclusively, or has just had a connection from it to the same address.
+// Another socket listens on the port, uses it exclusively, or was just connected from it to the same address.
 export function isPortTaken(error: unknown): boolean {
   return ['EADDRINUSE', 'EADDRNOTAVAIL', 'EACCES'].includes(codeOf(error) ?? '')
 }

@@ -1,5 +1,6 @@
 // The transports of the node, and the addresses that are announced. libp2p hands its components only to
 // modules that it creates itself; the relay transport is one, and passes them on to the rest of potluck.
+
 import type { Libp2p, Transport, Upgrader } from '@libp2p/interface'
 import type { AddressManager, ConnectionManager, Registrar, TransportManager } from '@libp2p/interface-internal'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
@@ -12,6 +13,7 @@ import { libp2pPeerId } from '../peer-id.ts'
 import { announcedAddresses } from '../reach/announced-addresses.ts'
 import { CircuitTransport } from '../relay/transport.ts'
 import type { RendezvousTransport } from '../rendezvous/transport.ts'
+import { isWebSocket } from '../websocket/address.ts'
 import type { TcpTransport } from './tcp.ts'
 
 /** Components that libp2p hands only to modules that it creates. */
@@ -23,7 +25,7 @@ export interface Libp2pComponents {
   upgrader: Upgrader
 }
 
-/** The relay transport, with what needs the components that libp2p hands to it. */
+/** Creates the relay transport's factory, and the helpers that need the components libp2p passes to that factory. */
 export function createTransports(
   deps: { order: DialOrder; rendezvous: Pick<RendezvousTransport, 'addresses'>; clock: Clock; log: Log },
   options: { self: PeerId; private: boolean; announce: readonly string[] },
@@ -34,7 +36,7 @@ export function createTransports(
   const confirmed: Multiaddr[] = []
   return {
     confirmed,
-    /** These are told from now on instead of those that were found; if there are none, those are. */
+    /** Announces these addresses instead of the detected ones. An empty list restores the detected ones. */
     tell: (addresses: Multiaddr[]) => {
       set = addresses
     },
@@ -49,8 +51,10 @@ export function createTransports(
     announced: (believed: Multiaddr[]) => {
       const relayed = [...(made?.circuit.addresses() ?? []), ...deps.rendezvous.addresses()]
       if (set.length > 0) return announcedAddresses({ believed: set, confirmed: [], listening: [], relayed }, self)
-      // Public addresses count for libp2p only once its AutoNAT has verified them; in a cluster there may be nobody to ask.
-      const listening = options.private ? (made?.components.transportManager.getAddrs() ?? []) : []
+      // libp2p announces a public address only after AutoNAT has verified it. A cluster may have no peer that can do
+      // that, and WebSocket addresses are never verified, so these listen addresses are added here.
+      const all = made?.components.transportManager.getAddrs() ?? []
+      const listening = options.private ? all : all.filter(isWebSocket)
       return announcedAddresses({ believed, confirmed, listening, relayed }, self)
     },
   }
@@ -64,7 +68,7 @@ export function tcpWithDialOrder(
   return (components) => withDialOrder(order, tcp.attach(components))
 }
 
-function withDialOrder<T extends Transport>(order: DialOrder, transport: T): T {
+export function withDialOrder<T extends Transport>(order: DialOrder, transport: T): T {
   const dial = transport.dial.bind(transport)
   transport.dial = async (address, options) => {
     try {
@@ -79,7 +83,7 @@ function withDialOrder<T extends Transport>(order: DialOrder, transport: T): T {
   return transport
 }
 
-// Identify tells others when libp2p's own entry of this peer changes.
+// Updating this peer's own entry in the peer store makes identify push the addresses to connected peers.
 export async function pushAddresses(node: Libp2p): Promise<void> {
   const multiaddrs = node.getMultiaddrs().map((address) => multiaddr(bareAddress(address)))
   await node.peerStore.patch(node.peerId, { multiaddrs })

@@ -1,14 +1,14 @@
-// Sends small writes together, and large ones whole. A message that is encrypted and multiplexed consists of several pieces,
-// and libp2p's transport writes each by itself, which makes a packet of it. Here a socket is corked until the code that
-// writes has ended. Calls between two peers then cost a tenth less CPU, and a quarter less when many are under way. The
-// transport also waits for the socket after every 64 KiB, although all of a write is in memory already.
+// Sends small writes together, and large ones whole. A message that is encrypted and multiplexed consists of several
+// pieces, and libp2p's transport writes each by itself, which makes a packet of it. Here a socket is corked until the
+// code that writes has ended. Calls between two peers then cost a tenth less CPU, and a quarter less when many are
+// under way. The transport also waits for the socket after every 64 KiB, although all of a write is in memory already.
 
 import type { MultiaddrConnection } from '@libp2p/interface'
 import { free } from '../../../base/bytes.ts'
-import { limits } from '../../../core/limits.ts'
+import { networkLimits } from '../limits.ts'
 import { rawStream, socketOf } from './internals.ts'
 
-/** Takes over what is sent: all that is large has been made by the cipher for this write alone. */
+/** Frees the buffers after writing them. That is safe because the cipher allocates every large one for this write. */
 export function coalesceWrites<C extends MultiaddrConnection>(connection: C): C {
   const socket = socketOf(connection)
   rawStream(connection).sendData = (data) => {
@@ -18,11 +18,11 @@ export function coalesceWrites<C extends MultiaddrConnection>(connection: C): C 
     }
     let sentBytes = 0
     for (const piece of data) {
-      if (socket.writableLength >= limits.socketWriteBytesMax) return { sentBytes, canSendMore: false }
+      if (socket.writableLength >= networkLimits.socketWriteBytesMax) return { sentBytes, canSendMore: false }
       sentBytes += piece.byteLength
       socket.write(piece, (error) => error || free(piece))
     }
-    return { sentBytes, canSendMore: socket.writableLength < limits.socketWriteBytesMax }
+    return { sentBytes, canSendMore: socket.writableLength < networkLimits.socketWriteBytesMax }
   }
   return connection
 }

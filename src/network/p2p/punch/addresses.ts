@@ -2,19 +2,19 @@
 // filter anybody could have us dial any machine of our network. Pure.
 import { isIP } from 'node:net'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { limits } from '../../../core/limits.ts'
 import { tcpEndpoint } from '../addresses.ts'
 import { IpNetworks, isLocalIp } from '../ip.ts'
+import { networkLimits } from '../limits.ts'
 
 /**
- * Of the addresses those for a direct TCP connection that are public, or in one of our own networks (`networks`), each
- * once, at most `limits.punchAddressesMax`.
+ * Keeps the direct TCP addresses that are public or in one of our own `networks`. Removes duplicates, and returns at
+ * most `networkLimits.punchAddressesMax`.
  */
 export function allowedAddresses(addresses: readonly Multiaddr[], networks: readonly string[]): Multiaddr[] {
   const own = new IpNetworks(networks)
   const found = new Map<string, Multiaddr>()
   for (const address of addresses) {
-    if (found.size >= limits.punchAddressesMax) break
+    if (found.size >= networkLimits.punchAddressesMax) break
     const endpoint = tcpEndpoint(address)
     if (!endpoint) continue
     const { host, port } = endpoint
@@ -30,8 +30,8 @@ export interface Observed {
 }
 
 /**
- * Moves a retry to another local port. A NAT remembers a failed attempt for minutes, and drops a new one between the same
- * ports. The outer port is predictable only where the NAT preserves ports, so elsewhere nothing changes.
+ * Moves a retry to another local port. A NAT remembers a failed attempt for minutes, and drops a new one between the
+ * same ports. The outer port is predictable only where the NAT preserves ports, so elsewhere nothing changes.
  */
 export function movedToPort(observed: Observed, port: number | undefined): Observed {
   const outer = tcpEndpoint(observed.address)

@@ -1,40 +1,39 @@
-// One run of hole punching on either side, as DCUtR specifies it (libp2p specs, relay/DCUtR.md): agree over the relay, then
-// dial at the same moment. Dialing and streams are passed in, so tests can run it in virtual time.
+// One run of hole punching on either side, as DCUtR specifies it (libp2p specs, relay/DCUtR.md): agree over the relay,
+// then dial at the same moment. Dialing and streams are passed in, so tests can run it in virtual time.
 //
-// The side that received the relayed connection starts, since that is the one that cannot be dialed. It acts as the server
-// of the new connection, because a TCP simultaneous open has no roles. Each attempt has a stream of its own: the
+// The side that received the relayed connection starts, since that is the one that cannot be dialed. It acts as the
+// server of the new connection, because a TCP simultaneous open has no roles. Each attempt has a stream of its own: the
 // specification would reuse one, but go-libp2p and rust-libp2p answer once per stream.
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { ByteReader } from '../../../base/frames.ts'
-import { limits } from '../../../core/limits.ts'
 import type { Channel } from '../../../core/ports.ts'
-import { times } from '../../../core/times.ts'
 import { NetError } from '../errors.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
 import { decodePunch, encodePunch, type PunchMessage } from './messages.ts'
 
 export const punchProtocol = '/libp2p/dcutr'
 
-/** What one side can do towards the other. */
+/** The network operations that both sides of a hole punch need. */
 export interface PunchSide {
-  /** Where others see the port that we dial from; throws DIAL_FAILED if nobody has told us. */
+  /** The external addresses of the port that we dial from. Throws DIAL_FAILED if no peer has reported one. */
   observedAddresses(): Multiaddr[]
-  /** Of the addresses that the other side told, those that we are ready to dial. */
+  /** Filters the other peer's addresses to those that we may dial. */
   allowed(addresses: Multiaddr[]): Multiaddr[]
-  /** Dials all of them from that port until one connects. Throws when none has. */
+  /** Dials all addresses from the observed port until one connects. Throws if none does. */
   dial(addresses: Multiaddr[], role: 'client' | 'server', signal: AbortSignal): Promise<void>
 }
 
 export interface PunchStarter extends PunchSide {
-  /** Dials the other side as anybody would; false if there is no address to try, or it does not answer. */
+  /** Tries an ordinary dial. Returns false if there is no address to try, or the peer does not answer. */
   dialDirectly(signal: AbortSignal): Promise<boolean>
   /** A new stream over the relay. */
   open(options: Abortable): Promise<Channel>
 }
 
-/** How a direct connection came about: the other side could be dialed all along, or at which try the hole was there. */
+/** How the direct connection was made: by an ordinary dial, or by a hole punch after `tries` attempts. */
 export type Punched = { way: 'dialed' } | { way: 'punched'; tries: number }
 
 /** The starting side. Throws DIAL_FAILED after the last try, else what the stream throws. */
@@ -42,16 +41,16 @@ export async function startPunch(
   { clock, side }: { clock: Clock; side: PunchStarter },
   options: Abortable = {},
 ): Promise<Punched> {
-  const directly = within(clock, times.punchPlainMs, (signal) => side.dialDirectly(signal), options)
+  const directly = within(clock, networkTimes.punchPlainMs, (signal) => side.dialDirectly(signal), options)
   if (await directly.catch(() => false)) return { way: 'dialed' }
   options.signal?.throwIfAborted()
   let failure: unknown
-  for (let tries = 1; tries <= limits.punchTries; tries++) {
+  for (let tries = 1; tries <= networkLimits.punchTries; tries++) {
     const { addresses, halfWayMs } = await agree(clock, side, options)
     // By then our SYNC has arrived, and the other side dials.
     await sleep(clock, halfWayMs, options.signal)
     try {
-      await within(clock, times.punchDialMs, (signal) => side.dial(addresses, 'server', signal), options)
+      await within(clock, networkTimes.punchDialMs, (signal) => side.dial(addresses, 'server', signal), options)
       return { way: 'punched', tries }
     } catch (error) {
       options.signal?.throwIfAborted()
@@ -61,7 +60,7 @@ export async function startPunch(
   throw new NetError('DIAL_FAILED', `no hole could be punched: ${sentenceOf(failure)}`, { cause: failure })
 }
 
-/** The side that is asked, with the stream on which it was. Throws when the stream breaks or no dial succeeds. */
+/** The responding side. `channel` is the request's stream. Throws if the stream breaks or no dial succeeds. */
 export async function answerPunch(
   { clock, side }: { clock: Clock; side: PunchSide },
   channel: Channel,
@@ -69,7 +68,7 @@ export async function answerPunch(
 ): Promise<void> {
   const addresses = await within(
     clock,
-    times.punchTalkMs,
+    networkTimes.punchCoordinationMs,
     async (signal) => {
       const read = reader(channel, signal)
       const told = side.allowed((await read('connect')).addresses)
@@ -80,12 +79,12 @@ export async function answerPunch(
     },
     options,
   )
-  // At once: the other side waits for half a round trip only.
+  // Dial without waiting for the close: the other side starts half a round trip after it sent SYNC.
   void channel.close().catch(() => {})
-  await within(clock, times.punchDialMs, (signal) => side.dial(addresses, 'client', signal), options)
+  await within(clock, networkTimes.punchDialMs, (signal) => side.dial(addresses, 'client', signal), options)
 }
 
-/** Tells where we are, hears where the other side is, and how far away; the other side dials when SYNC arrives. */
+/** Exchanges addresses, measures the round-trip time, and sends SYNC, on which the other side dials. */
 async function agree(
   clock: Clock,
   side: PunchStarter,
@@ -110,13 +109,13 @@ async function agree(
       throw error
     }
   }
-  return await within(clock, times.punchTalkMs, talk, options)
+  return await within(clock, networkTimes.punchCoordinationMs, talk, options)
 }
 
 function reader(channel: Channel, signal: AbortSignal) {
   const bytes = new ByteReader((options) => channel.read(options))
   return async <Type extends PunchMessage['type']>(type: Type): Promise<PunchMessage & { type: Type }> => {
-    const frame = await bytes.frame(limits.punchMessageBytesMax, { signal })
+    const frame = await bytes.frame(networkLimits.punchMessageBytesMax, { signal })
     const message = frame && decodePunch(frame)
     if (message?.type !== type)
       throw new NetError('STREAM_BROKEN', `the other peer broke off instead of sending ${type.toUpperCase()}`)

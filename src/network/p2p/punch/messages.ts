@@ -1,12 +1,12 @@
-// The two messages of DCUtR (libp2p specs, relay/DCUtR.md), by which two peers behind NATs agree when to dial each other
-// and where. What other peers send is limited to what can be used.
+// The two messages of DCUtR (libp2p specs, relay/DCUtR.md), by which two peers behind NATs agree when to dial each
+// other and where. Decoding limits the number of addresses and drops invalid ones.
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { frameOf } from '../../../base/frames.ts'
 import { bytesField, fields, varintField } from '../../../base/protobuf.ts'
-import { limits } from '../../../core/limits.ts'
 import { NetError } from '../errors.ts'
+import { networkLimits } from '../limits.ts'
 
-/** CONNECT tells where its sender is seen by others; SYNC says: now. */
+/** CONNECT carries the sender's external addresses. SYNC tells the receiver to dial now. */
 export type PunchMessage = { type: 'connect'; addresses: Multiaddr[] } | { type: 'sync' }
 
 const field = { type: 1, address: 2 } as const
@@ -22,15 +22,16 @@ export function encodePunch(message: PunchMessage): Uint8Array {
 }
 
 /**
- * A message without its length. Addresses that do not parse are left out, and all past `limits.punchAddressesMax`. Throws
- * STREAM_BROKEN for what is no such message, and PROTOBUF_INVALID.
+ * Decodes a message without its length prefix. Drops invalid addresses and those beyond
+ * `networkLimits.punchAddressesMax`. Throws STREAM_BROKEN for an unknown message type, and PROTOBUF_INVALID.
  */
 export function decodePunch(bytes: Uint8Array): PunchMessage {
   let type = 0
   const addresses: Multiaddr[] = []
   for (const { number, value, bytes: text } of fields(bytes)) {
     if (number === field.type) type = value
-    if (number === field.address && addresses.length < limits.punchAddressesMax) addresses.push(...addressIn(text))
+    if (number === field.address && addresses.length < networkLimits.punchAddressesMax)
+      addresses.push(...addressIn(text))
   }
   if (type === types.connect) return { type: 'connect', addresses }
   if (type === types.sync) return { type: 'sync' }
@@ -40,7 +41,7 @@ export function decodePunch(bytes: Uint8Array): PunchMessage {
 function addressIn(bytes: Uint8Array): Multiaddr[] {
   try {
     const address = multiaddr(bytes)
-    // Parsed only when looked at.
+    // Multiaddrs are parsed lazily. Force it, so that an invalid one throws here.
     address.getComponents()
     return [address]
   } catch {

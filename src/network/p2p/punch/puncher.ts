@@ -1,7 +1,7 @@
 // Replaces relayed connections by direct ones: when another peer has connected to us through a relay, this dials it
-// directly or punches a hole (dcutr.ts), and it answers peers that we have connected to. Failed attempts are repeated with
-// a backoff as long as the relayed connection stands, and everything uses that one meanwhile. After success it is closed
-// once it is idle.
+// directly or punches a hole (dcutr.ts), and it answers peers that we have connected to. Failed attempts are repeated
+// with a backoff while the relayed connection is open, and traffic uses the relay meanwhile. After a success, the
+// relayed connection is closed following a grace period.
 
 import { isIP } from 'node:net'
 import type { Connection, IdentifyResult, Libp2p, Stream } from '@libp2p/interface'
@@ -14,19 +14,18 @@ import type { Log } from '../../../base/log.ts'
 import { Lru } from '../../../base/lru.ts'
 import { platform } from '../../../base/platform.ts'
 import type { Scope } from '../../../base/scope.ts'
-import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { times } from '../../../core/times.ts'
 import { relayOfAddress, tcpEndpoint } from '../addresses.ts'
 import { StreamChannel } from '../channel.ts'
 import { NetError } from '../errors.ts'
 import { type Interfaces, machineInterfaces } from '../ip.ts'
 import { isPortTaken, type TcpTransport } from '../libp2p/tcp.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
 import { libp2pPeerId, remotePeerOf } from '../peer-id.ts'
 import { allowedAddresses, movedToPort, type Observed } from './addresses.ts'
 import { answerPunch, type Punched, type PunchSide, type PunchStarter, punchProtocol, startPunch } from './dcutr.ts'
 
-/** Before the node starts, so that no connection goes unseen. */
+/** Must be called before the node starts, so that no connection is missed. */
 export async function startPunching(
   deps: { node: Libp2p; tcp: TcpTransport; clock: Clock; log: Log; interfaces?: Interfaces },
   scope: Scope,
@@ -38,7 +37,7 @@ export async function startPunching(
 
 interface Attempts {
   failures: number
-  /** Not before then again, in monotonic time. */
+  /** The monotonic time of the next attempt. */
   nextMs: number
 }
 
@@ -49,7 +48,7 @@ interface Dialing {
   role: Role
 }
 
-// Peers of one machine have better ways to meet, and a stranger must not send us to the programs that run on it.
+// Excludes loopback: peers on one machine need no hole punch, and a stranger must not make us dial local services.
 const outerInterfaces: Interfaces = () =>
   machineInterfaces().filter((own) => !own.startsWith('127.') && !own.startsWith('::1/'))
 
@@ -63,8 +62,8 @@ export class Puncher {
   readonly #interfaces: Interfaces
   readonly #stop = new AbortController()
   readonly #observed = new WeakMap<Connection, Multiaddr>()
-  readonly #attempts = new Lru<PeerId, Attempts>(limits.punchPeersRemembered)
-  readonly #answers = new Lru<PeerId, number[]>(limits.punchPeersRemembered)
+  readonly #attempts = new Lru<PeerId, Attempts>(networkLimits.punchPeersRemembered)
+  readonly #answers = new Lru<PeerId, number[]>(networkLimits.punchPeersRemembered)
   readonly #starting = new Map<PeerId, AbortController>()
   readonly #answering = new Map<PeerId, AbortController>()
   readonly #dials = new Map<string, { role: Role; done: Promise<void> }>()
@@ -82,16 +81,16 @@ export class Puncher {
 
   async start(): Promise<void> {
     await this.#node.handle(punchProtocol, (stream, connection) => void this.#answer(stream, connection), {
-      // The next try may come before the stream of the last is quite gone.
-      maxInboundStreams: limits.punchTries,
-      maxOutboundStreams: limits.punchTries,
+      // The next attempt may arrive before the previous one's stream has closed.
+      maxInboundStreams: networkLimits.punchTries,
+      maxOutboundStreams: networkLimits.punchTries,
       runOnLimitedConnection: true,
     })
     this.#node.addEventListener('peer:identify', this.#onIdentify)
     this.#node.addEventListener('connection:open', this.#onOpen)
   }
 
-  /** Ends what is under way. */
+  /** Aborts all attempts in progress. */
   stop(): void {
     this.#node.removeEventListener('peer:identify', this.#onIdentify)
     this.#node.removeEventListener('connection:open', this.#onOpen)
@@ -114,7 +113,7 @@ export class Puncher {
       if (!connection.direct && !this.#closing.has(connection)) void this.#closeRelayed(connection)
   }
 
-  /** Starts what is due, as far as there is room, and sets the timer for what will be. */
+  /** Starts the hole punches that are due, up to the concurrency limit, and sets a timer for the next one. */
   #startDue(): void {
     if (this.#stop.signal.aborted) return
     const nowMs = this.#clock.monotonicMs()
@@ -125,7 +124,7 @@ export class Puncher {
       if (this.#starting.has(peer) || this.#isDirect(peer)) continue
       const dueMs = this.#attempts.get(peer)?.nextMs ?? nowMs
       if (dueMs > nowMs) nextMs = Math.min(nextMs, dueMs)
-      else if (this.#starting.size < limits.punchesInFlight) void this.#punch(peer, connection)
+      else if (this.#starting.size < networkLimits.punchesInFlight) void this.#punch(peer, connection)
     }
     this.#cancelTimer()
     if (nextMs < Number.POSITIVE_INFINITY) this.#cancelTimer = this.#clock.timer(nextMs - nowMs, () => this.#startDue())
@@ -154,17 +153,20 @@ export class Puncher {
 
   #retryLater(peer: PeerId, error: unknown): void {
     const failures = (this.#attempts.get(peer)?.failures ?? 0) + 1
-    const waitMs = backOffMs(failures, { firstMs: times.punchRetryFirstMs, mostMs: times.punchRetryMostMs })
+    const waitMs = backOffMs(failures, {
+      firstMs: networkTimes.punchRetryFirstMs,
+      mostMs: networkTimes.punchRetryMostMs,
+    })
     this.#attempts.set(peer, { failures, nextMs: this.#clock.monotonicMs() + waitMs })
     this.#log.debug(`${peer} stays behind a relay: ${sentenceOf(error)}`)
   }
 
-  // Only the side that received the relayed connection may start, and not too often. A new request replaces the one before,
-  // which the other side has given up.
+  // Answers a hole-punch request. Only the side that received the relayed connection may ask, at a limited rate. A new
+  // request replaces that peer's previous one.
   async #answer(stream: Stream, connection: Connection): Promise<void> {
     const peer = remotePeerOf(connection)
     const wrong = connection.direct || connection.direction !== 'outbound' || this.#leads(peer)
-    const full = this.#answering.size >= limits.punchesAnsweredMax && !this.#answering.has(peer)
+    const full = this.#answering.size >= networkLimits.punchesAnsweredMax && !this.#answering.has(peer)
     if (wrong || full || !this.#isAllowedToAsk(peer)) {
       stream.abort(new NetError('DIAL_FAILED', 'not now'))
       return
@@ -192,8 +194,8 @@ export class Puncher {
 
   #isAllowedToAsk(peer: PeerId): boolean {
     const nowMs = this.#clock.monotonicMs()
-    const recent = (this.#answers.get(peer) ?? []).filter((atMs) => atMs > nowMs - times.punchAnswersWithinMs)
-    if (recent.length < limits.punchAnswersMax) recent.push(nowMs)
+    const recent = (this.#answers.get(peer) ?? []).filter((atMs) => atMs > nowMs - networkTimes.punchAnswersWithinMs)
+    if (recent.length < networkLimits.punchAnswersMax) recent.push(nowMs)
     else return false
     this.#answers.set(peer, recent)
     return true
@@ -220,7 +222,7 @@ export class Puncher {
     }
   }
 
-  /** Where the relay of this connection sees us: a NAT that maps ports by destination gives another port anyway. */
+  /** Our address as this connection's relay sees it. Other observers are no better: a symmetric NAT varies the port. */
   #observedBy(relayed: Connection): Observed {
     if (!platform.sharesDialPorts) throw new NetError('DIAL_FAILED', unavailable)
     const relay = relayOfAddress(relayed.remoteAddr)
@@ -247,8 +249,8 @@ export class Puncher {
     }
   }
 
-  // All at once, and none is given up when another connects: the two sides might disagree about which that is. The other
-  // side may as well come to us.
+  // Dials all addresses in parallel. The rest are not canceled when one connects, because the two sides might disagree
+  // about which was first. An inbound direct connection from the peer also counts as success.
   async #dial(peer: PeerId, addresses: Multiaddr[], how: Dialing & { signal: AbortSignal }): Promise<void> {
     const ways = addresses.map((to) => this.#dialOn(peer, tcpAddress(to, peer), how))
     try {
@@ -258,8 +260,8 @@ export class Puncher {
     }
   }
 
-  // A dial goes on from one try to the next: a NAT remembers where a connection began, and takes a new beginning at the
-  // same ports for a forgery if the other side was first. Only its role may change, until it has connected.
+  // Reuses a pending dial across attempts. A NAT remembers a connection's first SYN, and if the other side was first,
+  // it drops a new SYN between the same ports as forged. Only the dial's role may change, until it has connected.
   #dialOn(peer: PeerId, to: Multiaddr, how: Dialing): Promise<void> {
     const key = `${how.localPort} ${to}`
     const running = this.#dials.get(key)
@@ -269,7 +271,7 @@ export class Puncher {
     }
     const { controller, detach } = linkedController(this.#stop.signal)
     const tooLong = new NetError('DIAL_FAILED', 'no answer in time')
-    const cancel = this.#clock.timer(times.punchHoldMs, () => controller.abort(tooLong))
+    const cancel = this.#clock.timer(networkTimes.punchHoldMs, () => controller.abort(tooLong))
     const dial = { role: how.role, done: Promise.resolve() }
     const roleNow = () => dial.role
     dial.done = this.#dialOne(peer, to, { ...how, roleNow, signal: controller.signal }).finally(() => {
@@ -281,24 +283,28 @@ export class Puncher {
     return dial.done
   }
 
-  // A refused dial means that the NAT lets it through, but the other side is not dialing at this moment. If both sides are like
-  // that and close, their dials never coincide, and one of them has to listen instead.
+  // A refused dial means that the NAT lets it through, but the other peer is not dialing right now. If that holds for
+  // both sides and the latency is low, their dials never cross, so the server side listens instead.
   async #dialOne(
     peer: PeerId,
     to: Multiaddr,
     { localPort, roleNow, signal }: { localPort: number; roleNow: () => Role; signal: AbortSignal },
   ): Promise<void> {
-    for (let refusals = 0; roleNow() === 'client' || refusals < limits.punchRefusalsMax; ) {
+    for (let refusals = 0; roleNow() === 'client' || refusals < networkLimits.punchRefusalsMax; ) {
       try {
         await this.#tcp.dialFrom(localPort, to, { roleNow, signal })
         return
       } catch (error) {
         signal.throwIfAborted()
-        // A port in use is one at which we wait for somebody else.
+        // The port is in use while we listen on it for another peer, so retry in that case too.
         if (codeOf(error) === 'ECONNREFUSED') refusals++
         else if (!isPortTaken(error)) throw error
       }
-      await sleep(this.#clock, times.punchRefusedMs * 2 ** Math.min(refusals, limits.punchRefusalsMax), signal)
+      await sleep(
+        this.#clock,
+        networkTimes.punchRefusedMs * 2 ** Math.min(refusals, networkLimits.punchRefusalsMax),
+        signal,
+      )
     }
     const { controller, detach } = linkedController(signal)
     try {
@@ -326,11 +332,11 @@ export class Puncher {
     }
   }
 
-  // Streams get time to finish. Those that never end are closed, and start again over the direct connection.
+  // Closes a relayed connection after a grace period for its streams, if the direct connection is still open.
   async #closeRelayed(connection: Connection): Promise<void> {
     this.#closing.add(connection)
     try {
-      await sleep(this.#clock, times.relayedGraceMs, this.#stop.signal)
+      await sleep(this.#clock, networkTimes.relayedGraceMs, this.#stop.signal)
       if (this.#isDirect(remotePeerOf(connection))) await connection.close()
     } catch (error) {
       connection.abort(error as Error)
@@ -344,7 +350,7 @@ export class Puncher {
   }
 }
 
-/** An address of TCP alone; with a peer as its tail the handshake insists on that one. */
+/** Reduces an address to IP and TCP port. With `peer`, appends its ID, so that the handshake accepts no other peer. */
 function tcpAddress(address: Multiaddr, peer?: PeerId): Multiaddr {
   const { host, port } = tcpEndpoint(address)!
   return multiaddr(`/${isIP(host) === 6 ? 'ip6' : 'ip4'}/${host}/tcp/${port}${peer ? `/p2p/${peer}` : ''}`)

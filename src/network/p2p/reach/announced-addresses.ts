@@ -1,18 +1,20 @@
-// Puts together the addresses that this peer announces, in the order in which others dial them: direct ones that work from
-// anywhere, those of its own network, IPv6, which home routers mostly block, then its relays and the rendezvous.
+// Puts together the addresses that this peer announces, in the order in which others dial them: direct ones that work
+// from anywhere, those of its own network, IPv6, which home routers mostly block, then its relays and the rendezvous.
+
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { isRendezvous } from '../../../core/rendezvous.ts'
 import { ipOfAddress, isLocalAddress, tcpEndpoint } from '../addresses.ts'
 import { isSameIpv6Network } from '../ip.ts'
+import { isWebSocket } from '../websocket/address.ts'
 
 export interface AnnouncedParts {
   /** What libp2p would announce, which is without unverified addresses. With `/p2p/` tail. */
   believed: readonly Multiaddr[]
-  /** Where it listens, reachable or not. */
+  /** Listen addresses, reachable or not. */
   listening: readonly Multiaddr[]
-  /** Where others have reached it. */
+  /** Addresses at which a dial-back has succeeded. */
   confirmed: readonly Multiaddr[]
-  /** By way of relays or the rendezvous. */
+  /** Addresses through relays or the rendezvous. */
   relayed: readonly Multiaddr[]
 }
 
@@ -29,16 +31,27 @@ export function announcedAddresses(
   }
   const rendezvous = [...found.values()].filter((address) => isRendezvous(address.toString()))
   const direct = [...found.values()].filter((address) => !isRelayed(address) && !rendezvous.includes(address))
-  const { ipv6 = [], other = [] } = Object.groupBy(direct, (one) =>
-    ipOfAddress(one)?.includes(':') ? 'ipv6' : 'other',
-  )
+  const {
+    ipv6 = [],
+    other = [],
+    webSocket = [],
+    spare = [],
+  } = Object.groupBy(direct, (one) => {
+    const isIpv6 = ipOfAddress(one)?.includes(':')
+    if (isWebSocket(one)) return isIpv6 || isLocalAddress(one) ? 'spare' : 'webSocket'
+    return isIpv6 ? 'ipv6' : 'other'
+  })
   return [
     ...other.filter((address) => !isLocalAddress(address)),
+    ...webSocket.slice(0, 1),
     ...other.filter(isLocalAddress),
     // An interface has many temporary addresses in one network, which would crowd the relays out of invites and claims.
     ...ipv6.filter((address, at) => !ipv6.slice(0, at).some((before) => isAlias(before, address))),
     ...[...found.values()].filter(isRelayed),
     ...rendezvous,
+    // Versions before 0.5.0 cannot dial WebSocket addresses, so these come last in case the list is truncated.
+    ...webSocket.slice(1),
+    ...spare,
   ]
 }
 

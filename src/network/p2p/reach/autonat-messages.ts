@@ -1,8 +1,8 @@
-// The messages of AutoNAT v1: "dial me at these addresses", and the result. Anything malformed is an error, unknown fields
-// are ignored. Source: https://github.com/libp2p/specs/blob/master/autonat/autonat-v1.md
+// The messages of AutoNAT v1: "dial me at these addresses", and the result. Anything malformed is an error, unknown
+// fields are ignored. Source: https://github.com/libp2p/specs/blob/master/autonat/autonat-v1.md
 import { bytesField, fields, firstField, varintField } from '../../../base/protobuf.ts'
-import { limits } from '../../../core/limits.ts'
 import { NetError } from '../errors.ts'
+import { networkLimits } from '../limits.ts'
 
 export const autonatProtocol = '/libp2p/autonat/1.0.0'
 
@@ -33,18 +33,18 @@ export function encodeResult({ status, address }: DialResult): Uint8Array {
   return whole([...varintField(1, types.result), ...bytesField(3, ...parts)])
 }
 
-/** Throws STREAM_BROKEN for what is no such message. */
+/** Throws STREAM_BROKEN for a malformed message. */
 export function decodeQuestion(bytes: Uint8Array): DialQuestion {
   return reading(() => {
     const peer = inner(inner(bytes, 2), 1)
     const addresses: Uint8Array[] = []
     for (const { number, bytes: address } of fields(peer))
-      if (number === 2 && addresses.length < limits.dialBackAddressesMax) addresses.push(address)
+      if (number === 2 && addresses.length < networkLimits.dialBackAddressesMax) addresses.push(address)
     return { peer: inner(peer, 1), addresses }
   })
 }
 
-/** Throws STREAM_BROKEN for what is no such message. */
+/** Throws STREAM_BROKEN for a malformed message. */
 export function decodeResult(bytes: Uint8Array): DialResult {
   return reading(() => {
     const result: DialResult = { status: autonatStatus.ok }

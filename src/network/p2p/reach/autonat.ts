@@ -1,16 +1,17 @@
-// AutoNAT, by which peers of the open network ask each other whether they can be dialed. We dial whoever asks, on a new
-// connection and only at the IP address that the request came from. libp2p's own service takes the existing connection for
-// the new one and closes it, so that whoever asks loses a peer. Peers that do this to us are not asked again.
+// AutoNAT, by which peers of the open network ask each other whether they can be dialed. We dial the requester on a new
+// connection, and only at the IP address that the request came from. libp2p's own service mistakes the existing
+// connection for the new one and closes it, which disconnects the requester. Peers that do this to us are not asked
+// again.
 
 import type { Connection } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
 import { equals } from 'uint8arrays/equals'
 import { Lru } from '../../../base/lru.ts'
-import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { bareAddress, ipOfAddress } from '../addresses.ts'
 import { NetError } from '../errors.ts'
 import { isLocalIp } from '../ip.ts'
+import { networkLimits } from '../limits.ts'
 import { remotePeerOf } from '../peer-id.ts'
 import {
   autonatProtocol,
@@ -47,7 +48,7 @@ async function resultOf(
   const { peer, addresses } = decodeQuestion(request)
   if (!equals(peer, connection.remotePeer.toMultihash().bytes)) return { status: autonatStatus.badRequest }
   const observed = connection.direct ? ipOfAddress(connection.remoteAddr) : undefined
-  // A neighbour can say nothing about what the internet sees.
+  // A dial from the same local network proves nothing about reachability from the internet.
   if (observed === undefined || isLocalIp(observed)) return { status: autonatStatus.dialRefused }
   const tried = ownAddresses(addresses.flatMap(textOf), observed, [])
   if (tried.length === 0) return { status: autonatStatus.dialRefused }
@@ -63,7 +64,7 @@ async function resultOf(
 export class Autonat {
   readonly #self: Uint8Array
   readonly #speaks: (peer: PeerId, protocol: string) => boolean
-  readonly #hungUp = new Lru<PeerId, true>(limits.dialBackPeersMax)
+  readonly #hungUp = new Lru<PeerId, true>(networkLimits.dialBackPeersMax)
 
   /** `self` is this peer's id as a multihash. */
   constructor(self: Uint8Array, speaks: (peer: PeerId, protocol: string) => boolean) {
@@ -77,7 +78,7 @@ export class Autonat {
 
   /** Asks the peer at the other end to try these addresses of ours. Throws STREAM_BROKEN and what libp2p throws. */
   async ask(connection: Connection, asked: readonly string[], signal: AbortSignal): Promise<DialBackAnswer> {
-    const addresses = asked.slice(0, limits.dialBackAddressesMax)
+    const addresses = asked.slice(0, networkLimits.dialBackAddressesMax)
     const request = encodeQuestion({ peer: this.#self, addresses: addresses.map((each) => multiaddr(each).bytes) })
     try {
       const { status, address } = decodeResult(await sendRequest(connection, autonatProtocol, request, signal))
@@ -97,7 +98,7 @@ function answerOf({ status, found }: { status: number; found: string | undefined
   return { observed, worked }
 }
 
-/** An address as text, without its tail; none if it is no address. */
+/** The address as text without its `/p2p/` tail, or an empty list if it is invalid. */
 function textOf(bytes: Uint8Array): string[] {
   try {
     return [bareAddress(multiaddr(bytes))]

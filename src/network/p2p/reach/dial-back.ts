@@ -1,6 +1,7 @@
-// Dials another peer on its request to tell whether it is reachable. Only its own addresses are dialed: the one that the
-// request came from, and those in a local network that both are in. Otherwise others could have us dial anybody. Requests
-// are limited in number and rate.
+// Dials another peer on its request to tell it whether it is reachable. Only the IP address that the request came from
+// is dialed, and addresses in a local network that both peers are in. Otherwise others could have us dial anybody.
+// Requests are limited in number and rate.
+
 import { isIP } from 'node:net'
 import * as dagCbor from '@ipld/dag-cbor'
 import type { Connection } from '@libp2p/interface'
@@ -10,24 +11,24 @@ import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import { RateLimiter } from '../../../base/token-bucket.ts'
-import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { times } from '../../../core/times.ts'
 import { ipOfAddress, peerOfAddress, tcpEndpoint } from '../addresses.ts'
 import { NetError } from '../errors.ts'
 import { type Interfaces, isLocalIp, shareNetwork } from '../ip.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
 import { remotePeerOf } from '../peer-id.ts'
+import { isWebSocket } from '../websocket/address.ts'
 import { type ProbeDeps, probeAddress } from './probe.ts'
 import { sendRequest, serveRequests } from './request.ts'
 
 export const dialBackProtocol = '/potluck/dial-back/1.0.0'
 
 export interface DialBackAnswer {
-  /** The IP address that the question came from, as the other side saw it. */
+  /** Our IP address as the other peer saw it. */
   observed: string
-  /** The other's clock, wall time, if it told that. */
+  /** The other peer's wall-clock time, if it sent one. */
   nowMs?: number
-  /** Those that led to us, without `/p2p/` tail. */
+  /** The addresses at which the other peer reached us, without `/p2p/` tail. */
   worked: string[]
 }
 
@@ -44,6 +45,9 @@ export function serveDialBack(deps: DialBackDeps): Promise<() => Promise<void>> 
   return serveRequests(deps, dialBackProtocol, async (request, connection, signal) => {
     const peer = remotePeerOf(connection)
     const observed = ipOfAddress(connection.remoteAddr)
+    // The peer is behind a reverse proxy and its IP is unknown. Report a failure, or it would never look for a relay.
+    if (!observed && connection.direction === 'inbound' && isWebSocket(connection.remoteAddr))
+      return dagCbor.encode({ observed: '0.0.0.0', worked: [], nowMs: deps.clock.nowMs() })
     if (!connection.direct || !observed)
       throw new NetError('STREAM_BROKEN', 'only a direct connection tells where a peer is')
     const { addresses } = dagCbor.decode<Record<string, unknown>>(request)
@@ -63,7 +67,7 @@ export async function askDialBack(
   addresses: readonly string[],
   { signal }: { signal: AbortSignal },
 ): Promise<DialBackAnswer> {
-  const request = dagCbor.encode({ addresses: addresses.slice(0, limits.dialBackAddressesMax) })
+  const request = dagCbor.encode({ addresses: addresses.slice(0, networkLimits.dialBackAddressesMax) })
   const response = await sendRequest(connection, dialBackProtocol, request, signal)
   const { observed, worked, nowMs } = dagCbor.decode<Record<string, unknown>>(response)
   if (typeof observed !== 'string' || isIP(observed) === 0 || !isTexts(worked) || typeof nowMs !== 'number')
@@ -71,7 +75,7 @@ export async function askDialBack(
   return { observed, nowMs, worked: trustedAddresses(worked, observed, addresses) }
 }
 
-/** Of the addresses that worked, those that were asked about, and our port at the IP address that the other side saw. */
+/** Keeps a reported address only if we asked about it, or if it is one of our ports at the observed IP address. */
 export function trustedAddresses(worked: readonly string[], observed: string, asked: readonly string[]): string[] {
   const ports = new Set(asked.map((address) => tcpEndpoint(multiaddr(address))?.port))
   const isOurs = (text: string) => {
@@ -79,14 +83,14 @@ export function trustedAddresses(worked: readonly string[], observed: string, as
     const endpoint = tcpEndpoint(multiaddr(text))
     return endpoint !== undefined && ports.has(endpoint.port) && endpoint.host === observed
   }
-  return worked.slice(0, limits.dialBackAddressesMax).filter(isOurs)
+  return worked.slice(0, networkLimits.dialBackAddressesMax).filter(isOurs)
 }
 
-/** Which of the addresses that a peer names may be dialed for it, given where its question came from. At most a few. */
+/** Selects the requested addresses that we may dial, given the IP address (`observed`) that the request came from. */
 export function ownAddresses(named: readonly string[], observed: string, interfaces: readonly string[]): string[] {
   const found = new Set<string>()
   const ports = new Set<number>()
-  for (const text of named.slice(0, limits.dialBackAddressesMax)) {
+  for (const text of named.slice(0, networkLimits.dialBackAddressesMax)) {
     const endpoint = readEndpoint(text)
     if (!endpoint) continue
     const { host, port } = endpoint
@@ -97,10 +101,10 @@ export function ownAddresses(named: readonly string[], observed: string, interfa
   // A router may forward the same port to the peer.
   const family = observed.includes(':') ? 'ip6' : 'ip4'
   for (const port of ports) found.add(`/${family}/${observed}/tcp/${port}`)
-  return [...found].slice(0, limits.dialBackAddressesMax)
+  return [...found].slice(0, networkLimits.dialBackAddressesMax)
 }
 
-// By a new dial: an existing connection does not show that another can be made.
+// Always dials: an existing connection does not show that a new one can be made.
 export async function isReachableAt(
   deps: DialBackDeps,
   peer: PeerId,
@@ -109,7 +113,7 @@ export async function isReachableAt(
 ): Promise<boolean> {
   const dial = (signal: AbortSignal) => probeAddress(deps, { peer, address }, { signal })
   try {
-    await withDeadline(deps.clock, times.dialAddressMs, 'dialing back', dial, options)
+    await withDeadline(deps.clock, networkTimes.dialAddressMs, 'dialing back', dial, options)
     return true
   } catch {
     options.signal?.throwIfAborted()
@@ -123,13 +127,13 @@ export class DialBackLimiter {
   #running = 0
 
   constructor(clock: Clock) {
-    const rate = { perSecond: limits.dialBacksPerMinute / 60, burst: limits.dialBacksPerMinute }
-    this.#limiter = new RateLimiter(clock, rate, limits.dialBackPeersMax)
+    const rate = { perSecond: networkLimits.dialBacksPerMinute / 60, burst: networkLimits.dialBacksPerMinute }
+    this.#limiter = new RateLimiter(clock, rate, networkLimits.dialBackPeersMax)
   }
 
-  /** Undefined if it is too much now. */
+  /** Takes a slot, which the caller disposes of. Undefined if either limit is reached. */
   tryTake(peer: PeerId): Disposable | undefined {
-    if (this.#running >= limits.dialBacksAtATime || this.#limiter.request(peer) > 0) return undefined
+    if (this.#running >= networkLimits.dialBacksAtATime || this.#limiter.request(peer) > 0) return undefined
     this.#running++
     return {
       [Symbol.dispose]: () => {

@@ -1,7 +1,8 @@
-// Starts what keeps this peer reachable: finding out who can dial it, relaying for others if they can, reservations at
-// relays if they cannot, and pings. It connects these to the events of libp2p and decides nothing itself.
+// Starts the components that keep this peer reachable: reachability checks, the relay server if it can be dialed, relay
+// reservations if it cannot, and pings. This file only wires them to each other and to libp2p's events.
+
 import type { Connection, Libp2p, PeerId as Libp2pPeerId } from '@libp2p/interface'
-import type { Multiaddr } from '@multiformats/multiaddr'
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
@@ -18,36 +19,43 @@ import { plainPeerId } from '../peer-id.ts'
 import { hopProtocol } from '../relay/messages.ts'
 import { RelayRateLimit } from '../relay/rate-limit.ts'
 import { Reservations, requestReservation } from '../relay/reservations.ts'
-import { memberTerms, RelayServer, type RelayStatus, strangerTerms } from '../relay/server.ts'
+import { memberTerms, RelayServer, type RelayStatus, strangerTerms, type TermsOf } from '../relay/server.ts'
 import { isThroughRendezvous } from '../rendezvous/transport.ts'
+import { isWebSocket } from '../websocket/address.ts'
 import { Autonat, serveAutonat } from './autonat.ts'
 import { askDialBack, dialBackProtocol, serveDialBack } from './dial-back.ts'
 import { Reachability } from './reachability.ts'
 import { kindOf, type Reach, type ReachFacts, troubleOf, whyOf } from './verdict.ts'
 
 export interface ReachOptions {
-  /** Relay even if nobody has shown that this peer can be dialed: for a hub. */
+  /** Relay even before a dial-back has succeeded. Hubs set this. */
   alwaysRelay: boolean
   /** Bytes per second that this peer relays at most; 0 is no limit. */
   relayRate: number
+  /** The settings `relay.peers` and `relay.connections`. */
+  relayPeers?: readonly string[]
+  relayConnections?: number
 }
 
 export interface Reachable {
   reach(): Reach
   /** Bytes per second that this peer relays from now on; 0 is no limit. */
   limitRelaying(bytesPerSecond: number): void
-  /** What this peer does for others as their relay. */
+  /** The status of this peer's relay server. */
   relaying(): RelayStatus
   /** Relays that this peer uses, and peers that it relays for: a reservation ends with its connection. */
   relayPeers(): PeerId[]
-  /** How far the clocks of peers that were asked are ahead of ours. */
+  /** For each peer that answered a dial-back with its time, how far its clock is ahead of ours. */
   clocksAheadMs(): number[]
+  hubsChanged(): void
   loops: WorkerLoop[]
 }
 
 export interface ReachableDeps
   extends Pick<Node, 'node' | 'circuit' | 'components' | 'confirmed' | 'announce' | 'rendezvous'> {
   network: Libp2pNetwork
+  /** True for a hub that the user has chosen. */
+  isChosen: (peer: PeerId) => boolean
   clock: Clock
   random: Random
   log: Log
@@ -65,7 +73,8 @@ export async function keepReachable(deps: ReachableDeps, options: Options, scope
   const relay = relayServerOf(deps, options, rateLimit)
   scope.defer(() => relay.close())
   if (options.alwaysRelay) await relay.serve(true)
-  const tell = () => void deps.announce().catch((error) => log.warn(`addresses were not told: ${sentenceOf(error)}`))
+  const announce = () =>
+    void deps.announce().catch((error) => log.warn(`addresses were not told: ${sentenceOf(error)}`))
   const overTcp = () => node.getConnections().filter((connection) => !isThroughRendezvous(connection))
   const reachability: Reachability = new Reachability({
     candidates: () => candidatesOf(deps),
@@ -76,7 +85,7 @@ export async function keepReachable(deps: ReachableDeps, options: Options, scope
     strangers: !options.private,
     confirmed: deps.confirmed,
     onChange: (change) => {
-      if (change.addresses) tell()
+      if (change.addresses) announce()
       const serving = relay.serve(options.alwaysRelay || reachability.verdict === 'dialable')
       void serving.catch((error) => log.warn(`relaying: ${sentenceOf(error)}`))
       reservations.wake()
@@ -84,15 +93,15 @@ export async function keepReachable(deps: ReachableDeps, options: Options, scope
     clock,
     log,
   })
-  // In the open network there may be nobody to ask for a while, and most peers are behind a NAT.
-  const isAmongStrangers = () =>
-    !options.private && node.getConnections().some(({ direct, remoteAddr }) => direct && !isLocalAddress(remoteAddr))
   const reservations = new Reservations({
     reservations: circuit.reservations,
     connections: overTcp,
     isRelay: (peer) => network.speaks(peer, hopProtocol),
-    isNeeded: () => reachability.verdict === 'undialable' || (reachability.verdict === 'unknown' && isAmongStrangers()),
-    onChange: tell,
+    isNeeded: () =>
+      reachability.verdict === 'undialable' || (reachability.verdict === 'unknown' && isAmongStrangers(deps, options)),
+    isChosen: (peer) => !options.private && deps.isChosen(peer),
+    bridges: () => bridgesOf(deps),
+    onChange: announce,
     request: requestReservation,
     clock,
     random: deps.random,
@@ -101,7 +110,9 @@ export async function keepReachable(deps: ReachableDeps, options: Options, scope
   listen(node, scope, { reservations, reachability, relay })
   const keepalive = new Keepalive<Connection>({
     connections: () => node.getConnections(),
-    isVital: ({ id }) => [...circuit.reservations.values()].some(({ connection }) => connection === id),
+    isVital: ({ id }) =>
+      reachability.verdict !== 'dialable' &&
+      [...circuit.reservations.values()].some(({ connection }) => connection === id),
     ping: (connection, signal) => pingOver(deps, connection, signal),
     clock,
     log,
@@ -116,9 +127,25 @@ export async function keepReachable(deps: ReachableDeps, options: Options, scope
     },
     relaying: () => relay.status(),
     relayPeers,
+    hubsChanged: () => reservations.wake(),
     clocksAheadMs: () => reachability.clocksAheadMs,
     loops,
   }
+}
+
+function bridgesOf({ network, isChosen }: ReachableDeps): PeerId[] {
+  const hubs = network.connected().filter(({ peer }) => isChosen(peer))
+  return hubs.flatMap(({ peer, addresses }) => (addresses.some((one) => isWebSocket(multiaddr(one))) ? peer : []))
+}
+
+/**
+ * Whether this peer is in the open network and connected to a public peer or a chosen hub on another machine. It then
+ * assumes a NAT until there is a verdict: a dial-back may take long there, and most peers are behind a NAT.
+ */
+function isAmongStrangers({ node, isChosen }: ReachableDeps, options: Options): boolean {
+  const isOutside = ({ remoteAddr, remotePeer }: Connection): boolean =>
+    !isLocalAddress(remoteAddr) || (!isLoopbackAddress(remoteAddr) && isChosen(plainPeerId(remotePeer)))
+  return !options.private && node.getConnections().some((one) => one.direct && isOutside(one))
 }
 
 function reachOf(
@@ -128,8 +155,14 @@ function reachOf(
 ): Reach {
   const listening = listeningOf(components)
   const mappings = new Set(mappedOf(components).map(bareAddress))
+  // Only TCP is dialed back. For WebSocket, an inbound connection is the evidence of reachability.
+  const isWebSocketOnly = listening.length > 0 && listening.every(isWebSocket)
+  const cameIn = ({ direction, remoteAddr }: Connection): boolean =>
+    direction === 'inbound' && isWebSocket(remoteAddr) && (isWebSocketOnly || !isLocalAddress(remoteAddr))
   const facts: ReachFacts = {
     ...known,
+    ...(isWebSocketOnly && { verdict: 'unknown' }),
+    byWebSocket: node.getConnections().some(cameIn),
     listens: listening.length > 0,
     port: listening.map(tcpEndpoint).find((endpoint) => endpoint !== undefined)?.port,
     relayCount: circuit.reservations.size,
@@ -150,7 +183,7 @@ function reachOf(
 
 /** Addresses that others may dial back: mapped ones, then those on which this peer listens, public ones first. */
 function candidatesOf({ components }: ReachableDeps): string[] {
-  const listening = listeningOf(components)
+  const listening = listeningOf(components).filter((address) => !isWebSocket(address))
   const far = listening.filter((address) => !isLocalAddress(address))
   const here = listening.filter(isLoopbackAddress)
   const near = listening.filter((address) => !far.includes(address) && !here.includes(address))
@@ -173,7 +206,9 @@ function relayServerOf(
 ): RelayServer {
   const { registrar, connectionManager } = components
   const addresses = () => node.getMultiaddrs().filter((address) => relayOfAddress(address) === undefined)
-  const terms = options.private ? memberTerms : strangerTerms
+  const trusted = { ...memberTerms, circuitsMax: options.relayConnections ?? memberTerms.circuitsMax }
+  const named = new Set(options.relayPeers)
+  const terms: TermsOf = (peer) => (options.private || named.has('all') || named.has(peer) ? trusted : strangerTerms)
   return new RelayServer({ registrar, connectionManager, addresses, rateLimit, clock, log }, terms)
 }
 
@@ -184,7 +219,7 @@ interface Parts {
 }
 
 function listen(node: Libp2p, scope: Scope, { reservations, reachability, relay }: Parts): void {
-  const onNews = () => {
+  const onPeerUpdate = () => {
     reservations.wake()
     reachability.wake()
   }
@@ -193,13 +228,13 @@ function listen(node: Libp2p, scope: Scope, { reservations, reachability, relay 
     reachability.wake()
   }
   const onGone = ({ detail }: CustomEvent<Libp2pPeerId>) => relay.lost(plainPeerId(detail))
-  node.addEventListener('peer:identify', onNews)
-  node.addEventListener('peer:update', onNews)
+  node.addEventListener('peer:identify', onPeerUpdate)
+  node.addEventListener('peer:update', onPeerUpdate)
   node.addEventListener('connection:close', onClose)
   node.addEventListener('peer:disconnect', onGone)
   scope.defer(() => {
-    node.removeEventListener('peer:identify', onNews)
-    node.removeEventListener('peer:update', onNews)
+    node.removeEventListener('peer:identify', onPeerUpdate)
+    node.removeEventListener('peer:update', onPeerUpdate)
     node.removeEventListener('connection:close', onClose)
     node.removeEventListener('peer:disconnect', onGone)
   })

@@ -1,5 +1,5 @@
-// Checks that a peer answers at an address, and hangs up. In Noise the side that is dialed proves its identity first; the
-// last message of the handshake is never sent, so the other side never sees a connection that closes at once.
+// Checks that a peer answers at an address, and hangs up. In Noise the side that is dialed proves its identity first;
+// the last message of the handshake is never sent, so the other side never sees a connection that closes at once.
 import type { ConnectionEncrypter, MultiaddrConnection, Upgrader } from '@libp2p/interface'
 import type { TransportManager } from '@libp2p/interface-internal'
 import { select } from '@libp2p/multistream-select'
@@ -14,7 +14,7 @@ export interface ProbeDeps {
   upgrader: Upgrader
 }
 
-/** Rejects unless this peer answers at the address, which has no `/p2p/` tail. */
+/** Rejects unless `peer` answers at `address`, which has no `/p2p/` tail. */
 export async function probeAddress(
   { transportManager, upgrader }: ProbeDeps,
   { peer, address }: { peer: PeerId; address: string },

@@ -1,6 +1,6 @@
-// Finds out whether this peer can be dialed: a Worker that asks some connected peers to dial back, again when addresses or
-// networks change, and now and then. Addresses that worked are announced, which makes manually forwarded ports usable. The
-// latest result of each connected peer counts.
+// Finds out whether this peer can be dialed: a Worker that asks some connected peers to dial back, again when addresses
+// or networks change, and now and then. Addresses that worked are announced, which makes manually forwarded ports
+// usable. The latest result of each connected peer counts.
 import type { Connection } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { multiaddr } from '@multiformats/multiaddr'
@@ -10,11 +10,11 @@ import { type Clock, sleep } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
-import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
 import { ipOfAddress, isLocalAddress } from '../addresses.ts'
 import { isSameIpv6Network } from '../ip.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
 import { remotePeerOf } from '../peer-id.ts'
 import type { DialBackAnswer } from './dial-back.ts'
 import { confirmedAddresses, type DialBackResult, type Verdict, verdictOf } from './verdict.ts'
@@ -48,7 +48,9 @@ export class Reachability extends WakeableWorker {
   readonly name = 'finding out whether others can dial this peer'
   readonly #deps: ReachabilityDeps
   readonly #answers = new Map<PeerId, Answer>()
-  /** Peers that could not dial back, mostly because a whole cluster asked at once, with the time at which to ask again. */
+  /**
+   * Peers that could not dial back, mostly because a whole cluster asked at once, with the time at which to ask again.
+   */
   readonly #busy = new Map<PeerId, number>()
   #steppedMs = Number.NEGATIVE_INFINITY
   #asked = ''
@@ -82,7 +84,10 @@ export class Reachability extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock, candidates, connections } = this.#deps
     // Every peer that connects or disconnects wakes this worker: changes within a moment are handled together.
-    const everyMs = this.#answers.size < limits.dialBackAskedMax ? times.reachLookMs : times.reachLookAgainMs
+    const everyMs =
+      this.#answers.size < networkLimits.dialBackAskedMax
+        ? networkTimes.reachDebounceMs
+        : networkTimes.reachSettledDebounceMs
     const waitMs = this.#steppedMs + everyMs - clock.monotonicMs()
     if (waitMs > 0) await sleep(clock, waitMs, signal)
     this.#steppedMs = clock.monotonicMs()
@@ -100,11 +105,11 @@ export class Reachability extends WakeableWorker {
       await Promise.all(this.#toAsk(open).map((connection) => this.#ask(connection, addresses, signal)))
     else this.#answers.clear()
     this.#judge(addresses)
-    return { next: 'later', delayMs: times.relaysPollMs, idleMs: times.idlePollMs }
+    return { next: 'later', delayMs: networkTimes.relaysPollMs, idleMs: times.idlePollMs }
   }
 
-  // One peer of each network first, public networks before local ones: three neighbours know no more than one, and must not
-  // take all the room.
+  // Selects the peers to ask: those whose result is due for renewal, and new ones. It prefers one new peer per network,
+  // public networks first. Several peers of one network add no information, and must not fill all slots.
   #toAsk(open: ReadonlyMap<PeerId, Connection>): Connection[] {
     const { clock, canDialBack } = this.#deps
     const answered = this.#answers.size
@@ -119,8 +124,8 @@ export class Reachability extends WakeableWorker {
     const rest = fresh.filter((entry) => !first.includes(entry))
     const room = (most: number) => Math.max(0, most - answered)
     const chosen = [
-      ...first.slice(0, room(limits.dialBackAskedMax + limits.dialBackNetworksMax)),
-      ...rest.slice(0, Math.max(0, room(limits.dialBackAskedMax) - first.length)),
+      ...first.slice(0, room(networkLimits.dialBackAskedMax + networkLimits.dialBackNetworksMax)),
+      ...rest.slice(0, Math.max(0, room(networkLimits.dialBackAskedMax) - first.length)),
     ]
     return [...due, ...chosen].map(([, connection]) => connection)
   }
@@ -134,24 +139,24 @@ export class Reachability extends WakeableWorker {
         observed: seen,
         worked,
         nowMs,
-      } = await withDeadline(clock, times.dialBackMs, `asking ${peer}`, ask, { signal })
-      // A neighbour sees a public IPv6 address too, and knows nothing about the router's firewall.
+      } = await withDeadline(clock, networkTimes.dialBackMs, `asking ${peer}`, ask, { signal })
+      // A peer on our own IPv6 network sees a public address without crossing the firewall, so count it as local.
       const observed = isSameIpv6Network(seen, ipOfAddress(connection.remoteAddr) ?? '') ? 'fe80::' : seen
       const before = this.#answers.get(peer)
       const failures = worked.length > 0 ? 0 : (before?.failures ?? 0) + 1
-      const waitMs = failures === 0 ? times.reachEveryMs : againMs(failures)
+      const waitMs = failures === 0 ? networkTimes.reachEveryMs : retryDelayMs(failures)
       const aheadMs = nowMs === undefined ? undefined : nowMs - clock.nowMs()
       const known = { aheadMs, dueMs: clock.monotonicMs() + waitMs, failures }
-      // One failure after a success may only mean that a machine was busy. Believing it at once would make all peers that
-      // this one relays for look for other relays.
+      // One failure after a success may only mean that a machine was busy. Believing it at once would make all peers
+      // that this one relays for look for other relays.
       const isFirstFailure = failures === 1 && before !== undefined && before.worked.length > 0
       this.#answers.set(peer, isFirstFailure ? { ...before, ...known } : { observed, worked, ...known })
     } catch (error) {
       if (signal.aborted) return
       log.debug(`${peer} did not try to dial this peer: ${sentenceOf(error)}`)
       const answer = this.#answers.get(peer)
-      if (answer) answer.dueMs = clock.monotonicMs() + againMs(answer.failures + 1)
-      else this.#busy.set(peer, clock.monotonicMs() + times.dialBackBusyMs)
+      if (answer) answer.dueMs = clock.monotonicMs() + retryDelayMs(answer.failures + 1)
+      else this.#busy.set(peer, clock.monotonicMs() + networkTimes.dialBackBusyMs)
     }
   }
 
@@ -161,7 +166,7 @@ export class Reachability extends WakeableWorker {
     const listens = own.length > 0
     // Without connections the last verdict stays: this peer needs a relay again as soon as one is back.
     const verdict = results.length === 0 && listens ? this.#verdict : verdictOf(results, { listens, strangers })
-    const worked = confirmedAddresses(results, { own, strangers }).slice(0, limits.confirmedAddressesMax)
+    const worked = confirmedAddresses(results, { own, strangers }).slice(0, networkLimits.confirmedAddressesMax)
     const change = { verdict: verdict !== this.#verdict, addresses: worked.join() !== confirmed.join() }
     if (change.addresses) confirmed.splice(0, confirmed.length, ...worked.map((address) => multiaddr(address)))
     this.#verdict = verdict
@@ -169,9 +174,9 @@ export class Reachability extends WakeableWorker {
   }
 }
 
-/** Soon: on a busy machine a dial may fail once, and until the next success this peer relays for nobody. */
-function againMs(failures: number): number {
-  return backOffMs(failures, { firstMs: times.reachRetryFirstMs, mostMs: times.reachRetryMs })
+/** The delay after failed dial-backs. It starts short: a busy machine may fail once, and relaying needs a success. */
+function retryDelayMs(failures: number): number {
+  return backOffMs(failures, { firstMs: networkTimes.reachRetryFirstMs, mostMs: networkTimes.reachRetryMs })
 }
 
 function nearness({ remoteAddr }: Connection): number {

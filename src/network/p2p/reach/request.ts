@@ -1,5 +1,5 @@
-// One request and one response on a stream of its own, as dial-back and AutoNAT use them. Both are limited in size, and an
-// answer in time.
+// One request and one response on a stream of their own, as dial-back and AutoNAT use them. Both have a size limit, and
+// the server has a deadline.
 import type { Connection, Stream } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 import { lpStream } from '@libp2p/utils'
@@ -7,11 +7,10 @@ import { withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
-import { limits } from '../../../core/limits.ts'
-import { times } from '../../../core/times.ts'
 import { NetError } from '../errors.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
 
-const framing = { maxDataLength: limits.dialBackBytesMax }
+const framing = { maxDataLength: networkLimits.dialBackBytesMax }
 
 /** Makes the response. When it throws, the stream is reset. */
 export type Respond = (request: Uint8Array, from: Connection, signal: AbortSignal) => Promise<Uint8Array>
@@ -31,7 +30,7 @@ export async function serveRequests(
       await stream.close({ signal })
     }
     try {
-      await withDeadline(clock, times.dialBackMs, 'dialing back', answer, { signal: stop.signal })
+      await withDeadline(clock, networkTimes.dialBackMs, 'dialing back', answer, { signal: stop.signal })
     } catch (error) {
       log.debug(`${protocol} from ${from.remotePeer}: ${sentenceOf(error)}`)
       stream.abort(error as Error)

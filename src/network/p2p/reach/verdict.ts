@@ -1,5 +1,5 @@
-// Decides how others reach this peer (directly, through relays, or not at all) and says so in a sentence. Pure. What peers
-// found when they dialed back counts for more than the addresses that this peer believes it has.
+// Decides how others reach this peer (directly, through relays, or not at all) and says so in a sentence. Pure. What
+// peers found when they dialed back counts for more than the addresses that this peer believes it has.
 import { platform } from '../../../base/platform.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { isLocalIp } from '../ip.ts'
@@ -9,13 +9,13 @@ export interface Reach {
   kind: 'direct' | 'relayed' | 'unreachable' | 'unknown'
   /** What this peer announces. */
   addresses: string[]
-  /** Where it has a reservation now. */
+  /** The relays at which it currently has a reservation. */
   relays: PeerId[]
   /** Whether a router maps a port to it. */
   mapped: boolean
   /** A sentence: how this peer is reached, and what to do about it if it is not. */
   why: string
-  /** The two halves of `why`, for a peer that is `unreachable`. */
+  /** For an `unreachable` peer, the two parts of `why`: the problem and the advice. */
   trouble?: { what: string; mend: string }
 }
 
@@ -23,16 +23,16 @@ export interface Reach {
 export interface DialBackResult {
   /** The IP address of this peer as the other saw it. */
   observed: string
-  /** Addresses that led here. */
+  /** The addresses at which the dial succeeded. */
   worked: readonly string[]
 }
 
 export type Verdict = 'dialable' | 'undialable' | 'unknown'
 
 /**
- * Whether this peer can be dialed. One success from a public IPv4 network is enough. Otherwise one is needed for every IP address
- * at which peers saw this one: neighbours do not know what a router lets in. If some that saw the same address failed, that is
- * their own problem. Strangers may lie, so most of them must agree.
+ * Whether this peer can be dialed. One success from a public IPv4 network is enough. Otherwise one is needed for every
+ * IP address at which peers saw this one, because a local success says nothing about what the router lets in. Other
+ * failures for the same address are ignored. Strangers may lie, so in the open network the majority decides.
  */
 export function verdictOf(
   results: readonly DialBackResult[],
@@ -48,8 +48,8 @@ export function verdictOf(
 }
 
 /**
- * Where others have reached this peer, sorted. Strangers are believed about an address that is not in `own` only if half of
- * those that reached this peer name it.
+ * The addresses at which others have reached this peer, sorted. In the open network, an address that is not in `own`
+ * counts only if at least half of the successful peers report it.
  */
 export function confirmedAddresses(
   results: readonly DialBackResult[],
@@ -74,11 +74,20 @@ export interface ReachFacts {
   connections: number
   /** Whether nodes of the rendezvous answer. */
   atRendezvous?: boolean
+  /** Whether a peer has connected to its WebSocket listener. */
+  byWebSocket?: boolean
 }
 
-export function kindOf({ verdict, relayCount, connections, listens, atRendezvous }: ReachFacts): Reach['kind'] {
+export function kindOf({
+  verdict,
+  relayCount,
+  connections,
+  listens,
+  atRendezvous,
+  byWebSocket,
+}: ReachFacts): Reach['kind'] {
   if (connections === 0 && listens) return 'unknown'
-  if (verdict === 'dialable') return 'direct'
+  if (verdict === 'dialable' || byWebSocket) return 'direct'
   if (relayCount > 0) return 'relayed'
   if (atRendezvous) return 'direct'
   return verdict === 'undialable' ? 'unreachable' : 'unknown'
@@ -95,13 +104,14 @@ export function whyOf(facts: ReachFacts): string {
       return 'the peers of its own network reach this peer directly; nobody outside has tried yet'
     return `others reach this peer directly${mapped ? ': the router maps a port to it (UPnP)' : ''}`
   }
+  if (facts.byWebSocket) return 'others reach this peer over WebSocket'
   if (facts.atRendezvous && relayCount === 0) return 'members that use the rendezvous reach this peer through it'
   if (verdict === 'unknown') return 'it is not known yet whether others can reach this peer: none has tried'
   const { what, mend } = troubleOf(facts)
   return `${what}. ${mend}`
 }
 
-/** Of a peer that cannot be dialed. */
+/** Explains why this peer cannot be dialed, and what the user can do. */
 export function troubleOf(facts: ReachFacts): NonNullable<Reach['trouble']> {
   const [hidden, { relayCount }] = [whyUndialable(facts), facts]
   if (relayCount === 0) return { what: `${hidden}, and no connected peer acts as a relay`, mend: noRelayAdvice(facts) }

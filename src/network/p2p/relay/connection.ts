@@ -41,7 +41,7 @@ class CircuitConnection extends AbstractMultiaddrConnection {
     super({ remoteAddr, direction: stream.direction, log: stream.log.newScope('circuit') })
     this.#stream = stream
     stream.addEventListener('close', ({ error }) => this.onTransportClosed(error))
-    // A connection ends as a whole: half of one is of no use to a multiplexer.
+    // A multiplexer cannot use a half-closed connection, so close our side too.
     stream.addEventListener('remoteCloseWrite', () => {
       this.onRemoteCloseWrite()
       this.close().catch((error) => this.abort(error))

@@ -2,7 +2,7 @@
 // back, with any bytes after the last message still unread.
 import type { Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
-import { limits } from '../../../core/limits.ts'
+import { networkLimits } from '../limits.ts'
 import { type CircuitMessage, decodeCircuit, encodeCircuit, hopTypes, stopTypes } from './messages.ts'
 
 interface Signalled {
@@ -12,14 +12,14 @@ interface Signalled {
 export interface CircuitStream {
   read(options: Signalled): Promise<CircuitMessage>
   write(message: CircuitMessage, options: Signalled): Promise<void>
-  /** Answers with a status, and nothing else of it. */
+  /** Sends a status message and closes the stream. */
   refuse(status: number, options: Signalled): Promise<void>
-  /** The stream itself; there are no messages after this. */
+  /** Unwraps the raw stream. No more messages can be read or written afterwards. */
   take(): Stream
 }
 
 export function circuitStream(stream: Stream, kind: 'hop' | 'stop'): CircuitStream {
-  const messages = lpStream(stream, { maxDataLength: limits.circuitMessageBytesMax })
+  const messages = lpStream(stream, { maxDataLength: networkLimits.circuitMessageBytesMax })
   const write = (message: CircuitMessage, options: Signalled) => messages.write(encodeCircuit(kind, message), options)
   return {
     read: async (options) => decodeCircuit(kind, (await messages.read(options)).subarray()),

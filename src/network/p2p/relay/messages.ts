@@ -1,6 +1,6 @@
-// The messages of circuit relay v2: HOP between a peer and its relay, STOP between a relay and the peer that it connects
-// to. Anything malformed is an error, unknown fields are ignored. Vouchers are optional in the specification, nobody checks
-// them, and they are left out. Source: https://github.com/libp2p/specs/blob/master/relay/circuit-v2.md
+// The messages of circuit relay v2: HOP between a peer and its relay, STOP between a relay and the peer that it
+// connects to. Anything malformed is an error, unknown fields are ignored. Vouchers are optional in the specification,
+// nobody checks them, and they are left out. Source: https://github.com/libp2p/specs/blob/master/relay/circuit-v2.md
 import { bytesField, fields, firstField, varintField } from '../../../base/protobuf.ts'
 import { limits } from '../../../core/limits.ts'
 import { NetError } from '../errors.ts'
@@ -22,10 +22,10 @@ export const circuitStatus = {
 export const hopTypes = { reserve: 0, connect: 1, status: 2 } as const
 export const stopTypes = { connect: 0, status: 1 } as const
 
-/** What a relay lets through one circuit. A figure that is missing has no limit. */
+/** A relay's limits for one circuit. A missing field means no limit. */
 export interface CircuitLimits {
   seconds?: number
-  /** Of both directions together. */
+  /** In each direction. */
   bytes?: number
 }
 
@@ -38,20 +38,20 @@ export interface ReservationReply {
 
 export interface CircuitMessage {
   type: number | undefined
-  /** Multihash of the PeerId that is asked for (HOP), or that asks (STOP). */
+  /** The multihash of a PeerId: the destination in HOP, the source in STOP. */
   peer?: Uint8Array | undefined
   reservation?: ReservationReply | undefined
   limits?: CircuitLimits | undefined
   status?: number | undefined
 }
 
-// The same words have other numbers in the two protocols.
+// The two protocols number the same fields differently.
 const fieldNumbers = {
   hop: { type: 1, peer: 2, reservation: 3, limits: 4, status: 5 },
   stop: { type: 1, peer: 2, reservation: -1, limits: 3, status: 4 },
 }
 
-/** A status as people read it. */
+/** Describes a status code for error messages. */
 export function statusName(status: number | undefined): string {
   const names: Record<number, string> = {
     [circuitStatus.reservationRefused]: 'it takes no more reservations',
@@ -89,7 +89,7 @@ function limitFields({ seconds, bytes }: CircuitLimits): Uint8Array[] {
   ]
 }
 
-/** Throws CIRCUIT_FAILED for what is no such message. */
+/** Throws CIRCUIT_FAILED for a malformed message. */
 export function decodeCircuit(kind: 'hop' | 'stop', bytes: Uint8Array): CircuitMessage {
   const numbers = fieldNumbers[kind]
   const message: CircuitMessage = { type: undefined }
@@ -116,7 +116,7 @@ function decodeReservation(message: Uint8Array): ReservationReply {
   return reservation
 }
 
-// Relays without a limit leave the figure out, or write 0.
+// A relay without a limit omits the field or sends 0.
 function decodeLimits(message: Uint8Array): CircuitLimits | undefined {
   const most: CircuitLimits = {}
   for (const { number, value } of fields(message)) {

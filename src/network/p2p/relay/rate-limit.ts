@@ -1,10 +1,10 @@
-// Limits how many bytes per second this peer relays, for all circuits together, so that relaying leaves room on the line.
-// Circuits wait in the order in which they came. A rate of 0 is no limit.
+// Limits how many bytes per second this peer relays for all circuits together, so that relaying does not saturate its
+// link. Circuits are served in order of arrival. A rate of 0 is no limit.
 import type { Abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { TokenBucket } from '../../../base/token-bucket.ts'
 
-/** What may go at once after a pause: a tenth of a second's worth keeps small messages quick and the line even. */
+/** The burst size, as time at the full rate. It keeps small messages fast and the traffic smooth. */
 const burstMs = 100
 
 export class RelayRateLimit {
@@ -16,13 +16,13 @@ export class RelayRateLimit {
     this.bytesPerSecond = options.bytesPerSecond
   }
 
-  /** From now on; what has been waiting until now goes when it would have. */
+  /** Applies to later calls. Callers that are already waiting keep their delay. */
   set bytesPerSecond(perSecond: number) {
     const rate = { perSecond, burst: (perSecond * burstMs) / 1_000 }
     this.#bucket = perSecond > 0 ? new TokenBucket(this.#clock, rate) : undefined
   }
 
-  /** Resolves when these bytes may go. */
+  /** Resolves when this many bytes may be sent. */
   async take(bytes: number, { signal }: Abortable = {}): Promise<void> {
     const waitMs = this.#bucket?.take(bytes)
     if (waitMs) await sleep(this.#clock, waitMs, signal)

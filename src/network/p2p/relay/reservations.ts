@@ -1,6 +1,7 @@
 // Keeps reservations at a few relays while this peer cannot be dialed: a Worker that renews each before it expires and
 // replaces relays that disconnect or refuse, each relay with a backoff of its own. The addresses and times that a relay
 // claims are accepted within limits.
+
 import type { Connection } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
@@ -16,24 +17,32 @@ import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
 import { bareAddress, isLocalAddress, peerOfAddress, relayOfAddress } from '../addresses.ts'
 import { NetError } from '../errors.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
 import { remotePeerOf } from '../peer-id.ts'
+import { isWebSocket } from '../websocket/address.ts'
 import { circuitStream } from './message-stream.ts'
 import { circuitStatus, hopProtocol, hopTypes, type ReservationReply, statusName } from './messages.ts'
 import type { Reservation } from './transport.ts'
 
+type Grant = ReservationReply & { isLimited?: boolean }
+
 export interface ReservationsDeps {
-  /** Current reservations; only their relays may bring connections. */
+  /** Current reservations. Relayed connections are accepted only from these relays. */
   reservations: Map<PeerId, Reservation>
   /** Open connections. */
   connections: () => Connection[]
   /** Whether a peer said that it relays. */
   isRelay: (peer: PeerId) => boolean
+  /** True for a relay that the user has chosen in the open network, and which may therefore carry content. */
+  isChosen?: (peer: PeerId) => boolean
   /** Whether this peer needs any relay now. */
   isNeeded: () => boolean
+  /** Connected hubs with WebSocket. Their clients may be unable to dial TCP, so even a reachable peer needs them. */
+  bridges?: () => PeerId[]
   /** Reservations were added or removed. */
   onChange: () => void
-  /** Requests a reservation. Throws why there is none. */
-  request: (connection: Connection, signal: AbortSignal) => Promise<ReservationReply>
+  /** Requests a reservation. Throws with the reason if the relay grants none. */
+  request: (connection: Connection, signal: AbortSignal) => Promise<Grant>
   clock: Clock
   random: Random
   log: Log
@@ -48,7 +57,9 @@ interface Refusal {
 export class Reservations extends WakeableWorker {
   readonly name = 'keeping reservations at relays'
   readonly #deps: ReservationsDeps
-  readonly #refusals = new Lru<PeerId, Refusal>(limits.relayReservationsMax)
+  readonly #refusals = new Lru<PeerId, Refusal>(networkLimits.relayReservationsMax)
+  /** Relays with data or time limits. They are not asked again while this peer has a chosen, unlimited relay. */
+  readonly #setAside = new Set<PeerId>()
   #lastWhy: string | undefined
 
   constructor(deps: ReservationsDeps) {
@@ -58,8 +69,8 @@ export class Reservations extends WakeableWorker {
 
   status(): string {
     const { reservations, isNeeded } = this.#deps
-    if (!isNeeded()) return 'no relay is needed'
-    const count = `${reservations.size} of ${limits.relaysWanted} reservations at relays`
+    if (!isNeeded() && reservations.size === 0) return 'no relay is needed'
+    const count = `${reservations.size} of ${networkLimits.relaysWanted} reservations at relays`
     return reservations.size === 0 && this.#lastWhy ? `${count}; ${this.#lastWhy}` : count
   }
 
@@ -73,33 +84,60 @@ export class Reservations extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { reservations, isNeeded, isRelay, clock } = this.#deps
     const nowMs = clock.monotonicMs()
-    if (!isNeeded()) for (const relay of reservations.keys()) this.#drop(relay)
+    const bridges = this.#deps.bridges?.() ?? []
+    if (!isNeeded()) for (const relay of reservations.keys()) if (!bridges.includes(relay)) this.#drop(relay)
     // A relay that has stopped relaying has dropped its reservations.
     for (const [relay, { endMs }] of reservations) if (endMs <= nowMs || !isRelay(relay)) this.#drop(relay)
-    if (!isNeeded()) return { next: 'later', delayMs: times.relaysPollMs, idleMs: times.idlePollMs }
+    if (!isNeeded() && bridges.length === 0)
+      return { next: 'later', delayMs: networkTimes.relaysPollMs, idleMs: times.idlePollMs }
     const due = [...reservations].filter(([, { renewMs }]) => renewMs <= nowMs).map(([relay]) => relay)
     const fresh = this.#relaysToAsk(nowMs)
     await Promise.all([...due, ...fresh].map((relay) => this.#reserve(relay, { signal })))
-    for (const relay of this.#localRelays().slice(0, Math.max(0, reservations.size - limits.relaysWanted)))
+    this.#preferContentRelays()
+    for (const relay of this.#localRelays().slice(0, Math.max(0, reservations.size - networkLimits.relaysWanted)))
       this.#drop(relay)
-    // Some said no: others are asked at once.
+    // If a relay refused, ask the next candidates immediately.
     if (fresh.some((relay) => !reservations.has(relay)) && this.#relaysToAsk(nowMs).length > 0) return { next: 'now' }
     const renewals = [...reservations.values()].map(({ renewMs }) => renewMs - clock.monotonicMs())
-    return { next: 'later', delayMs: Math.max(100, Math.min(times.relaysPollMs, ...renewals)) }
+    return {
+      next: 'later',
+      delayMs: Math.max(100, Math.min(isNeeded() ? networkTimes.relaysPollMs : times.idlePollMs, ...renewals)),
+    }
   }
 
   /**
-   * Relays to request reservations from: public ones first, which peers elsewhere reach too. They replace relays of the local
-   * network even if there are enough of those.
+   * Relays to request reservations from: public ones first, which peers elsewhere reach too. They replace relays of the
+   * local network even if there are enough of those.
    */
   #relaysToAsk(nowMs: number): PeerId[] {
-    const missing = limits.relaysWanted - this.#deps.reservations.size
-    const candidates = this.#candidates(nowMs)
+    const { reservations, isChosen, isNeeded } = this.#deps
+    const bridges = this.#deps.bridges?.() ?? []
+    const { chosen = [], candidates = [] } = Object.groupBy(this.#candidates(nowMs), ({ peer }) =>
+      bridges.includes(peer) || (isNeeded() && isChosen?.(peer)) ? 'chosen' : 'candidates',
+    )
+    if (!isNeeded() || this.#hasContentRelay())
+      return chosen.map(({ peer }) => peer).filter((peer) => !this.#setAside.has(peer))
+    const missing = networkLimits.relaysWanted - reservations.size - chosen.length
     const remote = candidates
       .filter(({ isLocal }) => !isLocal)
       .slice(0, Math.max(0, missing) + this.#localRelays().length)
     const local = candidates.filter(({ isLocal }) => isLocal).slice(0, Math.max(0, missing - remote.length))
-    return [...remote, ...local].map(({ peer }) => peer)
+    return [...chosen, ...remote, ...local].map(({ peer }) => peer)
+  }
+
+  #hasContentRelay(): boolean {
+    const { reservations, isChosen } = this.#deps
+    return reservations.values().some(({ relay, isLimited }) => !isLimited && isChosen?.(relay))
+  }
+
+  /** Drops limited relays while a chosen, unlimited one exists, because peers use whichever relay answers first. */
+  #preferContentRelays(): void {
+    if (!this.#hasContentRelay()) this.#setAside.clear()
+    else
+      for (const { relay } of this.#deps.reservations.values().filter(({ isLimited }) => isLimited)) {
+        this.#setAside.add(relay)
+        this.#drop(relay)
+      }
   }
 
   /** Connected relays without a reservation of ours, in random order, so that they share the load. */
@@ -118,7 +156,8 @@ export class Reservations extends WakeableWorker {
   /** Relays that can be reached in this network only. */
   #localRelays(): PeerId[] {
     const local = [...this.#deps.reservations].filter(([, { addresses }]) => addresses.every(isLocalAddress))
-    return local.map(([relay]) => relay)
+    const { isChosen, bridges } = this.#deps
+    return local.map(([relay]) => relay).filter((relay) => !isChosen?.(relay) && !bridges?.().includes(relay))
   }
 
   #directConnections(): Connection[] {
@@ -131,7 +170,7 @@ export class Reservations extends WakeableWorker {
     try {
       if (!connection) throw new NetError('CIRCUIT_FAILED', 'it is not connected any more', { retryable: true })
       const request = (signal: AbortSignal) => this.#deps.request(connection, signal)
-      const reply = await withDeadline(clock, times.circuitMs, `asking the relay ${relay}`, request, options)
+      const reply = await withDeadline(clock, networkTimes.circuitMs, `asking the relay ${relay}`, request, options)
       const reservation = acceptReservation(reply, { relay, connection, clock })
       // The connection may have closed while the answer was being read.
       if (connection.status !== 'open') throw new NetError('CIRCUIT_FAILED', 'it has gone', { retryable: true })
@@ -148,11 +187,11 @@ export class Reservations extends WakeableWorker {
     }
   }
 
-  // A reservation whose renewal failed is used until it expires, and requested again meanwhile.
+  // Records a refusal and schedules the retry. A reservation whose renewal failed is used until it expires.
   #refused(relay: PeerId, why: string): void {
     const { clock, random, reservations } = this.#deps
     const failures = (this.#refusals.get(relay)?.failures ?? 0) + 1
-    const retry = { firstMs: times.relayRetryFirstMs, mostMs: times.relayRetryMostMs }
+    const retry = { firstMs: networkTimes.relayRetryFirstMs, mostMs: networkTimes.relayRetryMostMs }
     const dueMs = clock.monotonicMs() + withJitter(backOffMs(failures, retry), random)
     this.#refusals.set(relay, { failures, dueMs, why })
     this.#lastWhy = why
@@ -167,16 +206,16 @@ export class Reservations extends WakeableWorker {
 }
 
 /** Requests a reservation on a direct connection. Throws CIRCUIT_FAILED and what libp2p throws. */
-export async function requestReservation(connection: Connection, signal: AbortSignal): Promise<ReservationReply> {
+export async function requestReservation(connection: Connection, signal: AbortSignal): Promise<Grant> {
   const stream = await connection.newStream([hopProtocol], { signal, maxOutboundStreams: limits.circuitsMax })
   try {
     const hop = circuitStream(stream, 'hop')
     await hop.write({ type: hopTypes.reserve }, { signal })
-    const { status, reservation } = await hop.read({ signal })
+    const { status, reservation, limits: most } = await hop.read({ signal })
     if (status !== circuitStatus.ok) throw new NetError('CIRCUIT_FAILED', statusName(status), { retryable: true })
     if (!reservation) throw new NetError('CIRCUIT_FAILED', 'it granted a reservation without saying which')
     await stream.close({ signal })
-    return reservation
+    return { ...reservation, isLimited: most !== undefined }
   } catch (error) {
     stream.abort(error as Error)
     throw error
@@ -185,29 +224,29 @@ export async function requestReservation(connection: Connection, signal: AbortSi
 
 /** Checks what a relay granted. Throws CIRCUIT_FAILED if it expires too soon or names no usable address. */
 export function acceptReservation(
-  { expires, addresses }: ReservationReply,
+  { expires, addresses, isLimited = false }: Grant,
   {
     relay,
     connection,
     clock,
   }: { relay: PeerId; connection: Pick<Connection, 'id' | 'remoteAddr' | 'direction'>; clock: Clock },
 ): Reservation {
-  const lifeMs = Math.min(expires * 1000 - clock.nowMs(), times.reservationMostMs)
+  const lifeMs = Math.min(expires * 1000 - clock.nowMs(), networkTimes.reservationMostMs)
   if (lifeMs <= 0) throw new NetError('CIRCUIT_FAILED', 'its reservation has ended already; is its clock right?')
-  if (lifeMs < times.reservationLeastMs)
+  if (lifeMs < networkTimes.reservationLeastMs)
     throw new NetError('CIRCUIT_FAILED', 'the reservation that it granted is too short')
   const believed = relayAddresses(addresses, { relay, connection })
   if (believed.length === 0) throw new NetError('CIRCUIT_FAILED', 'it named no address at which it could be reached')
   const nowMs = clock.monotonicMs()
-  // Halfway, so that a relay that is away for a while does not end it.
+  // Renew halfway, which leaves time for retries if the relay is briefly unavailable.
   const renewMs = nowMs + lifeMs / 2
-  return { relay, connection: connection.id, addresses: believed, renewMs, endMs: nowMs + lifeMs }
+  return { relay, connection: connection.id, addresses: believed, renewMs, endMs: nowMs + lifeMs, isLimited }
 }
 
 /**
- * The addresses of a relay that are worth telling others: the one at which this peer dialed it, and those it claims which
- * are of it, lead through no other relay, and are no private ones unless it was met on one. Longer ones than an address may
- * be would fill what this peer says of itself, which others then refuse to read.
+ * The relay's addresses to announce: the one that this peer dialed, and those that the relay claims. A claimed address
+ * is dropped if it names another peer, leads through another relay, or is private although we reached the relay at a
+ * public one. Overlong addresses are dropped too: they would make our announcements so large that others reject them.
  */
 function relayAddresses(
   claimed: Uint8Array[],
@@ -226,10 +265,13 @@ function relayAddresses(
       const whole = multiaddr(`${bareAddress(address)}/p2p/${relay}`)
       if (whole.toString().length <= limits.addressCharactersMax) found.set(whole.toString(), whole)
     } catch {
-      // The relay's mistake.
+      // Ignore an invalid address.
     }
   }
-  // The one that has worked, then those that work from anywhere.
+  // The address of this connection comes first, then public ones.
   const rank = (address: Multiaddr) => (address.equals(own) ? 0 : isLocalAddress(address) ? 2 : 1)
-  return [...found.values()].sort((a, b) => rank(a) - rank(b)).slice(0, limits.relayAddressesMax)
+  const sorted = [...found.values()].sort((a, b) => rank(a) - rank(b))
+  // Keep one of each kind: browsers can dial only WebSocket, and earlier potluck versions only TCP.
+  const firsts = Array.from(Map.groupBy(sorted, isWebSocket).values(), ([first]) => first!)
+  return [...new Set([...firsts, ...sorted])].slice(0, networkLimits.relayAddressesMax)
 }

@@ -1,6 +1,7 @@
-// This peer as a relay: it grants reservations to peers that nobody can dial, and connects others to them. Members of a
-// private network share a rateLimit of bytes per second; strangers in the open network get the limits of libp2p's relays. A
-// reservation ends with its connection.
+// This peer as a relay: it grants reservations to peers that cannot be dialed, and connects others to them. Members of
+// a private network, and the peers that the operator lists in an open one, are limited only in rate and connections.
+// Strangers get the limits of libp2p's relays, and are counted separately. A reservation ends with its connection.
+
 import type { Connection, Stream } from '@libp2p/interface'
 import type { ConnectionManager, Registrar } from '@libp2p/interface-internal'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -10,11 +11,13 @@ import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { times } from '../../../core/times.ts'
+import { isLocalAddress, siteOf } from '../addresses.ts'
 import { StreamChannel } from '../channel.ts'
 import { NetError } from '../errors.ts'
 import { optimistic } from '../libp2p/optimistic-negotiation.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
 import { peerOfMultihash, remotePeerOf } from '../peer-id.ts'
+import { isWebSocket } from '../websocket/address.ts'
 import { type CircuitStream, circuitStream } from './message-stream.ts'
 import { type CircuitMessage, circuitStatus, hopProtocol, hopTypes, stopProtocol, stopTypes } from './messages.ts'
 import type { RelayRateLimit } from './rate-limit.ts'
@@ -29,26 +32,29 @@ export interface RelayServerDeps {
   log: Log
 }
 
+/** The limits that apply to a peer. Peers that get the same object share its quotas. */
+export type TermsOf = (peer: PeerId) => RelayTerms
+
 export interface RelayTerms {
   reservationsMax: number
   circuitsMax: number
   circuitsPerPeerMax: number
-  /** Of one circuit, the bytes in each direction; undefined: as long and as much as it likes. */
+  /** Limits on one circuit's duration and on its bytes in each direction. Undefined if there are none. */
   circuit: { ms: number; bytes: number } | undefined
 }
 
 export const memberTerms: RelayTerms = {
-  reservationsMax: limits.relayReservationsMax,
+  reservationsMax: networkLimits.relayReservationsMax,
   circuitsMax: limits.circuitsMax,
-  circuitsPerPeerMax: limits.circuitsPerPeerMax,
+  circuitsPerPeerMax: networkLimits.circuitsPerPeerMax,
   circuit: undefined,
 }
 
 export const strangerTerms: RelayTerms = {
-  reservationsMax: limits.strangerReservationsMax,
-  circuitsMax: limits.strangerReservationsMax * limits.strangerCircuitsPerPeerMax,
-  circuitsPerPeerMax: limits.strangerCircuitsPerPeerMax,
-  circuit: { ms: times.strangerCircuitMs, bytes: limits.strangerCircuitBytes },
+  reservationsMax: networkLimits.strangerReservationsMax,
+  circuitsMax: networkLimits.strangerReservationsMax * networkLimits.strangerCircuitsPerPeerMax,
+  circuitsPerPeerMax: networkLimits.strangerCircuitsPerPeerMax,
+  circuit: { ms: networkTimes.strangerCircuitMs, bytes: networkLimits.strangerCircuitBytes },
 }
 
 interface HopRequest {
@@ -58,31 +64,32 @@ interface HopRequest {
 }
 
 export interface RelayStatus {
-  /** Whether it grants reservations now; open circuits continue without. */
+  /** Whether the relay accepts new requests. Open circuits continue even if it does not. */
   serving: boolean
   /** Peers with a reservation here. */
   reservations: number
-  /** Open now. */
+  /** The number of open circuits. */
   circuits: number
-  /** Of all circuits since the start, both directions. */
+  /** The total of all circuits since startup, in both directions. */
   relayedBytes: number
 }
 
 export class RelayServer {
   readonly #deps: RelayServerDeps
-  readonly #terms: RelayTerms
+  readonly #termsOf: TermsOf
   readonly #stop = new AbortController()
-  /** Monotonic time at which each reservation expires. */
-  readonly #reservations = new Map<PeerId, number>()
-  /** Circuits from and to each peer. */
-  readonly #circuits = new Map<PeerId, number>()
+  /** Monotonic time at which each reservation expires, and where it came from. */
+  readonly #reservations = new Map<PeerId, { endMs: number; site: string; isWebSocket: boolean }>()
+  /** The number of open circuits per peer, per source site (`limitedSiteOf`), and per `RelayTerms` object. */
+  readonly #circuits = new Map<string | RelayTerms, number>()
   #open = 0
   #serving = false
+  #hasWarned = false
   #relayedBytes = 0
 
-  constructor(deps: RelayServerDeps, terms: RelayTerms) {
+  constructor(deps: RelayServerDeps, termsOf: TermsOf) {
     this.#deps = deps
-    this.#terms = terms
+    this.#termsOf = termsOf
   }
 
   status(): RelayStatus {
@@ -109,11 +116,11 @@ export class RelayServer {
       this.#reservations.clear()
       return await registrar.unhandle(hopProtocol)
     }
-    const options = { maxInboundStreams: this.#terms.circuitsPerPeerMax, runOnLimitedConnection: true }
+    const options = { maxInboundStreams: networkLimits.circuitsPerPeerMax, runOnLimitedConnection: true }
     await registrar.handle(hopProtocol, (stream, connection) => this.#onHop(stream, connection), options)
   }
 
-  /** Ends everything. */
+  /** Stops relaying and aborts all open circuits. */
   async close(): Promise<void> {
     this.#stop.abort(new NetError('CIRCUIT_FAILED', 'the relay stops'))
     await this.serve(false)
@@ -128,7 +135,7 @@ export class RelayServer {
     const { clock, log } = this.#deps
     try {
       const answer = (signal: AbortSignal) => this.#answer({ hop: circuitStream(stream, 'hop'), connection, signal })
-      await withDeadline(clock, times.circuitMs, 'relaying', answer, { signal: this.#stop.signal })
+      await withDeadline(clock, networkTimes.circuitMs, 'relaying', answer, { signal: this.#stop.signal })
     } catch (error) {
       log.debug(`relaying for ${connection.remotePeer}: ${sentenceOf(error)}`)
       stream.abort(error as Error)
@@ -148,18 +155,23 @@ export class RelayServer {
   async #reserve({ hop, connection, signal }: HopRequest): Promise<void> {
     const { clock, addresses } = this.#deps
     const peer = remotePeerOf(connection)
-    this.#dropExpired()
-    if (!this.#reservations.has(peer) && this.#reservations.size >= this.#terms.reservationsMax)
+    const terms = this.#termsOf(peer)
+    const origin = { site: limitedSiteOf(connection), isWebSocket: isWebSocket(connection.remoteAddr) }
+    // Browsers have their own quota, or long-lived peers would take every slot. One site may use half of a quota.
+    const others = this.reservedPeers()
+      .flatMap((other) => (other !== peer && this.#termsOf(other) === terms ? this.#reservations.get(other)! : []))
+      .filter((other) => other.isWebSocket === origin.isWebSocket)
+    if (Math.max(others.length, 2 * others.filter(({ site }) => site === origin.site).length) >= terms.reservationsMax)
       return await hop.refuse(circuitStatus.reservationRefused, { signal })
-    this.#reservations.set(peer, clock.monotonicMs() + times.reservationMs)
-    const expires = Math.floor((clock.nowMs() + times.reservationMs) / 1000)
+    this.#reservations.set(peer, { ...origin, endMs: clock.monotonicMs() + networkTimes.reservationMs })
+    const expires = Math.floor((clock.nowMs() + networkTimes.reservationMs) / 1000)
     const own = addresses().slice(0, limits.addressesPerPeerMax)
     await hop.write(
       {
         type: hopTypes.status,
         status: circuitStatus.ok,
         reservation: { expires, addresses: own.map(({ bytes }) => bytes) },
-        limits: this.#shownLimits(),
+        limits: shownLimits(terms),
       },
       { signal },
     )
@@ -173,25 +185,34 @@ export class RelayServer {
     this.#dropExpired()
     const target = this.#directConnectionTo(to, connection)
     if (!this.#reservations.has(to) || !target) return await hop.refuse(circuitStatus.noReservation, { signal })
-    if (!this.#hasRoom(from) || !this.#hasRoom(to) || this.#open >= this.#terms.circuitsMax)
+    // A circuit is unlimited if either end is trusted: a browser cannot be listed, as its identity changes each visit.
+    const terms = this.#termsOf(to).circuit ? this.#termsOf(from) : this.#termsOf(to)
+    const site = limitedSiteOf(connection)
+    const taken = Math.max(this.#circuits.get(terms) ?? 0, 2 * (this.#circuits.get(site) ?? 0))
+    if (!this.#hasRoom(from) || !this.#hasRoom(to) || taken >= terms.circuitsMax)
       return await hop.refuse(circuitStatus.resourceLimitExceeded, { signal })
-    this.#count([from, to], 1)
-    const relayed = { clock: this.#deps.clock, unreadMost: limits.servedUnreadBytesMax }
+    this.#count([from, to, site, terms], 1)
+    const relayed = { clock: this.#deps.clock, unreadMost: networkLimits.servedUnreadBytesMax }
     let joined = false
     try {
-      const far = await this.#openStop(target, connection, signal)
+      const far = await this.#openStop(target, connection, terms, signal)
       if (!far) return await hop.refuse(circuitStatus.connectionFailed, { signal })
-      await hop.write({ type: hopTypes.status, status: circuitStatus.ok, limits: this.#shownLimits() }, { signal })
+      await hop.write({ type: hopTypes.status, status: circuitStatus.ok, limits: shownLimits(terms) }, { signal })
       joined = true
       const sides = [new StreamChannel(hop.take(), from, relayed), new StreamChannel(far, to, relayed)] as const
-      void this.#connectStreams(...sides).finally(() => this.#count([from, to], -1))
+      void this.#connectStreams(...sides, terms).finally(() => this.#count([from, to, site, terms], -1))
     } finally {
-      if (!joined) this.#count([from, to], -1)
+      if (!joined) this.#count([from, to, site, terms], -1)
     }
   }
 
-  /** The stream at whose other end the wanted peer is; undefined if it does not want this. */
-  async #openStop(target: Connection, connection: Connection, signal: AbortSignal): Promise<Stream | undefined> {
+  /** Opens a STOP stream to the destination peer. Undefined if that fails or the peer refuses. */
+  async #openStop(
+    target: Connection,
+    connection: Connection,
+    terms: RelayTerms,
+    signal: AbortSignal,
+  ): Promise<Stream | undefined> {
     const stream = await target
       .newStream([stopProtocol], {
         ...optimistic,
@@ -204,7 +225,7 @@ export class RelayServer {
     try {
       const stop = circuitStream(stream, 'stop')
       const caller = connection.remotePeer.toMultihash().bytes
-      await stop.write({ type: stopTypes.connect, peer: caller, limits: this.#shownLimits() }, { signal })
+      await stop.write({ type: stopTypes.connect, peer: caller, limits: shownLimits(terms) }, { signal })
       const { status } = await stop.read({ signal })
       if (status === circuitStatus.ok) return stop.take()
       stream.abort(new NetError('CIRCUIT_FAILED', 'not wanted there'))
@@ -215,16 +236,16 @@ export class RelayServer {
   }
 
   // Each side is read only as fast as the other accepts data, so the stream windows limit what is buffered.
-  async #connectStreams(near: StreamChannel, far: StreamChannel): Promise<void> {
+  async #connectStreams(near: StreamChannel, far: StreamChannel, { circuit }: RelayTerms): Promise<void> {
     const { clock, log } = this.#deps
-    const { circuit } = this.#terms
+    const bytesMax = circuit?.bytes ?? Number.POSITIVE_INFINITY
     const end = new AbortController()
     const onStop = () => end.abort(this.#stop.signal.reason)
     this.#stop.signal.addEventListener('abort', onStop)
     if (this.#stop.signal.aborted) onStop()
     const cancel = circuit ? clock.timer(circuit.ms, () => end.abort(overLimit())) : () => {}
     try {
-      await Promise.all([this.#pump(near, far, end.signal), this.#pump(far, near, end.signal)])
+      await Promise.all([this.#pump(near, far, bytesMax, end.signal), this.#pump(far, near, bytesMax, end.signal)])
     } catch (error) {
       log.debug(`a circuit between ${near.peer} and ${far.peer} ended: ${sentenceOf(error)}`)
       for (const channel of [near, far]) channel.abort(error as Error)
@@ -235,21 +256,33 @@ export class RelayServer {
     }
   }
 
-  async #pump(from: StreamChannel, to: StreamChannel, signal: AbortSignal): Promise<void> {
-    let leftBytes = this.#terms.circuit?.bytes ?? Number.POSITIVE_INFINITY
+  async #pump(from: StreamChannel, to: StreamChannel, bytesMax: number, signal: AbortSignal): Promise<void> {
+    let leftBytes = bytesMax
     for (;;) {
       const pieces = await from.read({ signal })
       if (!pieces) return await to.close({ signal })
       const bytes = pieces.reduce((sum, piece) => sum + piece.byteLength, 0)
       leftBytes -= bytes
-      if (leftBytes < 0) throw overLimit()
+      if (leftBytes < 0) {
+        this.#warnOfLimit(from.peer)
+        throw overLimit()
+      }
       await this.#deps.rateLimit.take(bytes, { signal })
       await to.write(pieces, { signal })
       this.#relayedBytes += bytes
     }
   }
 
-  // Who asks for himself looks for a copy of himself, on another connection.
+  /** Logs the cause, since both ends see only a reset. It logs once, so that strangers cannot fill the log. */
+  #warnOfLimit(sender: PeerId): void {
+    if (this.#hasWarned) return
+    this.#hasWarned = true
+    this.#deps.log.warn(
+      `a relayed transfer from ${sender} was cut off at the limit for strangers; to relay its content, add it to the setting 'relay.peers'`,
+    )
+  }
+
+  // Skips the requester's own connection: a peer that asks for itself is looking for a clone of its identity.
   #directConnectionTo(peer: PeerId, asking: Connection): Connection | undefined {
     const all = this.#deps.connectionManager.getConnections()
     return all.find(
@@ -259,10 +292,10 @@ export class RelayServer {
   }
 
   #hasRoom(peer: PeerId): boolean {
-    return (this.#circuits.get(peer) ?? 0) < this.#terms.circuitsPerPeerMax
+    return (this.#circuits.get(peer) ?? 0) < this.#termsOf(peer).circuitsPerPeerMax
   }
 
-  #count(peers: PeerId[], change: 1 | -1): void {
+  #count(peers: (string | RelayTerms)[], change: 1 | -1): void {
     this.#open += change
     for (const peer of peers) {
       const count = (this.#circuits.get(peer) ?? 0) + change
@@ -273,13 +306,17 @@ export class RelayServer {
 
   #dropExpired(): void {
     const nowMs = this.#deps.clock.monotonicMs()
-    for (const [peer, endMs] of this.#reservations) if (endMs <= nowMs) this.#reservations.delete(peer)
+    for (const [peer, { endMs }] of this.#reservations) if (endMs <= nowMs) this.#reservations.delete(peer)
   }
+}
 
-  #shownLimits(): CircuitMessage['limits'] {
-    const { circuit } = this.#terms
-    return circuit && { seconds: circuit.ms / 1000, bytes: circuit.bytes }
-  }
+/** The key for per-site limits. Each peer on this machine or the local network counts as its own site. */
+function limitedSiteOf({ remoteAddr, remotePeer }: Connection): string {
+  return `site ${isLocalAddress(remoteAddr) ? remotePeer : siteOf(remoteAddr)}`
+}
+
+function shownLimits({ circuit }: RelayTerms): CircuitMessage['limits'] {
+  return circuit && { seconds: circuit.ms / 1000, bytes: circuit.bytes }
 }
 
 function overLimit(): NetError {

@@ -1,6 +1,6 @@
-// The libp2p transport for relayed connections (circuit relay v2): it dials `/…/p2p/RELAY/p2p-circuit/p2p/PEER` addresses,
-// and accepts connections from relays at which this peer has a reservation. Which relays those are is decided in
-// reservations.ts.
+// The libp2p transport for relayed connections (circuit relay v2): it dials `/…/p2p/RELAY/p2p-circuit/p2p/PEER`
+// addresses, and accepts connections from relays at which this peer has a reservation. Which relays those are is
+// decided in reservations.ts.
 import {
   type Connection,
   type CreateListenerOptions,
@@ -20,10 +20,10 @@ import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { times } from '../../../core/times.ts'
 import { peerOfAddress, relayOfAddress, splitCircuit } from '../addresses.ts'
 import { NetError } from '../errors.ts'
 import { optimistic, secureOptimistically } from '../libp2p/optimistic-negotiation.ts'
+import { networkTimes } from '../limits.ts'
 import { libp2pPeerId, peerOfMultihash, remotePeerOf } from '../peer-id.ts'
 import { circuitConnection } from './connection.ts'
 import { circuitStream } from './message-stream.ts'
@@ -48,11 +48,13 @@ export interface Reservation {
   relay: PeerId
   /** Id of the connection that it was made on, and ends with. */
   connection: string
-  /** Of the relay, with its `/p2p/` tail. */
+  /** The relay's addresses, with its `/p2p/` tail. */
   addresses: Multiaddr[]
   /** Monotonic time at which it is renewed, and at which it ends. */
   renewMs: number
   endMs: number
+  /** The relay limits its circuits too much for transferring content. */
+  isLimited: boolean
 }
 
 export class CircuitTransport implements Transport {
@@ -128,7 +130,7 @@ export class CircuitTransport implements Transport {
     }
   }
 
-  // Nobody serves chains of relays.
+  // The connection to the relay must be direct, because relays refuse to be chained.
   async #directTo(relay: Multiaddr, options: DialTransportOptions): Promise<Connection> {
     const { connectionManager } = this.#components
     const id = libp2pPeerId(peerOfAddress(relay)!)
@@ -145,7 +147,7 @@ export class CircuitTransport implements Transport {
     const what = `a connection through the relay ${relay}`
     try {
       const answer = (signal: AbortSignal) => this.#answerStop(stream, connection, signal)
-      await withDeadline(this.#clock, times.circuitMs, what, answer, { signal: this.#stop.signal })
+      await withDeadline(this.#clock, networkTimes.circuitMs, what, answer, { signal: this.#stop.signal })
     } catch (error) {
       this.#log.debug(`${what} failed: ${sentenceOf(error)}`)
       stream.abort(error as Error)

@@ -5,9 +5,9 @@ import { AbstractMultiaddrConnection } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Uint8ArrayList } from 'uint8arraylist'
 import { abortable } from '../../../base/abort.ts'
-import { limits } from '../../../core/limits.ts'
 import { silentLogger } from '../door/session.ts'
 import { NetError } from '../errors.ts'
+import { networkLimits } from '../limits.ts'
 import type { DhtStream } from './hyperdht.ts'
 
 export class RendezvousConnection extends AbstractMultiaddrConnection {
@@ -15,7 +15,7 @@ export class RendezvousConnection extends AbstractMultiaddrConnection {
 
   constructor(stream: DhtStream, remoteAddr: Multiaddr, direction: MessageStreamDirection) {
     const log = silentLogger.forComponent('rendezvous')
-    super({ remoteAddr, direction, log, maxMessageSize: limits.socketWriteBytesMax })
+    super({ remoteAddr, direction, log, maxMessageSize: networkLimits.socketWriteBytesMax })
     this.#stream = stream
     stream.on('data', (bytes) => this.onData(bytes))
     stream.on('drain', () => this.safeDispatchEvent('drain'))

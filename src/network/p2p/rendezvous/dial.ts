@@ -1,5 +1,5 @@
-// Connects to a rendezvous address: the DHT finds the machine by its key, and both sides punch a hole through their NATs.
-// A failure is given as one of a few causes, so that `doctor` and `join` can say what to do.
+// Connects to a rendezvous address: the DHT finds the machine by its key, and both sides punch a hole through their
+// NATs. A failure is given as one of a few causes, so that `doctor` and `join` can say what to do.
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
@@ -27,7 +27,7 @@ export class RendezvousFailure extends NetError {
   }
 }
 
-/** Whether the node has asked its bootstrap nodes, and knows none that answers. */
+/** Whether the node has finished bootstrapping and cannot reach any other DHT node. */
 export function isCutOff(dht: DhtNode): boolean {
   return dht.bootstrapped && (dht.nodes.length === 0 || !dht.online)
 }
@@ -56,15 +56,15 @@ export async function dialThrough(
     signal.throwIfAborted()
     const code = codeOf(error)
     if (isCutOff(dht)) throw new RendezvousFailure('blocked')
-    // hyperdht has a code for this, but reports it as a plain abort. It shows in that both sides gave up before punching.
+    // hyperdht reports two symmetric NATs as a plain abort. The sign is that it failed before punching began.
     if (dht.randomized && !isPunching && code?.startsWith('HOLEPUNCH_')) throw new RendezvousFailure('symmetric')
     throw new RendezvousFailure(code === 'PEER_NOT_FOUND' || code === 'PEER_CONNECTION_FAILED' ? 'absent' : 'unpunched')
   }
 }
 
 /**
- * For a machine without a host. It joins the DHT that the address names, for as long as the connection lasts. Throws what
- * `dialThrough` throws, and RENDEZVOUS_UNAVAILABLE.
+ * Dials from a machine without a running `Host`. It joins the DHT that the address names until the connection closes.
+ * Throws what `dialThrough` throws, and RENDEZVOUS_UNAVAILABLE.
  */
 export async function visit(clock: Clock, address: Multiaddr, signal: AbortSignal): Promise<RendezvousConnection> {
   const dht = openDhtNode(parseRendezvous(address.toString())!.nodes)
@@ -76,8 +76,8 @@ export async function visit(clock: Clock, address: Multiaddr, signal: AbortSigna
       connection.addEventListener('close', leave)
       return connection
     } catch (error) {
-      const mayPass = error instanceof RendezvousFailure && error.why !== 'blocked'
-      if (mayPass && tries < rendezvousLimits.visitTries) continue
+      const isTransient = error instanceof RendezvousFailure && error.why !== 'blocked'
+      if (isTransient && tries < rendezvousLimits.visitTries) continue
       leave()
       throw error
     }

@@ -43,7 +43,7 @@ export interface DhtNode {
   readonly nodes: { readonly length: number }
   fullyBootstrapped(): Promise<void>
   on(event: 'add-node', listen: () => void): void
-  /** `holepunch` is asked once both sides know their NATs and can begin. */
+  /** `holepunch` is called once both sides know their NAT types and are ready to punch. */
   connect(publicKey: Uint8Array, options: { localConnection: boolean; holepunch(): boolean }): DhtStream
   createServer(options: { shareLocalAddress: boolean }, accept: (stream: DhtStream) => void): DhtServer
   destroy(options: { force: boolean }): Promise<void>
@@ -60,7 +60,7 @@ export function loadHyperDht(): HyperDht {
   const load = createRequire(import.meta.url)
   try {
     try {
-      return load('../../../dist/hyperdht/index.cjs')
+      return load('../../../../dist/hyperdht/index.cjs')
     } catch (error) {
       if (codeOf(error) !== 'MODULE_NOT_FOUND') throw error
       return load('hyperdht')

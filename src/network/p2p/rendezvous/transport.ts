@@ -1,5 +1,5 @@
-// The libp2p transport for rendezvous addresses. While it is off it dials nothing and hyperdht is not loaded. It uses only the
-// bootstrap nodes of this machine's setting, whichever ones another peer's address names.
+// The libp2p transport for rendezvous addresses. While it is off it dials nothing and hyperdht is not loaded. It uses
+// only the bootstrap nodes of this machine's setting, whichever ones another peer's address names.
 import { createHmac } from 'node:crypto'
 import {
   type Connection,
@@ -19,11 +19,11 @@ import { Lru } from '../../../base/lru.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { isRendezvous, parseRendezvous, rendezvousAddress } from '../../../core/rendezvous.ts'
-import { times } from '../../../core/times.ts'
 import { peerOfAddress } from '../addresses.ts'
-import { Handshakes } from '../connections/limit.ts'
+import { HandshakeLimiter } from '../connections/limit.ts'
 import type { Door } from '../door/door.ts'
 import { NetError } from '../errors.ts'
+import { networkTimes } from '../limits.ts'
 import { RendezvousConnection } from './connection.ts'
 import { dialThrough, isCutOff, RendezvousFailure } from './dial.ts'
 import { type DhtNode, type DhtServer, type DhtStream, loadHyperDht, openDhtNode } from './hyperdht.ts'
@@ -37,7 +37,7 @@ export type RendezvousStatus =
       /** Too few nodes answer to cross this machine's NAT. */
       lacksNodes: boolean
       isSymmetric: boolean
-      /** Peers whose attempts keep failing as they do between two symmetric NATs. A single one may have lost packets. */
+      /** Peers with repeated failures that indicate two symmetric NATs. A single failure may just be packet loss. */
       uncrossable: PeerId[]
     }
 
@@ -65,9 +65,12 @@ export class RendezvousTransport implements Transport {
   readonly [transportSymbol] = true
   readonly [Symbol.toStringTag] = 'potluck-rendezvous'
   readonly #deps: RendezvousDeps
-  /** Derived from the identity, so that the address outlives restarts and rotations, and the DHT never sees the PeerId. */
+  /**
+   * The seed of this peer's hyperdht key pair. It is derived from the identity, so that the address survives restarts
+   * and rotations of the cluster secret, and the DHT never sees the PeerId.
+   */
   readonly #seed: Uint8Array
-  readonly #handshakes = new Handshakes()
+  readonly #handshakes = new HandshakeLimiter()
   #upgrader: Upgrader | undefined
   #setting = 'off'
   #session: Session | undefined
@@ -83,7 +86,7 @@ export class RendezvousTransport implements Transport {
     return this
   }
 
-  /** For the start of a peer, which must not fail because hyperdht does not load. */
+  /** Like `change`, but only logs a failure: a peer must start even if hyperdht does not load. */
   async begin(setting: string): Promise<void> {
     await this.change(setting).catch((error) => {
       this.#setting = setting
@@ -92,7 +95,7 @@ export class RendezvousTransport implements Transport {
     })
   }
 
-  /** Ends the connections that were made under another setting. Throws RENDEZVOUS_UNAVAILABLE, and nothing has changed. */
+  /** Applies a setting and closes the previous one's connections. Throws RENDEZVOUS_UNAVAILABLE before any change. */
   async change(setting: string): Promise<void> {
     if (setting === this.#setting) return
     if (setting !== 'off') loadHyperDht()
@@ -134,7 +137,7 @@ export class RendezvousTransport implements Transport {
     throw new NetError('LISTEN_FAILED', "a rendezvous is no address to listen on; see 'potluck config rendezvous'")
   }
 
-  /** The attempt goes on when the dial gives up, and libp2p then learns of the connection as of one that came in. */
+  /** The attempt continues after the dial times out. libp2p then receives the connection through its upgrader. */
   async dial(address: Multiaddr, { signal }: DialTransportOptions): Promise<Connection> {
     const session = this.#session
     const key = parseRendezvous(address.toString())?.key
@@ -198,7 +201,7 @@ export class RendezvousTransport implements Transport {
     const upgrade = (limit: AbortSignal) => this.#upgrader!.upgradeInbound(socket, { signal: limit })
     try {
       if (!(await door.intercept(socket)))
-        await withDeadline(clock, times.handshakeMs, 'a handshake', upgrade, { signal })
+        await withDeadline(clock, networkTimes.handshakeMs, 'a handshake', upgrade, { signal })
     } catch (error) {
       log.debug(`a connection from ${remoteHost} through the rendezvous: ${sentenceOf(error)}`)
       socket.abort(error as Error)

@@ -1,6 +1,6 @@
-// How a hub gets the new network key when the secret of its cluster was replaced. It cannot check who is a member, so it believes
-// those alone whose addresses it was given, with its line or by its user, and the members whom one of them has named. A member
-// tells hubs only of a secret that shuts nobody out: whoever was shut out might pose as a hub, and would be let in again.
+// Gives hubs the new network key after a rotation of the cluster secret. A hub cannot verify membership, so it trusts
+// only the peers whose addresses came from its invite or its user, and the members listed in the last renewal. Members
+// send the key only if the rotation excluded nobody: an excluded peer could pose as a hub to regain access.
 
 import type { Abortable } from '../../../base/abort.ts'
 import { withDeadline } from '../../../base/abort.ts'
@@ -17,6 +17,7 @@ import { count, map, maybe, message } from '../../../core/shapes.ts'
 import { times } from '../../../core/times.ts'
 import { counted } from '../../../core/units.ts'
 import { NetError } from '../errors.ts'
+import { rotationLimits } from './limits.ts'
 import { decodeRotation } from './rotation-message.ts'
 import { keysOf, peers, type Secrets, secretShape, withoutNulls } from './secrets.ts'
 
@@ -28,16 +29,16 @@ export interface HubRenewalDeps {
   clock: Clock
   log: Log
   secrets: () => Secrets | undefined
-  /** Makes secrets durable, then puts them in force. */
+  /** Stores the secrets durably, then activates them. */
   adopt: (secrets: Secrets) => Promise<void>
-  /** Peers whose addresses this one was given. */
+  /** The peers whose addresses came from this hub's invite or its user. */
   known: readonly PeerId[]
 }
 
 export interface Renewal {
   generation: number
   networkKey: Uint8Array
-  /** Who has the new secret, and may tell of the next one. */
+  /** The members that have the new secret. The hub accepts the next key from them. */
   members: readonly PeerId[]
   /** Storage machines, which may connect with the previous key too. */
   storage?: readonly PeerId[] | undefined
@@ -56,7 +57,7 @@ const renewals = message(
   { refuse: (what) => refused(`this is no new key for a hub: it has ${what}`) },
 )
 
-/** The secrets of a hub after it was told of a new key. Throws ROTATION_REFUSED unless `from` may tell it. */
+/** A hub's secrets after a renewal. Throws ROTATION_REFUSED unless the hub trusts `from`. */
 export function renewed(
   held: Secrets,
   { generation, networkKey, members, storage }: Renewal,
@@ -65,9 +66,10 @@ export function renewed(
   if (held.current.kind !== 'hub') throw refused('this peer is no hub: it takes secrets, not keys')
   if (!known.includes(from) && !held.previous[0]?.members.includes(from))
     throw refused(`${from} is not known here; a new line of 'potluck invite --hub' says who is`)
-  // Of two rotations at once the members settle on one, and tell of it last.
+  // An equal generation is accepted: after concurrent rotations, members send the winning key last.
   if (generation < held.generation || sameBytes(networkKey, held.current.bytes)) return held
-  if (generation > held.generation + limits.generationsAheadMax) throw refused('this key is too many generations ahead')
+  if (generation > held.generation + rotationLimits.generationsAheadMax)
+    throw refused('this key is too many generations ahead')
   const untilMs = Math.round(nowMs) + times.rotationOverlapMs
   const replaced = { secret: held.current.bytes, untilMs, members, bootstrap: true, ...(storage && { storage }) }
   const previous = held.previous.filter((old) => old.untilMs > nowMs && !sameBytes(old.secret, networkKey))
@@ -79,16 +81,16 @@ export function renewed(
   }
 }
 
-/** On a hub: takes new keys. Returns the way to stop. */
+/** On a hub: accepts new keys. Returns a function that stops serving. */
 export function serveHubRenewal(deps: HubRenewalDeps): Promise<() => Promise<void>> {
   const { network, clock, log, secrets, adopt, known } = deps
   return network.handle(protocol, { streamsMax: limits.hubStreamsMax }, async (channel) => {
     const read = (signal: AbortSignal) =>
-      new ByteReader((options) => channel.read(options)).frame(limits.hubKeyBytesMax, { signal })
-    const told = await withDeadline(clock, times.askMs, 'hearing of a new key', read)
+      new ByteReader((options) => channel.read(options)).frame(rotationLimits.hubKeyBytesMax, { signal })
+    const request = await withDeadline(clock, times.askMs, 'hearing of a new key', read)
     const held = secrets()
-    if (!told || !held) return
-    const next = renewed(held, renewals.decode(told), { from: channel.peer, known, nowMs: clock.nowMs() })
+    if (!request || !held) return
+    const next = renewed(held, renewals.decode(request), { from: channel.peer, known, nowMs: clock.nowMs() })
     if (next !== held) {
       await adopt(next)
       log.info(`this hub has the new key of its cluster (generation ${next.generation}), from ${channel.peer}`)
@@ -98,12 +100,12 @@ export function serveHubRenewal(deps: HubRenewalDeps): Promise<() => Promise<voi
   })
 }
 
-/** On a member: tells connected hubs of the present key, each once. */
+/** On a member: sends the current network key once to each connected hub. */
 export class HubRenewal extends WakeableWorker implements Disposable {
   readonly name = 'renewing hubs'
   readonly #deps: HubRenewalDeps
-  /** By hub, the generation that it knows. */
-  readonly #told = new Map<PeerId, number>()
+  /** The generation that each hub has acknowledged. */
+  readonly #acknowledged = new Map<PeerId, number>()
   readonly #stop: () => void
 
   constructor(deps: HubRenewalDeps) {
@@ -111,7 +113,7 @@ export class HubRenewal extends WakeableWorker implements Disposable {
     this.#deps = deps
     this.#stop = deps.network.onPeer(({ peer, connected }) => {
       if (connected) this.wake()
-      else this.#told.delete(peer)
+      else this.#acknowledged.delete(peer)
     })
   }
 
@@ -121,7 +123,7 @@ export class HubRenewal extends WakeableWorker implements Disposable {
   }
 
   status(): string {
-    return `${counted(this.#told.size, 'connected hub has', 'connected hubs have')} the current key`
+    return `${counted(this.#acknowledged.size, 'connected hub has', 'connected hubs have')} the current key`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -131,24 +133,24 @@ export class HubRenewal extends WakeableWorker implements Disposable {
     let missed = 0
     for (const { peer, protocols } of network.connected()) {
       if (!protocols.includes(protocol) || membership.proven(peer) || isForgotten(peer)) continue
-      if (this.#told.get(peer) === renewal.generation) continue
+      if (this.#acknowledged.get(peer) === renewal.generation) continue
       try {
-        await this.#tell(peer, renewal, { signal })
-        this.#told.set(peer, renewal.generation)
+        await this.#send(peer, renewal, { signal })
+        this.#acknowledged.set(peer, renewal.generation)
       } catch (error) {
         signal.throwIfAborted()
         missed++
         log.debug(`the hub ${peer} did not take the new key: ${sentenceOf(error)}`)
       }
     }
-    return { next: 'later', delayMs: missed > 0 ? times.rotationOfferMs : times.rotationOverlapMs }
+    return { next: 'later', delayMs: missed > 0 ? rotationLimits.offerMs : times.rotationOverlapMs }
   }
 
   [Symbol.dispose](): void {
     this.#stop()
   }
 
-  /** What hubs are to be told; undefined if there is nothing new, or somebody was shut out. */
+  /** The renewal to send. Undefined without a rotation, if it excluded a peer, or if this peer lacks the secret. */
   #renewal(): Renewal | undefined {
     const { rotation: signed, current, generation } = this.#deps.secrets() ?? {}
     const rotation = signed && decodeRotation(signed)
@@ -157,9 +159,9 @@ export class HubRenewal extends WakeableWorker implements Disposable {
     return { generation: generation!, networkKey: keysOf(current).networkKey, members, storage: roles?.storage }
   }
 
-  async #tell(hub: PeerId, renewal: Renewal, options: Abortable): Promise<void> {
+  async #send(hub: PeerId, renewal: Renewal, options: Abortable): Promise<void> {
     const bytes = renewals.encode(renewal)
-    const tell = async (signal: AbortSignal) => {
+    const send = async (signal: AbortSignal) => {
       const channel = await this.#deps.network.open(hub, [protocol], { signal })
       try {
         await channel.write([varintBytes(bytes.byteLength), bytes], { signal })
@@ -168,7 +170,7 @@ export class HubRenewal extends WakeableWorker implements Disposable {
         channel.abort(new Error('it was told'))
       }
     }
-    await withDeadline(this.#deps.clock, times.askMs, `telling the hub ${hub} of the new key`, tell, options)
+    await withDeadline(this.#deps.clock, times.askMs, `telling the hub ${hub} of the new key`, send, options)
   }
 }
 

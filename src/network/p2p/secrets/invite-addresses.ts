@@ -1,17 +1,21 @@
-// Chooses the further addresses of an invite: the inviter's rendezvous, and those of other members through which a machine
-// elsewhere can get in. Pure. They travel in a field of their own, because earlier releases refuse them among the inviter's.
+// Chooses an invite's additional addresses: the inviter's rendezvous, and addresses of other members through which a
+// remote machine can join. Pure. The invite has a separate field for them, because earlier potluck versions reject them
+// in the list of the inviter's own addresses.
 import { isLoopback } from '../../../core/address.ts'
-import { limits } from '../../../core/limits.ts'
 import type { PeerInfo } from '../../../core/peer.ts'
 import { isRendezvous } from '../../../core/rendezvous.ts'
 import { dialableAddresses, isLocalAddress, parseAddress, relayOfAddress } from '../addresses.ts'
+import { rotationLimits } from './limits.ts'
 
-/** Whether a machine in another network can use it. Home routers block what comes in over IPv6, and not every network has it. */
+/** Whether a machine on another network can dial this. Home routers block inbound IPv6, and some networks lack it. */
 export function worksElsewhere(address: string): boolean {
   return !isLocalAddress(parseAddress(address)) && !address.startsWith('/ip6/')
 }
 
-/** `own` and the result have `/p2p/` tails. Each member's best address comes before anybody's second. */
+/**
+ * `own` and the result end in `/p2p/ID`. Addresses that work from other networks come before private ones. Within each
+ * of these classes, a member's best address comes before another's second.
+ */
 export function furtherAddresses(own: readonly string[], others: readonly PeerInfo[]): string[] {
   const networks = new Set(own.map(networkOf))
   const rank = (address: string): number => (!worksElsewhere(address) ? 2 : isRendezvous(address) ? 1 : 0)
@@ -31,10 +35,10 @@ export function furtherAddresses(own: readonly string[], others: readonly PeerIn
   ranked.sort((a, b) => isNear(a.address) - isNear(b.address) || a.place - b.place || rank(a.address) - rank(b.address))
   let characters = 0
   return [...own.filter(isRendezvous), ...ranked.map(({ address }) => address)]
-    .slice(0, limits.inviteFurtherMax)
+    .slice(0, rotationLimits.inviteFurtherMax)
     .filter((address) => {
       characters += address.length
-      return characters <= limits.inviteFurtherCharactersMax
+      return characters <= rotationLimits.inviteFurtherCharactersMax
     })
 }
 

@@ -1,5 +1,6 @@
-// Invite lines, which are all that another machine needs to join: `potluck1-`, then base64url of dag-cbor and a checksum, so
-// that a damaged line is refused. A cluster with roles uses tickets instead: `potluck2-`, with a token in place of the secret.
+// Invite lines, which are all that another machine needs to join: `potluck1-`, then base64url of dag-cbor and a
+// checksum, so that a damaged line is refused. A cluster with roles uses tickets instead: `potluck2-`, with a token in
+// place of the secret.
 import { createHash } from 'node:crypto'
 import * as dagCbor from '@ipld/dag-cbor'
 import { isLoopback } from '../../../core/address.ts'
@@ -9,47 +10,55 @@ import { type Role, roles } from '../../../core/rights.ts'
 import { exactBytes, list, map, maybe, message, text, word } from '../../../core/shapes.ts'
 import { NetError } from '../errors.ts'
 import { secretBytes } from './keys.ts'
+import { rotationLimits } from './limits.ts'
 
 export interface Invite {
   /** The cluster's secret, or for a hub its network key; 32 bytes either way. */
   key: { kind: 'member' | 'hub'; bytes: Uint8Array }
-  /** How often the secret had been replaced. */
+  /** The number of rotations before this secret. */
   generation: number
   /** Multiaddrs, with `/p2p/` tail, of peers to meet the others through. */
   addresses: string[]
-  /** More of them, which earlier releases ignore; see invite-addresses.ts. */
+  /** Additional addresses, which earlier potluck versions ignore; see invite-addresses.ts. */
   further?: readonly string[] | undefined
   /** The zone that the joining machine takes. */
   zone?: string | undefined
 }
 
-/** An invite that its issuer redeems. */
+/** An invite without the secret. The joining machine presents `token` to the admin that issued it. */
 export interface Ticket {
   token: Uint8Array
-  /** For the joining machine to know beforehand; the issuer goes by what it has stored. */
+  /** Only informs the joining machine. The issuer grants the role that it has stored. */
   role: Role
   /** Multiaddrs of the issuer, with `/p2p/` tail. */
   addresses: readonly string[]
-  /** Only if an address is relayed, since a relay serves nobody without it. */
+  /** Included only if an address is relayed, because the relay requires this key. */
   networkKey: Uint8Array | undefined
   /** The issuer's rendezvous, and members that forward to the issuer. */
   further?: readonly string[] | undefined
   zone?: string | undefined
-  /** The start of the ID of the ledger's first statement. By it a storage machine knows its cluster, even from a new issuer. */
+  /**
+   * A prefix of the ID of the ledger's first statement. It lets a storage machine recognize a ticket of its own
+   * cluster, whichever admin issued it.
+   */
   cluster?: string | undefined
-  /** The ends of the IDs of the private folders that it grants, so that a member can tell whether it needs the ticket. */
+  /** ID suffixes of the private folders that it grants, so that a member can tell whether it needs the ticket. */
   grants?: readonly string[] | undefined
 }
 
 export const clusterCharacters = 12
 export const grantCharacters = 6
-/** Each makes the line longer, and adds two statements to the ledger while the new machine waits. */
+/** Folders per ticket. Each lengthens the invite, and adds two ledger statements while the new machine waits. */
 export const grantsMax = 100
 export const tokenBytes = 16
 const checksumBytes = 4
 
 const refuse = (what: string): NetError => invalid(`this invite line was made by another program: it has ${what}`)
-const addressList = list('list of addresses', text('address', limits.inviteCharactersMax), limits.inviteAddressesMax)
+const addressList = list(
+  'list of addresses',
+  text('address', rotationLimits.inviteCharactersMax),
+  limits.inviteAddressesMax,
+)
 
 const tickets = message(
   map('form', {
@@ -67,7 +76,7 @@ const tickets = message(
 
 export function encodeTicket({ addresses: all, networkKey, zone, further, cluster, grants, ...rest }: Ticket): string {
   const shown = addressesToShow(all)
-  // The addresses also say who the issuer is.
+  // Never leave the list empty: the addresses also identify the issuer.
   const addresses = shown.length > 0 ? shown : all
   const isRelayed = addresses.some((address) => address.includes('/p2p-circuit'))
   const body = tickets.encode({
@@ -88,7 +97,9 @@ function addressesToShow(all: readonly string[]): string[] {
   return (reachable.length > 0 ? reachable : addresses).slice(0, limits.inviteAddressesMax)
 }
 
-/** The line for `potluck join`. Loopback addresses are in it only if there are no others: they mean another peer there. */
+/**
+ * The text for `potluck join`. Loopback addresses, useless on another machine, are kept only if there are no others.
+ */
 export function encodeInvite({ key, generation, addresses, zone, further = [] }: Invite): string {
   const shown = addressesToShow(addresses)
   const field = key.kind === 'hub' ? { networkKey: key.bytes } : { secret: key.bytes }
@@ -105,7 +116,7 @@ export function encodeInvite({ key, generation, addresses, zone, further = [] }:
 
 function textOfBody(body: Uint8Array): string {
   const text = Buffer.concat([body, checksumOf(body)]).toString('base64url')
-  if (text.length > limits.inviteCharactersMax)
+  if (text.length > rotationLimits.inviteCharactersMax)
     throw invalid("this machine's addresses are too long for an invite line")
   return text
 }
@@ -117,7 +128,7 @@ export function decodeInvite(message: string): Invite | Ticket {
   if (message.length > limits.inviteMessageCharactersMax) throw invalid(tooLong)
   const text = withoutMarkup(message)
   const starts = [...text.matchAll(/[Pp]otluck(hub)?(\d+)\s*[\p{Pd}−](?!…|\.\.\.|')/gu)]
-  if (starts.length > limits.invitesInMessageMax) throw invalid(several)
+  if (starts.length > rotationLimits.invitesInMessageMax) throw invalid(several)
   const [first, ...others] = starts.map(({ 0: prefix, 1: hub, 2: version, index }) => {
     if (version === '2' && !hub) return tickets.decode(findBody(text.slice(index + prefix.length)))
     if (version !== '1') throw invalid(`this invite line is of version ${version}: update potluck on this machine`)
@@ -142,16 +153,18 @@ function withoutMarkup(message: string): string {
     .replace(/^[ \t]*(\p{L}{1,12}> (?=[\w-])|[>|][>| ]*)/gmu, '')
 }
 
-/** Joins pieces of base64url until the checksum matches, which also shows where the invite ends and other text begins. */
+/**
+ * Joins pieces of base64url until the checksum matches, which also shows where the invite ends and other text begins.
+ */
 function findBody(text: string): Uint8Array {
-  if (/^[\w-]*/.exec(text)![0].length > limits.inviteCharactersMax) throw invalid(tooLong)
+  if (/^[\w-]*/.exec(text)![0].length > rotationLimits.inviteCharactersMax) throw invalid(tooLong)
   // Typography turns `-` or `--` into a dash, and some programs add a hyphen where they wrap a line.
   const repairs = [text.replace(/—/g, '--'), text.replace(/[–—]/g, '--'), text, text.replace(/-[\r\n]/g, '\n')]
   for (const repaired of new Set(repairs)) {
     let joined = ''
     for (const [piece] of repaired.replace(/[\p{Pd}−]/gu, '-').matchAll(/[\w-]+/g)) {
       joined += piece
-      if (joined.length > limits.inviteCharactersMax) break
+      if (joined.length > rotationLimits.inviteCharactersMax) break
       const body = checkedBody(joined)
       if (body) return body
     }

@@ -12,7 +12,7 @@ import type { Admission } from '../../../core/ports.ts'
 import { times } from '../../../core/times.ts'
 import { NetError } from '../errors.ts'
 import { seal, unseal } from '../gossip/seal.ts'
-import { leanNoise, type Onlooker } from '../libp2p/lean-noise.ts'
+import { type HandshakeObserver, leanNoise } from '../libp2p/lean-noise.ts'
 import { remotePeerOf } from '../peer-id.ts'
 import { hubToken, securityProtocol } from './keys.ts'
 import type { Secrets } from './secrets.ts'
@@ -28,7 +28,7 @@ export class Keyring implements Admission {
   readonly #valid: ValidSecrets
   readonly #proven = new Lru<PeerId, true>(limits.membersMax)
   #components: NoiseComponents | undefined
-  #onlooker: Onlooker | undefined
+  #onlooker: HandshakeObserver | undefined
   #cancelTimer = () => {}
 
   /** `bootstrap`: peers whose addresses the user has set. Throws SECRET_INVALID. */
@@ -51,25 +51,25 @@ export class Keyring implements Admission {
     return this.secrets.current.kind === 'storage'
   }
 
-  /** What tells apart the secrets that connect now. */
+  /** The key IDs of the currently valid secrets. */
   keyIds(): string[] {
     return this.#valid.list().map(({ keys }) => keys.keyId)
   }
 
-  /** What libp2p is given; the other encrypters follow with `apply`, once there is an upgrader. */
-  attach(components: NoiseComponents, onlooker?: Onlooker): ConnectionEncrypter {
+  /** Returns the current secret's encrypter for libp2p's setup. `apply` adds the others once the upgrader exists. */
+  attach(components: NoiseComponents, onlooker?: HandshakeObserver): ConnectionEncrypter {
     this.#components = components
     this.#onlooker = onlooker
     return this.#encrypter(this.#valid.current, components)
   }
 
-  /** From now on these secrets connect, and no others. */
+  /** Replaces the secrets that new connections may use. */
   change(secrets: Secrets): void {
     this.#valid.change(secrets)
     this.apply()
   }
 
-  /** Gives libp2p an encrypter for each secret that connects now, and again when one of them ends. */
+  /** Gives libp2p an encrypter for each valid secret, and runs again when one expires. */
   apply(): void {
     const components = this.#components
     if (!components) return
@@ -79,7 +79,7 @@ export class Keyring implements Admission {
       const delayMs = Math.min(...ends) - this.#clock.nowMs()
       this.#cancelTimer = this.#clock.timer(Math.min(delayMs, times.rotationOverlapMs), () => this.apply())
     }
-    // In order: a dialer asks for the newest first.
+    // The order matters: a dialer proposes the newest secret first.
     const encrypters = components.upgrader.getConnectionEncrypters()
     encrypters.clear()
     for (const secret of this.#valid.list()) {
@@ -88,7 +88,7 @@ export class Keyring implements Admission {
     }
   }
 
-  /** Ends the timer. */
+  /** Cancels the expiry timer. */
   close(): void {
     this.#cancelTimer()
   }
@@ -103,24 +103,27 @@ export class Keyring implements Admission {
     return proven
   }
 
-  /** Peers that have shown that they are members, the last of them. Noise proves a PeerId anew with each connection. */
+  /**
+   * The peers that most recently proved membership. A peer stays listed after it disconnects, which is safe because
+   * Noise authenticates the PeerId of every new connection.
+   */
   provenPeers(): PeerId[] {
     return [...this.#proven].map(([peer]) => peer)
   }
 
-  /** What opens the index of a hub of this network: of all secrets that connect now, that of the current one first. */
+  /** The access tokens for a hub's index: one for each valid secret, the current one first. */
   hubTokens(): string[] {
     return this.#valid.list().map(({ keys }) => hubToken(keys.networkKey))
   }
 
-  /** Seals a broadcast for the members. Throws NOT_A_MEMBER for a hub. */
+  /** Seals a broadcast for the members. Throws NOT_A_MEMBER on a hub or a storage machine. */
   seal(topic: string, plain: Uint8Array): Uint8Array {
     const { gossipKey } = this.#valid.current.keys
     if (!gossipKey) throw new NetError('NOT_A_MEMBER', 'a hub passes broadcasts on and has none of its own')
     return seal(gossipKey, this.#random.bytes(12), { topic, from: this.#self }, plain)
   }
 
-  /** The bytes of a broadcast; undefined unless its author is a member. */
+  /** Decrypts a broadcast. Undefined unless its author is a member. */
   unseal(topic: string, from: PeerId, sealed: Uint8Array): Uint8Array | undefined {
     for (const { keys, old } of this.#valid.list()) {
       if (!keys.gossipKey || (old && !old.members.has(from))) continue

@@ -1,7 +1,7 @@
-// Keys derived from the cluster secret (32 random bytes); none reveals the secret or another key. The network key is the
-// prologue of Noise's handshake, under a protocol name with a short key id: strangers cannot complete the handshake, and
-// peers of another cluster learn at once that they are in the wrong one. The member key proves membership to a connected
-// peer. This is access control: an active dialer learns our PeerId and nothing more.
+// Keys derived from the cluster secret (32 random bytes); none reveals the secret or another key. The network key is
+// the prologue of Noise's handshake, under a protocol name with a short key id: strangers cannot complete the
+// handshake, and peers of another cluster learn at once that they are in the wrong one. The member key proves
+// membership to a connected peer. This is access control: an active dialer learns our PeerId and nothing more.
 import { createHash, createHmac, hkdfSync, timingSafeEqual } from 'node:crypto'
 import type { Random } from '../../../base/random.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -11,11 +11,13 @@ export const secretBytes = 32
 
 export interface ClusterKeys {
   networkKey: Uint8Array
-  /** A hub has none. */
+  /** Proves membership. Undefined on a hub or a storage machine. */
   memberKey: Uint8Array | undefined
-  /** Encrypts broadcasts. A hub has none. */
+  /** Encrypts broadcasts. Undefined on a hub or a storage machine. */
   gossipKey: Uint8Array | undefined
-  /** Eight hex digits that tell clusters apart, from the hash of a derived key: they do not help to guess the secret. */
+  /**
+   * Eight hex digits that tell clusters apart, from the hash of a derived key: they do not help to guess the secret.
+   */
   keyId: string
 }
 
@@ -39,15 +41,15 @@ export function deriveKeys(secret: Uint8Array): ClusterKeys & { memberKey: Uint8
   }
 }
 
-/** The keys of a hub, which has the network key alone. */
+/** The keys of a hub or a storage machine, which have only the network key. */
 export function hubKeys(networkKey: Uint8Array): ClusterKeys {
   const keyId = createHash('sha256').update('potluck key id 1').update(networkKey).digest('hex').slice(0, 8)
   return { networkKey, memberKey: undefined, gossipKey: undefined, keyId }
 }
 
 /**
- * What a light client shows to a hub's index over HTTP. Whoever may connect to the network can derive it, a hub's line included;
- * it lets nobody connect, and says nothing about the keys.
+ * The token with which a light client accesses a hub's index over HTTP. Every holder of the network key can derive it,
+ * including a hub. It does not allow connecting to the network, and reveals nothing about the keys.
  */
 export function hubToken(networkKey: Uint8Array): string {
   return Buffer.from(hkdfSync('sha256', networkKey, new Uint8Array(0), 'potluck hub token 1', 32)).toString('base64url')
@@ -58,12 +60,15 @@ export function securityProtocol(keyId: string): string {
   return `/noise/potluck-${keyId}`
 }
 
-/** What a member shows of itself: HMAC-SHA256(member key, "potluck member" and its PeerId), 32 bytes. */
+/** A proof of membership: HMAC-SHA256(member key, "potluck member" and the PeerId), 32 bytes. */
 export function memberProof(memberKey: Uint8Array, peer: PeerId): Uint8Array {
   return new Uint8Array(createHmac('sha256', memberKey).update('potluck member').update(peer).digest())
 }
 
-/** True if the proof was made by someone who has the member key, for this PeerId. Takes the same time for any wrong proof. */
+/**
+ * True if the proof was made by someone who has the member key, for this PeerId. Takes the same time for any wrong
+ * proof.
+ */
 export function provesMember(memberKey: Uint8Array, peer: PeerId, proof: Uint8Array): boolean {
   const expected = memberProof(memberKey, peer)
   return proof.byteLength === expected.byteLength && timingSafeEqual(proof, expected)

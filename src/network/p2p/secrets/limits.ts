@@ -1,11 +1,32 @@
-// The limits and times of rotations in a cluster with roles, each with its reason.
-// Those that also apply without roles are in src/core.
+// The limits and durations of invites and of rotations of the cluster secret, each with its reason. Those that other
+// components also use are in src/core.
+
+const KiB = 1024
 
 export const rotationLimits = {
-  /** How long an admin leaves a secret that does not match the roles to the admin who is presumably replacing it. */
+  /** How long an admin waits before replacing a secret that does not match the roles. Another admin may be doing so. */
   repairDelayMs: 30_000,
-  /** How soon a peer that has connected is checked for being a member. A machine with the wrong kind of key cannot work. */
+  /** How often to check whether a newly connected peer has proved membership. It may need the new key to work. */
   arrivalMs: 500,
-  /** How far an admin skips ahead to outrank the rotation of a former admin. Far below `limits.generationsAheadMax`. */
+  /**
+   * How many generations of the secret an admin may skip to outrank the rotation of a former admin. Far below
+   * `rotationLimits.generationsAheadMax`.
+   */
   generationsSkippedMax: 16,
+  /** Number and total length of an invite's additional addresses. The invite must still fit into a QR code. */
+  inviteFurtherMax: 4,
+  inviteFurtherCharactersMax: 800,
+  /** Maximum length of an encoded invite. */
+  inviteCharactersMax: 4_096,
+  invitesInMessageMax: 8,
+  /** How far ahead a new secret's generation may be. It allows for missed rotations, but not exhausting the counter. */
+  generationsAheadMax: 1_024,
+  /** Maximum size of the message that gives a hub a new key. It lists the PeerIds of all members. */
+  hubKeyBytesMax: 64 * KiB,
+  /** Concurrent calls when a new secret is offered to members. */
+  callsMax: 16,
+  /** How long the old secret stays valid after an exclusion: just enough to give online members the new one. */
+  exclusionOverlapMs: 60_000,
+  /** How often members that came back are offered the secret that they missed. */
+  offerMs: 10_000,
 }

@@ -1,6 +1,6 @@
-// A rotation as it is sent and stored: its body, and the signature of the member that made it. Once roles are in use the author
-// also signs a form for storage machines, which has the network key in place of the secret. That form follows from the full
-// one, so only its signature is carried along.
+// The wire and storage format of a rotation of the cluster secret: its body and its author's signature. Once roles are
+// in use, the author also signs a form for storage machines, which has the network key in place of the secret. That
+// form can be derived from the full one, so the message includes only its signature.
 import { sha256 } from '../../../core/block.ts'
 import type { Signer } from '../../../core/ports.ts'
 import { bytes, count, exactBytes, map, maybe, message, peerId } from '../../../core/shapes.ts'
@@ -37,7 +37,7 @@ const signedMessage = message(
   { refuse },
 )
 
-// So that no other signed message of a peer can be taken for a rotation.
+// A domain separator, so that no other message signed by a peer can be mistaken for a rotation.
 const purpose = new TextEncoder().encode('potluck rotation 1\n')
 const toSign = (body: Uint8Array): Uint8Array => Buffer.concat([purpose, body])
 
@@ -59,7 +59,7 @@ export function openRotation(signer: Signer, signed: Uint8Array): Rotation {
   return rotation
 }
 
-/** A rotation whose signature was checked when it came. Undefined for anything else. */
+/** Decodes a rotation without verifying its signature, which was done on receipt. Undefined if it is malformed. */
 export function decodeRotation(signed: Uint8Array): Rotation | undefined {
   try {
     return bodyMessage.decode(signedMessage.decode(signed).body)
@@ -73,7 +73,7 @@ export function rotationOf({ rotation }: Secrets): Rotation | undefined {
   return rotation && decodeRotation(rotation)
 }
 
-/** The form for storage machines of a rotation that was checked. Undefined for one from before the first use of roles. */
+/** Converts a verified rotation to the form for storage machines. Undefined if it was made before roles were in use. */
 export function storageFormOf(signed: Uint8Array): Uint8Array | undefined {
   const { body, storageSignature: signature } = signedMessage.decode(signed)
   const rotation = bodyMessage.decode(body)

@@ -1,17 +1,19 @@
-// Who may make, get and take a rotation. Pure. Without roles the rotation's own list of members decides. With roles the
-// ledger does, so that a machine which was admitted during a rotation is not left out.
+// Decides which peers may create, receive and adopt a rotation, the signed replacement of the cluster secret. Pure.
+// Without roles, the rotation's own list of members decides. With roles the ledger does, so that a machine admitted
+// during a rotation is not left out.
 import type { PeerId } from '../../../core/peer.ts'
 import { may, type Rights } from '../../../core/rights.ts'
 import type { Rotation } from './secrets.ts'
 
 type Roles = Pick<Rights, 'hasRoles' | 'roleOf'>
 
-/** Which form of a rotation a peer may have; undefined for neither. */
+/** The form of a rotation that a peer may receive: with the secret, with only the network key (`storage`), or none. */
 export function formFor(roles: Roles, rotation: Rotation, peer: PeerId): 'secret' | 'storage' | undefined {
   if (!roles.hasRoles) return rotation.members.includes(peer) ? 'secret' : undefined
   const role = rotation.excluded.includes(peer) ? undefined : roles.roleOf(peer)
   if (role === 'storage') return rotation.roles && 'storage'
-  // Either this ledger or the author's is behind. A promotion is followed by another rotation.
+  // If only the rotation lists the peer as storage, one ledger is out of date. Withhold the secret: a promotion
+  // causes another rotation anyway.
   return role === undefined || rotation.roles?.storage.includes(peer) ? undefined : 'secret'
 }
 
@@ -23,8 +25,8 @@ export function refusalOf(roles: Roles, rotation: Rotation, self: PeerId): strin
 }
 
 /**
- * True if the secret does not match the roles, as after a crash or after concurrent changes by two admins. `isAwaited`: some
- * machine may still lack it, and would refuse it if its author is no admin any more.
+ * True if the secret does not match the roles, as after a crash or after concurrent changes by two admins. `isAwaited`
+ * means that some machine may still lack the secret, and would refuse it if its author is no longer an admin.
  */
 export function needsReplacing(roles: Roles, rotation: Rotation | undefined, isAwaited: boolean): boolean {
   if (!roles.hasRoles) return false
@@ -35,11 +37,11 @@ export function needsReplacing(roles: Roles, rotation: Rotation | undefined, isA
 
 export interface RotateRequest {
   exclude: readonly PeerId[]
-  /** For a rotation that follows from a change of roles. Any other ends all tickets. */
+  /** Set for a rotation caused by a change of roles. Any other rotation invalidates all tickets. */
   keepsTickets?: boolean
 }
 
-/** What the author of a rotation has to do again after another has replaced it; undefined if nothing. */
+/** The exclusions and ticket invalidation of `lost` that `winner` lacks and that must be repeated, if any. */
 export function leftUndone(lost: Rotation, winner: Rotation): RotateRequest | undefined {
   const named = [...winner.members, ...(winner.roles?.storage ?? [])]
   const exclude = lost.generation === winner.generation ? lost.excluded.filter((peer) => named.includes(peer)) : []

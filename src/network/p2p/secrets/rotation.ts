@@ -1,9 +1,10 @@
-// Rotation of the cluster secret. The member that rotates creates a secret, signs who shall have it, uses it and offers it
-// to the others. Every member offers it on, so those who were offline get it from anybody. A secret is sent only to proven
-// members that the rotation names, over an encrypted connection.
+// Rotation of the cluster secret. One member creates a secret, signs it with its list of recipients, adopts it and
+// offers it to the others. Every member passes it on, so a member that was offline can get it from any other. A secret
+// is sent only to proven members that the rotation names, over an encrypted connection.
 //
-// Of two concurrent rotations one wins everywhere (`outranks`). If the other one excluded somebody whom the winner did not,
-// its author rotates again. With roles only admins rotate, and rotation-rights.ts says who gets which form.
+// Of two concurrent rotations one wins everywhere (`outranks`). If the loser excluded a peer that the winner did not,
+// the loser's author rotates again. With roles, only admins rotate, and rotation-rights.ts decides which peers get the
+// secret and which get only the network key.
 
 import * as dagCbor from '@ipld/dag-cbor'
 import type { Abortable } from '../../../base/abort.ts'
@@ -48,8 +49,8 @@ export interface RotationDeps {
   /** The secrets in force; undefined in the open network. */
   secrets: () => Secrets | undefined
   /**
-   * Makes secrets durable, then puts them in force. With `only`, connections to all other peers are closed. When it throws,
-   * the old ones must still be in force.
+   * Stores the secrets durably, then activates them. With `only`, connections to all other peers are closed. If it
+   * throws, the old secrets must still be active.
    */
   adopt: (secrets: Secrets, options: { only: readonly PeerId[] | undefined }) => Promise<void>
 }
@@ -58,7 +59,7 @@ export interface Rotated {
   generation: number
   /** Members that have the new secret. */
   reached: PeerId[]
-  /** Members that did not answer; unless somebody was shut out, they get it when they come back in time. */
+  /** Members that did not answer. Unless a peer was excluded, they can catch up until the old secret expires. */
   missed: PeerId[]
 }
 
@@ -67,19 +68,19 @@ const protocol = '/potluck/secret/1'
 const rankShape = map('rank', { generation: count('generation'), excludes: flag, hash: exactBytes('hash', 32) })
 const signedRotation = bytes('rotation', Number.POSITIVE_INFINITY)
 /**
- * A request says which secret its sender has, or brings the rotation to a newer one. A response asks for the sender's
- * rotation, or brings the newer one that its own sender has.
+ * A request carries the rank of the caller's secret (`have`) or a rotation to adopt (`take`). The response to `have`
+ * asks for the caller's rotation (`want`), carries a newer one (`take`), or is empty.
  */
 const offers = message(map('form', { have: maybe(rankShape), want: flag, take: maybe(signedRotation) }), {
   refuse: (what) => refused(`this is no offer of a secret: it has ${what}`),
 })
 
-/** What is not said is left out, not null. */
+/** Omits absent fields instead of encoding them as null. */
 function encodeOffer(offer: { have?: Rank; want?: true; take?: Uint8Array }): Uint8Array {
   return dagCbor.encode(offer)
 }
 
-/** Answers offers of other members. The worker that it is offers the secret to members that come back. */
+/** Starts answering other members' offers. The returned worker offers the secret to members that come back online. */
 export async function openRotations(deps: RotationDeps): Promise<Rotations> {
   const rotations = new Rotations(deps)
   await rotations.open()
@@ -94,9 +95,9 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   #stopListening = () => {}
   /** Members that are known to have the current secret. */
   readonly #upToDate = new Set<PeerId>()
-  /** What a rotation of ours was for, if it lost against one that does not do the same. */
+  /** Set if our rotation lost to a concurrent one that lacks its exclusions or its invalidation of tickets. */
   #toRepeat: RotateRequest | undefined
-  /** The generation of a refused rotation by each former admin. Machines that adopted it in time need a higher one. */
+  /** Per former admin, the generation of its rotation that we refused. Machines that adopted it need a higher one. */
   readonly #refused = new Map<PeerId, number>()
   /** Since when the secret has not matched the roles. */
   #mismatchSinceMs: number | undefined
@@ -113,7 +114,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     const answer = (request: Uint8Array, from: PeerId) => this.#answer(request, from)
     this.#calls = await openCalls(this.#deps, { protocol, answer })
     const stopPeers = this.#deps.network.onPeer(({ peer, connected }) => {
-      // It may come back from a backup, with what it had then.
+      // A reconnecting peer may have been restored from a backup with an older secret.
       if (connected && (this.#upToDate.delete(peer) || this.#ledger.hasRoles)) this.wake()
     })
     const stopLedger = this.#ledger.onChange(() => this.wake())
@@ -124,8 +125,8 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   }
 
   /**
-   * Makes a new secret and hands it to all members but those excluded. Throws NOT_A_MEMBER for a hub or in the open network,
-   * ROTATION_REFUSED for its own exclusion, ROLE_REFUSED. Whoever is excluded need not be a member any more.
+   * Creates a secret and gives it to all members except the excluded peers, which may have left already. Throws
+   * NOT_A_MEMBER on a hub or in the open network, ROTATION_REFUSED if this peer excludes itself, and ROLE_REFUSED.
    */
   async rotate(request: RotateRequest, options: Abortable = {}): Promise<Rotated> {
     const rotation = await this.#inTurn(() => this.#begin(request))
@@ -154,18 +155,21 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     if (this.#ledger.hasRoles && network.connected().some(isArriving))
       return { next: 'later', delayMs: rotationLimits.arrivalMs }
     const isBusy = waiting.length > 0 || this.#mismatchSinceMs !== undefined
-    return { next: 'later', delayMs: isBusy ? times.rotationOfferMs : times.rotationOverlapMs }
+    return { next: 'later', delayMs: isBusy ? rotationLimits.offerMs : times.rotationOverlapMs }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stopListening()
     await this.#calls?.[Symbol.asyncDispose]()
-    // Whoever closes this may replace the secret by another cluster's next.
+    // Wait for a running change and refuse new ones: the caller may install another cluster's secret next.
     this.#isClosed = true
     await this.#turns.run(async () => {})
   }
 
-  /** An admin that is cut off may only have missed the rotation that is needed, so its wait starts when it meets somebody. */
+  /**
+   * Whether this admin must replace a secret that does not match the roles. An isolated admin may merely have missed
+   * the needed rotation, so the delay starts only once it is connected to another member.
+   */
   #isRepairDue(): boolean {
     const { membership, clock } = this.#deps
     const held = this.#held()
@@ -240,7 +244,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     return encodeOffer(given ? { take: given } : {})
   }
 
-  /** Takes over a rotation if it is newer, sound, and meant for this peer. Throws ROTATION_REFUSED. */
+  /** Adopts a rotation if it is newer, valid, and meant for this peer. Throws ROTATION_REFUSED. */
   #consider(signed: Uint8Array): Promise<void> {
     return this.#inTurn(async () => {
       const { membership, signer, network } = this.#deps
@@ -248,7 +252,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
       const held = this.#held()
       if (!held || held.current.kind === 'hub') throw refused('this peer is no member and takes no secrets')
       if (!outranks(rankOf(rotation), ownRank(held))) return
-      if (rotation.generation > held.generation + limits.generationsAheadMax)
+      if (rotation.generation > held.generation + rotationLimits.generationsAheadMax)
         throw refused('this secret is too many generations ahead')
       if (!this.#ledger.hasRoles && !membership.member(rotation.by))
         throw refused(`${rotation.by}, who made this secret, is not a known member`)
@@ -259,7 +263,9 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     })
   }
 
-  /** Once for each author, or a former admin could force any number of rotations. */
+  /**
+   * Records a former admin's rotation so that ours outranks it. Once per author, or it could force endless rotations.
+   */
   #noteFormerAdmin({ by, generation }: Rotation, held: Secrets): void {
     const isFormer = this.#ledger.roleOf(by) !== 'admin' && this.#ledger.wasAdmin(by, 0)
     if (!isFormer || this.#refused.has(by) || generation > held.generation + rotationLimits.generationsSkippedMax)
@@ -268,10 +274,10 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     this.wake()
   }
 
-  /** Those who have the current secret afterwards. */
+  /** Returns the peers that have the current secret afterwards. */
   async #offerAll(peers: readonly PeerId[], options: Abortable): Promise<PeerId[]> {
     const reached: PeerId[] = []
-    await eachOf(peers, limits.rotationCallsMax, async (peer) => {
+    await eachOf(peers, rotationLimits.callsMax, async (peer) => {
       if (!options.signal?.aborted && (await this.#offer(peer, options))) reached.push(peer)
     })
     return reached
@@ -296,7 +302,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     }
   }
 
-  /** Members who shall have the current secret and may still be without it. */
+  /** Members that should have the current secret and may still lack it. */
   #waiting(): PeerId[] {
     const held = this.#held()
     const nowMs = this.#deps.clock.nowMs()
@@ -307,7 +313,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     return receivers.filter((peer) => peer !== this.#deps.network.self && !this.#upToDate.has(peer) && canGive(peer))
   }
 
-  /** With roles, everybody who is admitted, whether or not this peer or the author has seen them. */
+  /** With roles, these are all admitted peers that are not excluded, even if the rotation does not list them. */
   #receivers({ members, excluded, roles }: Rotation): readonly PeerId[] {
     if (!this.#ledger.hasRoles) return [...members, ...(roles?.storage ?? [])]
     return this.#ledger
@@ -328,7 +334,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     return this.#deps.secrets()
   }
 
-  // One change at a time: each decides by what the one before it has left. As many wait as offers are being answered.
+  // Serializes changes, since each depends on the result of the last. The limit on calls bounds the queue.
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
     return this.#turns.run(() => {
       if (this.#isClosed) throw refused('this peer stops')

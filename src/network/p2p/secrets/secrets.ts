@@ -1,10 +1,10 @@
-// The secrets of a cluster as one peer holds them: the current one, and previous ones that are still accepted for a while.
-// Rotation replaces the current secret. The previous one then connects only peers that were members at that time, until it
-// expires. A hub has the network key alone: it completes handshakes and relays, and proves no membership. A storage
-// machine has the same key, and is a member because the ledger says so.
+// The secrets of a cluster as one peer holds them: the current one, and previous ones that are still accepted for a
+// while. Rotation replaces the current secret. The previous one then admits only peers that were members at that time,
+// until it expires. A hub has the network key alone: it completes handshakes and relays, and proves no membership. A
+// storage machine has the same key, and is a member because the ledger says so.
 //
-// Secrets are immutable values. Stored are the bare 32 bytes as long as there is nothing else, as in older homes, or a tag
-// and dag-cbor.
+// Secrets are immutable values. A member's secret that was never rotated is stored as its bare 32 bytes, as in older
+// potluck versions. Everything else is stored as a tag followed by dag-cbor.
 import { compare as compareBytes } from 'uint8arrays/compare'
 import { sameBytes } from '../../../base/bytes.ts'
 import { sha256 } from '../../../core/block.ts'
@@ -28,8 +28,9 @@ import { times } from '../../../core/times.ts'
 import { NetError } from '../errors.ts'
 import { encodeInvite, type Invite } from './invite.ts'
 import { type ClusterKeys, deriveKeys, hubKeys, secretBytes } from './keys.ts'
+import { rotationLimits } from './limits.ts'
 
-/** What opens a cluster: its secret, or for a hub or a storage machine the network key that is derived from it; 32 bytes either way. */
+/** The cluster secret, or on a hub or storage machine the network key derived from it. Both have 32 bytes. */
 export interface ClusterKey {
   kind: 'member' | 'hub' | 'storage'
   bytes: Uint8Array
@@ -37,15 +38,15 @@ export interface ClusterKey {
 
 export interface PreviousSecret {
   secret: Uint8Array
-  /** Wall time, milliseconds since 1970, after which it connects nobody. */
+  /** When it expires, in milliseconds since 1970. */
   untilMs: number
-  /** The only peers that it connects: members when it was replaced. */
+  /** The peers that may still connect with it: the members at the time when it was replaced. */
   members: readonly PeerId[]
-  /** Whether it also connects peers whose address the user has set, such as a hub that waits for its new line. */
+  /** Whether bootstrap peers may also connect with it, such as a hub that does not have the new key yet. */
   bootstrap: boolean
-  /** Only if it differs from that of the current key: this member was a storage machine then. */
+  /** Set only if it differs from the current key's kind, because this member was a storage machine at the time. */
   kind?: 'storage' | undefined
-  /** On a hub: storage machines, which it connects too. Unlike `members`, they cannot announce the next key. */
+  /** On a hub: storage machines that may also connect with it. Unlike `members`, they cannot announce the next key. */
   storage?: readonly PeerId[] | undefined
 }
 
@@ -53,26 +54,28 @@ export interface Secrets {
   readonly current: ClusterKey
   /** How often the cluster's secret has been replaced. */
   readonly generation: number
-  /** The signed rotation that brought the current secret, to hand on; undefined if an invite line brought it. */
+  /** The signed rotation that introduced the current secret, for passing on. Undefined if it came from an invite. */
   readonly rotation: Uint8Array | undefined
   /** The latest first. */
   readonly previous: readonly PreviousSecret[]
 }
 
-/** A new secret for the members of a cluster, as its rotator says it. */
+/** A new cluster secret and its recipients, as signed by the member that created it (`by`). */
 export interface Rotation {
   by: PeerId
   generation: number
   secret: Uint8Array
-  /** Those who get it, the rotator included. */
+  /** The recipients of the secret, including the author. */
   members: readonly PeerId[]
-  /** Members that are shut out: if there are any, the old secret goes as soon as the new one has been handed out. */
+  /** Members that lose access. If there are any, the old secret expires after only `rotationLimits.exclusionOverlapMs`. */
   excluded: readonly PeerId[]
-  /** Wall time of the rotator. */
+  /** The author's wall-clock time. */
   startedMs: number
-  /** Present once roles are in use. `storage` get the network key; tickets of generations before `ticketsSince` have ended. */
+  /**
+   * Set once roles are in use. `storage` peers get the network key. Tickets before generation `ticketsSince` are void.
+   */
   roles?: { storage: readonly PeerId[]; ticketsSince: number } | undefined
-  /** SHA-256 of the secret, in the form for storage machines. `secret` is the network key there. */
+  /** SHA-256 of the secret. Set only in the form for storage machines, where `secret` holds the network key. */
   secretHash?: Uint8Array | undefined
 }
 
@@ -81,7 +84,7 @@ export function secretsOf(current: ClusterKey, generation = 0): Secrets {
   return { current, generation, rotation: undefined, previous: [] }
 }
 
-/** The keys of a secret or of a hub's line. */
+/** Derives the keys from a cluster secret or a network key. */
 export function keysOf({ kind, bytes }: ClusterKey): ClusterKeys {
   return kind === 'member' ? deriveKeys(bytes) : hubKeys(bytes)
 }
@@ -103,7 +106,7 @@ export function keyOfRotation({ secret, secretHash }: Rotation): ClusterKey {
   return { kind: secretHash ? 'storage' : 'member', bytes: secret }
 }
 
-/** The secrets after a rotation; `signed` is the rotation as it is handed on. Previous secrets connect only `receivers`. */
+/** The secrets after a rotation. `signed` is its encoded form. Previous secrets then admit only `receivers`. */
 export function rotated(
   secrets: Secrets,
   rotation: Rotation,
@@ -113,8 +116,9 @@ export function rotated(
 ): Secrets {
   const current = keyOfRotation(rotation)
   const excludes = rotation.excluded.length > 0
-  // A rotator with a fast clock must not keep an old secret alive for longer.
-  const untilMs = Math.min(nowMs, rotation.startedMs) + (excludes ? times.rotationHandMs : times.rotationOverlapMs)
+  // An author whose clock is ahead must not extend the old secret's lifetime.
+  const untilMs =
+    Math.min(nowMs, rotation.startedMs) + (excludes ? rotationLimits.exclusionOverlapMs : times.rotationOverlapMs)
   const members = new Set(receivers)
   const narrowed = secrets.previous.map((previous) => ({
     ...previous,
@@ -142,7 +146,7 @@ function converted(previous: PreviousSecret, from: ClusterKey['kind'], to: Clust
   return { ...rest, secret: keysOf({ kind, bytes: previous.secret }).networkKey }
 }
 
-/** What decides which of two secrets a cluster ends with. */
+/** The fields by which `outranks` compares two secrets. */
 export interface Rank {
   generation: number
   excludes: boolean
@@ -156,8 +160,8 @@ export function rankOf(rotation: Pick<Rotation, 'generation' | 'secret' | 'exclu
 }
 
 /**
- * True if `rank` replaces `held`: the higher generation, of two rotations at once the one that shuts somebody out, then
- * the smaller hash. All peers that hear of the same rotations end with the same one.
+ * True if `rank` replaces `held`. The higher generation wins, then a rotation that excludes a member, then the smaller
+ * hash. All peers that receive the same rotations therefore end up with the same secret.
  */
 export function outranks(rank: Rank, held: Rank): boolean {
   if (rank.generation !== held.generation) return rank.generation > held.generation
@@ -168,7 +172,7 @@ export function outranks(rank: Rank, held: Rank): boolean {
 export const secretShape = exactBytes('secret', secretBytes)
 export const peers = (what: string) => list(what, peerId, limits.membersMax)
 
-/** A map whose undefined fields are left out, so that it is encoded as by releases that do not know them. */
+/** Omits a map's undefined fields, so that its encoding matches that of potluck versions that do not know them. */
 export function withoutNulls<T extends object>(shape: Shape<T>): Shape<Optional<T>> {
   const defined = (map: unknown) =>
     Object.fromEntries(Object.entries(map as object).filter(([, value]) => value !== null && value !== undefined))

@@ -1,5 +1,5 @@
-// The secrets that are valid now, and membership proofs made with them. Whoever connects with a previous secret must be one
-// of those that it still admits. A proof has one HMAC for each secret, so that members who missed a rotation can check it.
+// The currently valid secrets, and membership proofs made with them. A previous secret admits only the peers listed
+// with it. A proof has one HMAC for each secret, so that members that missed a rotation can check it.
 import type { Clock } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
 import { limits } from '../../../core/limits.ts'
@@ -10,7 +10,7 @@ import { type ClusterKey, keysOf, type PreviousSecret, type Secrets } from './se
 
 export interface ValidSecret {
   keys: ClusterKeys
-  /** Undefined for the current secret, which has no end. */
+  /** The expiry and admitted peers of a previous secret. Undefined for the current one. */
   old: { untilMs: number; members: ReadonlySet<PeerId>; bootstrap: boolean } | undefined
 }
 
@@ -45,13 +45,13 @@ export class ValidSecrets implements Admission {
     this.#all = allOf(secrets)
   }
 
-  /** Those whose time is not over, the newest first. */
+  /** The secrets that have not expired, newest first. */
   list(): ValidSecret[] {
     const nowMs = this.#clock.nowMs()
     return this.#all.filter(({ old }) => old === undefined || old.untilMs > nowMs)
   }
 
-  /** Whether this secret may connect the peer now; if so, it is taken for the newest that both have. */
+  /** Whether the peer may connect with this secret now. If so, records it as the newest secret that both have. */
   connects({ keys, old }: ValidSecret, peer: PeerId): boolean {
     const known = !old || old.members.has(peer) || (old.bootstrap && this.#bootstrap.has(peer))
     if (!known || (old && this.#clock.nowMs() >= old.untilMs)) return false
@@ -59,9 +59,9 @@ export class ValidSecrets implements Admission {
     return true
   }
 
-  /** That of the secret which connects us goes first, then the newest: a peer of an older release takes two. */
+  /** The HMAC for the secret shared with `to` comes first, then the newest: older potluck versions check only two. */
   proof(to?: PeerId): Uint8Array | undefined {
-    // A storage machine has no member key. The others admit it by the ledger, whatever it shows.
+    // A storage machine has no member key. Other peers admit it by the ledger and ignore its proof.
     if (this.#secrets.current.kind === 'storage') return new Uint8Array(limits.proofBytes)
     const common = to && this.#metWith.get(to)
     const first = (keyId: string) => (keyId === common ? 0 : 1)
@@ -92,7 +92,7 @@ function allOf({ current, previous }: Secrets): ValidSecret[] {
   return [{ keys: keysOf(current), old: undefined }, ...previous.map((old) => oldSecret(current.kind, old))]
 }
 
-// A hub has keys alone, of before as well.
+// On a hub, the previous secrets are also just network keys.
 function oldSecret(currentKind: ClusterKey['kind'], previous: PreviousSecret): ValidSecret {
   const { kind = currentKind, secret, untilMs, members, storage = [], bootstrap } = previous
   const old = { untilMs, members: new Set([...members, ...storage]), bootstrap }

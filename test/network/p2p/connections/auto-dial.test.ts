@@ -61,7 +61,7 @@ function setUp(
     meeting.connected(peer as PeerId)
     loop.wake()
   }
-  return { clock, up, connected, relayed, dials, forgotten, meeting, fail, found, lose, call }
+  return { network, clock, up, connected, relayed, dials, forgotten, meeting, fail, found, lose, call }
 }
 
 test('a bootstrap address is dialed with longer and longer waits, for ever, until it answers', async (t) => {
@@ -81,7 +81,7 @@ test('a bootstrap address is dialed with longer and longer waits, for ever, unti
   assert.equal(dials.length, answered, 'who is connected is not dialed')
 })
 
-test('a bootstrap peer that calls through a relay is dialed at its own address at once', async (t) => {
+test('a bootstrap peer that connects through a relay is dialed directly at once', async (t) => {
   const { clock, up, relayed, dials, meeting, call } = setUp(t, { bootstrap: [far] })
   await clock.advance(600_000)
   up.add('far')
@@ -95,7 +95,7 @@ test('a bootstrap peer that calls through a relay is dialed at its own address a
   assert.deepEqual(meeting.unreached(), [])
 })
 
-test('one whose address leads through a relay is met when it is connected through one', async (t) => {
+test('a relayed connection is enough for a bootstrap address that leads through a relay', async (t) => {
   const { clock, dials, meeting, call } = setUp(t, {
     bootstrap: ['/ip4/192.0.2.1/tcp/4101/p2p/hub/p2p-circuit/p2p/far'],
   })
@@ -107,7 +107,7 @@ test('one whose address leads through a relay is met when it is connected throug
   assert.deepEqual(meeting.unreached(), [], 'it need not answer at that address')
 })
 
-test('a found peer is dialed once, and given up when it never answers', async (t) => {
+test('a discovered peer is dialed once, and given up if it never answers', async (t) => {
   const { clock, up, dials, found } = setUp(t, {})
   up.add('near')
   await clock.advance(5_000)
@@ -135,7 +135,7 @@ test('a lost peer is dialed again soon', async (t) => {
   assert.ok(connected.has('near'))
 })
 
-test('found peers are left alone while there are enough connections', async (t) => {
+test('discovered peers are not dialed while there are enough connections', async (t) => {
   const { clock, up, connected, dials, found, lose } = setUp(t, { connectionsWanted: 2 })
   for (const peer of ['a', 'b', 'c', 'd']) {
     up.add(peer)
@@ -157,4 +157,33 @@ test('a peer of another network is not dialed twice, and forgotten', async (t) =
   await clock.advance(3_600_000)
   assert.equal(dials.length, 1)
   assert.deepEqual(forgotten, ['stranger'])
+})
+
+test('a hub is dialed for ever, behind any number of dead addresses, until it is removed', async (t) => {
+  const dead = Array.from({ length: 100 }, (_, at) => `${far}${at}`)
+  const { clock, up, connected, dials, meeting, lose } = setUp(t, { connectionsWanted: 0 })
+  meeting.stayConnected([...dead, { peer: 'hub', addresses: [] }])
+  await clock.advance(1_200_000)
+  up.add('hub')
+  await clock.advance(61_000)
+  assert.ok(connected.has('hub'))
+  meeting.stayConnected([])
+  lose('hub')
+  const before = dials.length
+  await clock.advance(600_000)
+  assert.equal(dials.length, before)
+})
+
+test('the first dial is pending until the peer has identified itself, although it is connected before', async (t) => {
+  const { network, clock, connected, meeting } = setUp(t, {})
+  const identified = Promise.withResolvers()
+  network.connect = () => connected.add('far') && identified.promise
+  meeting.stayConnected([far])
+  await clock.advance(1_000)
+  meeting.wake()
+  await clock.advance(1_000)
+  assert.ok(meeting.isFirstDialPending)
+  identified.resolve('far')
+  await clock.advance(1)
+  assert.ok(!meeting.isFirstDialPending)
 })

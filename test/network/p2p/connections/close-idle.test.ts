@@ -1,4 +1,4 @@
-// IdleCloser in virtual time from connections that are made up: which are closed, when, and which never.
+// IdleCloser with fake connections in virtual time: which connections it closes, when, and which it always keeps.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { systemClock } from '../../../../src/base/clock.ts'
@@ -7,12 +7,16 @@ import { systemRandom } from '../../../../src/base/random.ts'
 import { Scope } from '../../../../src/base/scope.ts'
 import { WorkerLoop } from '../../../../src/base/worker.ts'
 import { sha256 } from '../../../../src/core/block.ts'
-import { limits } from '../../../../src/core/limits.ts'
 import { times } from '../../../../src/core/times.ts'
-import { type ConnectionView, closeIdleConnections, IdleCloser } from '../../../../src/network/p2p/connections/close-idle.ts'
+import {
+  type ConnectionView,
+  closeIdleConnections,
+  IdleCloser,
+} from '../../../../src/network/p2p/connections/close-idle.ts'
 import { newIdentity, peerIdOf } from '../../../../src/network/p2p/identity.ts'
 import { TableDatastore } from '../../../../src/network/p2p/libp2p/datastore.ts'
 import { createNode } from '../../../../src/network/p2p/libp2p/node.ts'
+import { networkLimits, networkTimes } from '../../../../src/network/p2p/limits.ts'
 import { Libp2pNetwork } from '../../../../src/network/p2p/network.ts'
 import { libp2pPeerId } from '../../../../src/network/p2p/peer-id.ts'
 import { keepReachable } from '../../../../src/network/p2p/reach/keep-reachable.ts'
@@ -49,44 +53,44 @@ function world() {
   return { clock, connections, needed, closed, add, [Symbol.asyncDispose]: () => loop.stop() }
 }
 
-test('idle connections are closed past a number of them, those idle for longest first', async () => {
+test('idle connections above the limit are closed, the longest idle first', async () => {
   await using it = world()
-  it.add(limits.connectionsKept, 'old')
-  await it.clock.advance(2 * times.connectionIdleMs)
+  it.add(networkLimits.connectionsKept, 'old')
+  await it.clock.advance(2 * networkTimes.connectionIdleMs)
   assert.deepEqual(it.closed, [])
   it.add(3, 'new')
-  await it.clock.advance(times.connectionsLookMs)
+  await it.clock.advance(networkTimes.idleConnectionsPollMs)
   assert.deepEqual(it.closed, ['old0', 'old1', 'old2'])
-  await it.clock.advance(2 * times.connectionIdleMs)
-  assert.equal(it.connections.length, limits.connectionsKept)
+  await it.clock.advance(2 * networkTimes.connectionIdleMs)
+  assert.equal(it.connections.length, networkLimits.connectionsKept)
 })
 
-test('a connection that is used stays, and counts as idle only a while after', async () => {
+test('a busy connection stays open, and counts as idle only after a delay', async () => {
   await using it = world()
   const streams = [{ protocol: '/potluck/kad/1.0.0' }]
   it.add(1, 'busy', { streams })
-  it.add(limits.connectionsKept, 'kept', { direction: 'inbound' })
-  await it.clock.advance(3 * times.connectionIdleMs)
+  it.add(networkLimits.connectionsKept, 'kept', { direction: 'inbound' })
+  await it.clock.advance(3 * networkTimes.connectionIdleMs)
   assert.deepEqual(it.closed, [])
   it.connections[0]!.streams = []
-  await it.clock.advance(times.connectionIdleMs - times.connectionsLookMs)
+  await it.clock.advance(networkTimes.connectionIdleMs - networkTimes.idleConnectionsPollMs)
   assert.deepEqual(it.closed, [])
-  await it.clock.advance(2 * times.connectionsLookMs)
+  await it.clock.advance(2 * networkTimes.idleConnectionsPollMs)
   assert.deepEqual(it.closed, ['busy0'])
 })
 
-test('those that others dialed, that a relay carries, or that are needed stay however many there are', async () => {
+test('inbound, relayed and needed connections stay open however many there are', async () => {
   await using it = world()
-  it.add(limits.connectionsKept, 'theirs', { direction: 'inbound' })
+  it.add(networkLimits.connectionsKept, 'theirs', { direction: 'inbound' })
   it.add(5, 'relayed', { direct: false })
   it.add(5, 'needed')
   for (let at = 0; at < 5; at++) it.needed.add(`needed${at}`)
   it.add(1, 'idle')
-  await it.clock.advance(3 * times.connectionIdleMs)
+  await it.clock.advance(3 * networkTimes.connectionIdleMs)
   assert.deepEqual(it.closed, ['idle0'])
 })
 
-test('bootstrap peers, the mesh of gossip, places at relays and servers of the DHT are needed, and a close that hangs ends', async () => {
+test('bootstrap peers, the gossip mesh, relays and DHT servers are kept, and a hanging close times out', async () => {
   await using scope = new Scope()
   const clock = new VirtualClock()
   const peer = () => libp2pPeerId(peerIdOf(newIdentity()))
@@ -97,7 +101,7 @@ test('bootstrap peers, the mesh of gossip, places at relays and servers of the D
     close: () => new Promise(() => {}),
     abort: () => void closed.push(remotePeer),
   }))
-  const others = Array.from({ length: limits.connectionsKept }, (_, at) => ({ ...connections[0]!, id: `${at}` }))
+  const others = Array.from({ length: networkLimits.connectionsKept }, (_, at) => ({ ...connections[0]!, id: `${at}` }))
   const contact = { peerId: server, kadId: sha256(server.toMultihash().bytes) }
   const deps = {
     node: { peerId: peer(), getConnections: () => [...connections, ...others] },
@@ -109,11 +113,11 @@ test('bootstrap peers, the mesh of gossip, places at relays and servers of the D
     log: silentLog,
   }
   closeIdleConnections(deps as unknown as Parameters<typeof closeIdleConnections>[0], scope)
-  await clock.advance(times.connectionIdleMs + times.stopMs + times.connectionsLookMs)
+  await clock.advance(networkTimes.connectionIdleMs + times.stopMs + networkTimes.idleConnectionsPollMs)
   assert.deepEqual(closed, [idle])
 })
 
-test('a relay and those with a place there know that they live by the connection', async () => {
+test('both ends of a reservation report their connection as needed', async () => {
   await using scope = new Scope()
   const started = async (listen: string[], alwaysRelay: boolean) => {
     const deps = { clock: systemClock, random: systemRandom, log: silentLog }
@@ -125,7 +129,11 @@ test('a relay and those with a place there know that they live by the connection
     scope.defer(() => made.node.stop())
     await made.node.start()
     const relaying = { alwaysRelay, relayRate: 0, private: true }
-    return { network, relayPeers: (await keepReachable({ ...made, ...deps, network }, relaying, scope)).relayPeers }
+    return {
+      network,
+      relayPeers: (await keepReachable({ ...made, ...deps, network, isChosen: () => false }, relaying, scope))
+        .relayPeers,
+    }
   }
   const relay = await started(['/ip4/127.0.0.1/tcp/0'], true)
   const hidden = await started([], false)

@@ -1,11 +1,12 @@
-// Pings in virtual time: who is asked when, and which connections are closed. That a real connection answers is shown where
-// hosts meet: their latency is told.
+// Pings in virtual time: when each connection is pinged, and which are closed. The tests of real hosts cover real pings
+// by checking the reported latency.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLog } from '../../../../src/base/log.ts'
 import { WorkerLoop } from '../../../../src/base/worker.ts'
 import { times } from '../../../../src/core/times.ts'
 import { type ConnectionView, Keepalive } from '../../../../src/network/p2p/connections/keepalive.ts'
+import { networkTimes } from '../../../../src/network/p2p/limits.ts'
 import { VirtualClock } from '../../../twins/clock.ts'
 
 function world(ids: string[], { vital = [] as string[], dead = new Set<string>() } = {}) {
@@ -39,38 +40,40 @@ function world(ids: string[], { vital = [] as string[], dead = new Set<string>()
   return { clock, lines, loop, count, [Symbol.asyncDispose]: () => loop.stop() }
 }
 
-test('a line is pinged at once, then seldom; one to a relay often', async () => {
+test('a connection is pinged at once and then rarely, but often if it leads to a relay', async () => {
   await using it = world(['a', 'relay'], { vital: ['relay'] })
-  await it.clock.advance(times.pingLookMs)
+  await it.clock.advance(networkTimes.pingPollMs)
   assert.deepEqual([it.count('a'), it.count('relay')], [1, 1])
   assert.equal(it.lines[0]!.rtt, 7)
-  await it.clock.advance(4 * times.pingEveryMs)
+  await it.clock.advance(4 * networkTimes.pingEveryMs)
   assert.ok(it.count('a') >= 4 && it.count('a') <= 5, `${it.count('a')}`)
-  assert.ok(it.count('relay') >= (4 * times.pingEveryMs) / (times.pingVitalEveryMs + times.pingLookMs))
+  assert.ok(
+    it.count('relay') >= (4 * networkTimes.pingEveryMs) / (networkTimes.pingVitalEveryMs + networkTimes.pingPollMs),
+  )
 })
 
-test('a silent line is closed, one to a relay soon, and others are not', async () => {
+test('only silent connections are closed, sooner if they lead to a relay', async () => {
   const dead = new Set<string>()
   await using it = world(['a', 'b', 'relay'], { vital: ['relay'], dead })
-  await it.clock.advance(times.pingEveryMs)
+  await it.clock.advance(networkTimes.pingEveryMs)
   dead.add('b').add('relay')
-  await it.clock.advance(times.pingVitalEveryMs + times.pingVitalMs + 2 * times.pingLookMs)
+  await it.clock.advance(networkTimes.pingVitalEveryMs + networkTimes.pingVitalMs + 2 * networkTimes.pingPollMs)
   assert.deepEqual(
     it.lines.map(({ status }) => status),
     ['open', 'open', 'aborted'],
   )
-  await it.clock.advance(times.pingEveryMs + times.pingMs)
+  await it.clock.advance(networkTimes.pingEveryMs + networkTimes.pingMs)
   assert.deepEqual(
     it.lines.map(({ status }) => status),
     ['open', 'aborted', 'aborted'],
   )
 })
 
-test('after a sleep of the machine every line is asked at once', async () => {
+test('every connection is pinged as soon as the machine wakes from sleep', async () => {
   await using it = world(['a'])
-  await it.clock.advance(2 * times.pingLookMs)
+  await it.clock.advance(2 * networkTimes.pingPollMs)
   assert.equal(it.count('a'), 1)
   it.clock.jump(times.sleptMs + 5_000)
-  await it.clock.advance(2 * times.pingLookMs)
+  await it.clock.advance(2 * networkTimes.pingPollMs)
   assert.equal(it.count('a'), 2)
 })

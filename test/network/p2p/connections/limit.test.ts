@@ -1,4 +1,4 @@
-// A full house: whoever fills a peer with silence keeps nobody else out, at any stage of a connection.
+// Limits on connections and handshakes: filling a peer with silent connections, at any stage, keeps no other peer out.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
@@ -10,13 +10,13 @@ import { multiaddr } from '@multiformats/multiaddr'
 import fc from 'fast-check'
 import { createLibp2p } from 'libp2p'
 import { limits } from '../../../../src/core/limits.ts'
-import { times } from '../../../../src/core/times.ts'
 import { siteOf } from '../../../../src/network/p2p/addresses.ts'
-import { type Candidate, Handshakes, toEvict } from '../../../../src/network/p2p/connections/limit.ts'
+import { type Candidate, HandshakeLimiter, toEvict } from '../../../../src/network/p2p/connections/limit.ts'
+import { networkLimits, networkTimes } from '../../../../src/network/p2p/limits.ts'
 import { until } from '../../../twins/until.ts'
 import { addressOf, testHost } from '../hosts.ts'
 
-const idleMs = times.connectionIdleMs
+const idleMs = networkTimes.connectionIdleMs
 const candidate = (changed: Partial<Candidate> & { name: string }) => ({
   site: changed.name,
   isProtected: false,
@@ -26,7 +26,7 @@ const candidate = (changed: Partial<Candidate> & { name: string }) => ({
   ...changed,
 })
 
-test('who has been silent for longest goes first, and who was of use last', () => {
+test('the longest silent connection is evicted first, and useful ones last', () => {
   const order = [
     candidate({ name: 'silent for long', ageMs: 4 * idleMs }),
     candidate({ name: 'silent' }),
@@ -47,10 +47,10 @@ test('who has been silent for longest goes first, and who was of use last', () =
   )
 })
 
-test('whatever a crowd from one place does, it is one of the crowd that goes', () => {
+test('a site with too many connections loses one first, however active they are', () => {
   const any = fc.record({ isUseful: fc.boolean(), isBusy: fc.boolean(), ageMs: fc.nat(10 * idleMs) })
-  const more = { minLength: limits.connectionsPerSite + 1, maxLength: 2 * limits.connectionsPerSite }
-  const others = fc.array(any, { maxLength: limits.connectionsPerSite })
+  const more = { minLength: networkLimits.connectionsPerSite + 1, maxLength: 2 * networkLimits.connectionsPerSite }
+  const others = fc.array(any, { maxLength: networkLimits.connectionsPerSite })
   fc.assert(
     fc.property(fc.array(any, more), others, (crowd, honest) => {
       const candidates = [
@@ -62,7 +62,7 @@ test('whatever a crowd from one place does, it is one of the crowd that goes', (
   )
 })
 
-test('an IPv6 address stands for its site', () => {
+test('IPv6 addresses are grouped by site', () => {
   const site = (ip: string) => siteOf(multiaddr(`/ip6/${ip}/tcp/1`))
   assert.equal(site('2001:db8:7:1::5'), site('2001:db8:7:ffff:1:2:3:4'))
   assert.notEqual(site('2001:db8:7::5'), site('2001:db8:8::5'))
@@ -70,9 +70,9 @@ test('an IPv6 address stands for its site', () => {
   assert.equal(siteOf(multiaddr('/ip4/8.8.8.8/tcp/1/p2p-circuit')), '8.8.8.8')
 })
 
-test('of too many handshakes the oldest goes from where most come', () => {
+test('with too many handshakes, the oldest from the busiest site is closed', () => {
   const gone: string[] = []
-  const handshakes = new Handshakes()
+  const handshakes = new HandshakeLimiter()
   const enter = (ip: string, name: string) =>
     handshakes.enter({ remoteAddr: multiaddr(`/ip4/${ip}/tcp/1`), abort: () => gone.push(name) } as never)
   enter('8.8.8.8', 'honest')
@@ -86,7 +86,7 @@ test('of too many handshakes the oldest goes from where most come', () => {
   assert.deepEqual(gone, ['1', '2'], 'who is done makes room')
 })
 
-test('a private peer full of sockets that say nothing lets members in', async (t) => {
+test('a private peer full of silent sockets still accepts members', async (t) => {
   await using host = await testHost()
   const port = Number(/\/tcp\/(\d+)/.exec(addressOf(host))?.[1])
   const sockets: Socket[] = []
@@ -105,7 +105,7 @@ test('a private peer full of sockets that say nothing lets members in', async (t
   await until('the others have room for no more than that', () => left() <= limits.handshakesMax)
 })
 
-test('a peer with as many silent connections as it takes lets others in', async (t) => {
+test('a peer at its limit of silent connections still accepts new ones', async (t) => {
   const network = { kind: 'open' } as const
   const connectionsMax = 5
   await using host = await testHost({ network, connectionsMax })

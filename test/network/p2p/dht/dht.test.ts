@@ -1,4 +1,4 @@
-// The DHT between real hosts: what is announced is found by others, also when who announced it is away or quiet.
+// The DHT between real hosts: other peers find an announced key, even while its provider is offline or idle.
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import test, { mock } from 'node:test'
@@ -34,7 +34,7 @@ async function find(host: Host, cid: CID): Promise<PeerInfo[]> {
   return found
 }
 
-test('what one peer announces, another finds, with addresses', async () => {
+test("a peer finds another peer's provider record, with addresses", async () => {
   await using scope = new Scope()
   const hosts = await star((host) => scope.use(host), 5)
   const [, provider, , , seeker] = hosts
@@ -111,7 +111,7 @@ test('a provider that a server has forgotten does not hide the others', async ()
   )
 })
 
-test('without another server a lookup says so, and a search ends empty', async () => {
+test('without another server, a lookup fails and a provider search returns nothing', async () => {
   await using alone = await testHost()
   await assert.rejects(alone.dht.closest(random.bytes(34)), { code: 'NO_DHT_SERVERS', retryable: true })
   assert.deepEqual(await find(alone, someCid()), [])
@@ -121,7 +121,7 @@ test('without another server a lookup says so, and a search ends empty', async (
   await assert.rejects(search[Symbol.asyncIterator]().next(), /no patience/)
 })
 
-test('a server that is gone, or does not speak to us, is an error of the announcement', async () => {
+test('announcing fails if the server is offline or refuses us', async () => {
   await using here = await testHost()
   const gone = await testHost()
   const server = { peer: gone.network.self, addresses: [addressOf(gone)] }
@@ -145,7 +145,7 @@ test('open peers find each other in the DHT of the local network', async () => {
     )
 })
 
-test('messages are the bytes that the specification says', () => {
+test('messages are encoded as in the specification', () => {
   const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')
   const entry = providerEntry(Uint8Array.of(0xaa), [Uint8Array.of(0xbb, 0xcc)])
   assert.equal(hex(entry), '4a07' + '0a01aa' + '1202bbcc')

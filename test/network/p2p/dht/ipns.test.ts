@@ -1,5 +1,5 @@
-// IPNS between real hosts: what one publishes, others resolve through the DHT, also after its restart, and a server keeps
-// the newest record whatever it is told later.
+// IPNS between real hosts: a published name resolves through the DHT, also after the publisher restarts, and a server
+// never replaces a record with an older one.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Key } from 'interface-datastore'
@@ -7,10 +7,10 @@ import { systemClock } from '../../../../src/base/clock.ts'
 import { silentLog } from '../../../../src/base/log.ts'
 import { Scope } from '../../../../src/base/scope.ts'
 import { ipnsKeyOf } from '../../../../src/core/ipns-name.ts'
-import { limits } from '../../../../src/core/limits.ts'
 import type { Host } from '../../../../src/network/p2p/host.ts'
 import { newIdentity } from '../../../../src/network/p2p/identity.ts'
 import { TableDatastore } from '../../../../src/network/p2p/libp2p/datastore.ts'
+import { networkLimits } from '../../../../src/network/p2p/limits.ts'
 import { Ipns } from '../../../../src/network/routing/ipns.ts'
 import { MemoryTable } from '../../../twins/table.ts'
 import { until } from '../../../twins/until.ts'
@@ -23,7 +23,7 @@ const ipnsOf = ({ dht, signer }: Host, table = new MemoryTable()) =>
   new Ipns({ dht, table, signer, clock: systemClock, log: silentLog })
 
 for (const network of ['private', 'open'] as const)
-  test(`one publishes, another resolves, in a network that is ${network}`, async () => {
+  test(`a name that one peer publishes resolves on another (${network} network)`, async () => {
     await using scope = new Scope()
     const options = network === 'open' ? { network: { kind: 'open' } as const } : {}
     const [hub, publisher, reader] = await star((host) => scope.use(host), 3, options)
@@ -41,7 +41,7 @@ for (const network of ['private', 'open'] as const)
     assert.equal((await ipnsOf(reader!).resolve(name)).value, two)
   })
 
-test('a publisher that is away is resolved through others, and goes on where it was', async () => {
+test('a name resolves while its publisher is offline, and the publisher continues its sequence', async () => {
   await using scope = new Scope()
   const [hub, reader] = await star((host) => scope.use(host), 2)
   const identity = newIdentity()
@@ -59,13 +59,13 @@ test('a publisher that is away is resolved through others, and goes on where it 
   assert.equal((await ipnsOf(reader!).resolve(name)).value, two)
 })
 
-test('values of strangers fill a bounded part of the disk: the one stored longest ago goes first', async () => {
+test('the number of values stored for strangers is limited, and the oldest is evicted', async () => {
   const table = new MemoryTable()
   const datastore = TableDatastore.open({ table, clock: systemClock, log: silentLog })
   const key = (index: number) => new Key(`/dht/record/key${index}`, false)
-  for (let index = 0; index <= limits.dhtValuesMax; index++) await datastore.put(key(index), Uint8Array.of(1))
+  for (let index = 0; index <= networkLimits.dhtValuesMax; index++) await datastore.put(key(index), Uint8Array.of(1))
   await datastore.flush()
-  assert.equal(table.size, limits.dhtValuesMax)
+  assert.equal(table.size, networkLimits.dhtValuesMax)
   assert.equal(await datastore.has(key(0)), false)
   assert.equal(await datastore.has(key(1)), true)
 })

@@ -1,4 +1,4 @@
-// The way of a lookup, from query events as kad-dht gives them.
+// The statistics of a DHT lookup, computed from kad-dht's query events.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { QueryEvent } from '@libp2p/kad-dht'
@@ -10,7 +10,7 @@ const dial = (name: string) => event('DIAL_PEER', { peer: peer(name) })
 const answer = (from: string, ...closer: string[]) =>
   event('PEER_RESPONSE', { from: peer(from), closer: closer.map((id) => ({ id: peer(id) })) })
 
-test('peers of the routing table are one step away, those they tell of two, by the first way they were met', () => {
+test('routing table peers are one hop away and the peers they name two; the first path counts', () => {
   const path = new LookupPath()
   for (const step of [dial('a'), dial('b'), answer('a', 'b', 'c'), dial('c'), answer('c', 'd', 'a'), dial('d')])
     path.note(step)
@@ -22,7 +22,7 @@ test('peers of the routing table are one step away, those they tell of two, by t
   assert.equal(path.hops, 3)
 })
 
-test('what this peer knows itself is no step away, and of the servers found the nearest counts', () => {
+test('a local result takes zero hops, and otherwise the nearest server counts', () => {
   const own = new LookupPath()
   own.note(event('PROVIDER', { from: peer('self'), providers: [{}] }))
   assert.equal(own.hops, 0)

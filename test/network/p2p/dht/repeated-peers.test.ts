@@ -1,15 +1,15 @@
-// Peers that answers mention: the same again is passed over for a while, another address is news.
+// Peers named in DHT responses: a repeated mention is ignored for a while, unless the addresses have changed.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { multiaddr } from '@multiformats/multiaddr'
 import { limits } from '../../../../src/core/limits.ts'
-import { times } from '../../../../src/core/times.ts'
 import { skipRepeatedPeers } from '../../../../src/network/p2p/dht/repeated-peers.ts'
 import { newIdentity, peerIdOf } from '../../../../src/network/p2p/identity.ts'
+import { networkTimes } from '../../../../src/network/p2p/limits.ts'
 import { libp2pPeerId } from '../../../../src/network/p2p/peer-id.ts'
 import { VirtualClock } from '../../../twins/clock.ts'
 
-test('a peer is news once in a while, and at a new address', async () => {
+test('a peer is reported again only after a delay or with a new address', async () => {
   const clock = new VirtualClock()
   let told = 0
   const answers = { safeDispatchEvent: () => ++told > 0 }
@@ -25,11 +25,11 @@ test('a peer is news once in a while, and at a new address', async () => {
   assert.equal(mention(libp2pPeerId(peerIdOf(newIdentity()))), 2)
   assert.equal(mention(id, 2), 3)
   assert.equal(mention(id, 2), 3)
-  await clock.until(new Promise<void>((resolve) => clock.timer(times.dhtMentionMs, resolve)))
+  await clock.until(new Promise<void>((resolve) => clock.timer(networkTimes.dhtMentionMs, resolve)))
   assert.equal(mention(id, 2), 4)
 })
 
-test('of one peer no more addresses are heard than are believed, and none without end', () => {
+test('the addresses of a peer are limited in number and length', () => {
   const heard: { multiaddrs: object[] }[] = []
   const answers = {
     safeDispatchEvent: (_: string, init: object) => heard.push((init as { detail: (typeof heard)[0] }).detail) > 0,

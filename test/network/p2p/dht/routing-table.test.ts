@@ -1,15 +1,15 @@
-// Routing tables of a private DHT: few are dialed for them, and the dead leave them.
+// The routing table of a private DHT: only a few peers are dialed for it, and disconnected peers are removed.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Libp2p } from '@libp2p/interface'
 import { Scope } from '../../../../src/base/scope.ts'
 import { sha256 } from '../../../../src/core/block.ts'
 import { limits } from '../../../../src/core/limits.ts'
-import { times } from '../../../../src/core/times.ts'
 import { sharedBits } from '../../../../src/core/xor-distance.ts'
 import { limitRoutingTable, neededContacts } from '../../../../src/network/p2p/dht/routing-table.ts'
 import { newIdentity, peerIdOf } from '../../../../src/network/p2p/identity.ts'
 import type { Kad, KadTable } from '../../../../src/network/p2p/libp2p/internals.ts'
+import { networkLimits, networkTimes } from '../../../../src/network/p2p/limits.ts'
 import { libp2pPeerId } from '../../../../src/network/p2p/peer-id.ts'
 import { VirtualClock } from '../../../twins/clock.ts'
 import { until } from '../../../twins/until.ts'
@@ -27,10 +27,10 @@ test('the bits that two positions share are counted from the front', () => {
   assert.equal(sharedBits(Uint8Array.of(1, 2), Uint8Array.of(1, 2)), 16)
 })
 
-test('of each distance only so many are dialed, those under way counted, and so many are known', async () => {
+test('each bucket limits its dials, including pending ones, and its contacts', async () => {
   const self = contact()
   const far: ReturnType<typeof contact>[] = []
-  while (far.length < 2 * limits.dhtServersPerDistance) {
+  while (far.length < 2 * networkLimits.dhtServersPerDistance) {
     const other = contact()
     if (sharedBits(self.kadId, other.kadId) === 0) far.push(other)
   }
@@ -58,29 +58,29 @@ test('of each distance only so many are dialed, those under way counted, and so 
   answers.shift()!()
   assert.equal(await missed, false)
   const silent = kb.verify(gone)
-  await clock.advance(times.dialAddressMs)
+  await clock.advance(networkTimes.dialAddressMs)
   assert.equal(await silent, false, 'who says nothing is not waited for')
   answers.length = 0
   const dialed = far.map((other) => kb.verify(other))
-  assert.equal(answers.length, limits.dhtDialedPerDistance)
+  assert.equal(answers.length, networkLimits.dhtDialedPerDistance)
   for (const answer of answers.splice(0)) answer()
-  assert.equal((await Promise.all(dialed)).filter(Boolean).length, limits.dhtDialedPerDistance)
-  const others = far.slice(limits.dhtDialedPerDistance)
+  assert.equal((await Promise.all(dialed)).filter(Boolean).length, networkLimits.dhtDialedPerDistance)
+  const others = far.slice(networkLimits.dhtDialedPerDistance)
   assert.equal(await kb.verify(others[0]!), false)
   for (const { peerId } of others) connected.add(peerId)
   for (const other of others) if (await kb.verify(other)) known.add(other)
-  assert.equal(known.size, limits.dhtServersPerDistance)
-  assert.equal(seen, limits.dhtServersPerDistance)
+  assert.equal(known.size, networkLimits.dhtServersPerDistance)
+  assert.equal(seen, networkLimits.dhtServersPerDistance)
 })
 
-test('the nearest are needed, and a few at each distance, those known for longest', () => {
+test('the needed contacts are the nearest ones and the oldest few of each bucket', () => {
   const own = Uint8Array.of(0, 0)
   const at = (position: number) => ({ ...contact(), kadId: Uint8Array.of(position >> 8, position & 255) })
   const near = Array.from({ length: limits.dhtReplicas }, (_, index) => at(index + 1))
   const middle = Array.from({ length: 9 }, (_, index) => at(0x1000 + index))
   const far = Array.from({ length: 9 }, (_, index) => at(0x9000 - index))
   const needed = neededContacts(own, [...far, ...near, ...middle])
-  const few = limits.dhtDialedPerDistance
+  const few = networkLimits.dhtDialedPerDistance
   const expected = [...near, ...middle.slice(0, few), ...far.slice(0, few)]
   assert.deepEqual([...needed].sort(), expected.map(({ peerId }) => peerId.toString()).sort())
 })

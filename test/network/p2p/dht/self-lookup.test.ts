@@ -1,11 +1,11 @@
-// Looking up one's own place in the DHT: once somebody is known, again a while later, and anew after nobody was.
+// The DHT self-lookup: it runs once a server is known, again after a delay, and again after all servers were lost.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { limits } from '../../../../src/core/limits.ts'
 import { SelfLookup } from '../../../../src/network/p2p/dht/self-lookup.ts'
+import { networkLimits } from '../../../../src/network/p2p/limits.ts'
 import { VirtualClock } from '../../../twins/clock.ts'
 
-test('this peer is looked up when it can be, so many times, and anew when all were lost', async () => {
+test('the self-lookup runs a fixed number of times, and starts over after all servers were lost', async () => {
   let size = 0
   let lookups = 0
   const closest = async () => {
@@ -24,9 +24,9 @@ test('this peer is looked up when it can be, so many times, and anew when all we
   assert.equal(await steps(3), 0)
   size = 1
   assert.equal(await steps(1), 1)
-  assert.equal(await steps(5), limits.neighbourLookups)
+  assert.equal(await steps(5), networkLimits.neighbourLookups)
   size = 0
-  assert.equal(await steps(1), limits.neighbourLookups)
+  assert.equal(await steps(1), networkLimits.neighbourLookups)
   size = 4
-  assert.equal(await steps(5), 2 * limits.neighbourLookups)
+  assert.equal(await steps(5), 2 * networkLimits.neighbourLookups)
 })

@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import { Scope } from '../../../../src/base/scope.ts'
-import { limits } from '../../../../src/core/limits.ts'
+import { networkLimits } from '../../../../src/network/p2p/limits.ts'
 import { deriveKeys } from '../../../../src/network/p2p/secrets/keys.ts'
 import { secretsOf } from '../../../../src/network/p2p/secrets/secrets.ts'
 import { until } from '../../../twins/until.ts'
 import { addressOf, secret, star, testHost } from '../hosts.ts'
 
 for (const count of [3, 16]) {
-  test(`${count} peers hear what one of them says, each once and from its author`, async () => {
+  test(`${count} peers each receive a broadcast once, with its author`, async () => {
     await using scope = new Scope()
     const hosts = await star((host) => scope.use(host), count)
     const reached = hosts.map(() => new Set())
@@ -45,11 +45,11 @@ for (const count of [3, 16]) {
   })
 }
 
-test('nobody listening is no error; too much is; who stopped listening hears nothing', async () => {
+test('publishing needs no subscribers, oversized messages fail, and unsubscribing stops delivery', async () => {
   await using scope = new Scope()
   const [here, there] = await star((host) => scope.use(host), 2)
   assert.equal(await here.broadcast.publish('test', new Uint8Array(10)), 0)
-  const tooLarge = new Uint8Array(limits.gossipBytesMax + 1)
+  const tooLarge = new Uint8Array(networkLimits.gossipBytesMax + 1)
   await assert.rejects(here.broadcast.publish('test', tooLarge), { code: 'GOSSIP_TOO_LARGE' })
   let heard = 0
   const stop = there!.broadcast.subscribe('test', () => {
@@ -68,7 +68,7 @@ test('a peer alone may publish', async () => {
   assert.equal(await alone.broadcast.publish('test', new Uint8Array(1)), 0)
 })
 
-test('a hub passes on what it cannot read, and its own words are heard by nobody', async () => {
+test('a hub forwards messages that it cannot read, and cannot publish its own', async () => {
   const { networkKey } = deriveKeys(secret)
   const hubNetwork = { kind: 'private' as const, secrets: secretsOf({ kind: 'hub', bytes: networkKey }) }
   await using hub = await testHost({ network: hubNetwork })

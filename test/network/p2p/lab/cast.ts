@@ -1,5 +1,5 @@
-// The peers of a laboratory as seen from outside: started in their places, all members of one cluster, and asked through
-// their standard input.
+// Controls the peers of the NAT lab: starts them in their namespaces as members of one cluster, and sends them commands
+// through standard input.
 import { once } from 'node:events'
 import { copyFile, mkdir, mkdtemp, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,10 +1,10 @@
-// A laboratory of NATs: an internet of its own on this machine, made of network namespaces, with homes behind gateways of
-// each kind. Peers run in them as processes. It needs root, `ip` and `nft` on Linux, and says so where they are missing.
-// Everything has the number of this process in its name and goes with it; what a killed run left is removed by the next.
+// The NAT lab: a simulated internet of network namespaces, with home networks behind each kind of gateway. Peers run in
+// them as processes. It needs root, `ip` and `nft` on Linux, and reports it if they are missing. All resources have
+// this process's ID in their names and are removed when it exits; the next run cleans up after a killed one.
 //
-// The internet is one segment, 203.0.113.0/24 (an address that nobody has, and no program takes for a private one). A
-// gateway drops what it does not know, as home routers do. Linux keeps a connection's port across NAT while it can, so
-// mapping is endpoint-independent; the kinds differ in who may answer to a mapped port.
+// The internet is one segment, 203.0.113.0/24, which is unassigned but not treated as private. A gateway drops
+// unsolicited packets, as home routers do. Linux preserves a connection's port across NAT where it can, so mapping is
+// endpoint-independent; the kinds of gateway differ in which hosts may send to a mapped port.
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'

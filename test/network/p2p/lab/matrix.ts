@@ -1,6 +1,6 @@
-// The laboratory's matrix: whole peers of one cluster behind each kind of NAT, each pair first kept apart, so that a file
-// must go through a relay, then left to find a direct way, and to fetch another file by that. `node test/network/p2p/lab/matrix.ts`
-// prints it; the test of the laboratory judges it.
+// The NAT matrix: complete peers of one cluster behind each kind of NAT. Each pair first transfers a file through a
+// relay while direct connections are blocked, then another one after they are allowed.
+// `node test/network/p2p/lab/matrix.ts` prints the results, and nat.extended.test.ts checks them.
 import { until } from '../../../twins/until.ts'
 import { type Actor, Cast } from './cast.ts'
 import { type HomeKind, Lab, labMissing, type Place } from './lab.ts'

@@ -1,11 +1,10 @@
-// Peers behind every kind of NAT, in a laboratory of their own: what one of them has, another gets through a relay, and
-// without one as soon as there is a hole; no NAT in the laboratory is other than it says.
+// Peers behind every kind of NAT in the lab transfer content through a relay, and directly after a hole punch. Also
+// checks that each of the lab's NATs behaves like its type.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { limits } from '../../../../src/core/limits.ts'
-import { times } from '../../../../src/core/times.ts'
+import { networkLimits, networkTimes } from '../../../../src/network/p2p/limits.ts'
 import { Cast } from './cast.ts'
 import { type HomeKind, Lab, labMissing, type Place } from './lab.ts'
 import { crosses, eventually, formatMatrix, hasGivenUp, hiddenPeers, matrixOf, meet, share, wayTo } from './matrix.ts'
@@ -42,7 +41,7 @@ test('a hole is punched at the retry, although both NATs remember the failed att
   await meet(one, other)
   await eventually('the first attempt has failed', () => hasGivenUp(one, other))
   // The dial outlives its last try.
-  await sleep(times.punchHoldMs - limits.punchTries * times.punchDialMs + 1_000)
+  await sleep(networkTimes.punchHoldMs - networkLimits.punchTries * networkTimes.punchDialMs + 1_000)
   for (const { place } of actors) await place.isolate(false)
   await eventually('they are connected directly', async () => (await wayTo(one, other)) === 'direct')
   await relay.kill()
@@ -79,7 +78,7 @@ const socket = net.connect({ host: '${host}', port: 7000, localPort: 50123 })
 socket.pipe(process.stdout)
 `
 
-test('the NATs of the laboratory are what they are called', { skip }, async () => {
+test('each NAT of the lab behaves like its type', { skip }, async () => {
   await using lab = await Lab.open()
   const server = await lab.home('open')
   await once(server.run(['-e', echo]).stdout!, 'data')

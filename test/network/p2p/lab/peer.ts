@@ -1,5 +1,5 @@
-// A peer of the laboratory: the program that runs in a namespace, told what to do in lines of JSON and answering in kind.
-// It is a whole potluck peer; here it only gets a voice.
+// The program that runs in a namespace of the NAT lab: a complete potluck peer that reads commands and writes replies
+// as lines of JSON.
 import { createHash } from 'node:crypto'
 import { createInterface } from 'node:readline'
 import { lineLog } from '../../../../src/base/log.ts'

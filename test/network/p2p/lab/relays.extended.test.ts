@@ -1,5 +1,5 @@
-// In the laboratory of NATs: two peers that no hole can join have a transfer over one relay of two, and that one dies: its
-// process alone, of which the system tells the others, or its whole machine, of which nobody hears any more.
+// In the NAT lab, two peers that cannot punch a hole transfer through one of two relays, and that relay dies. Either
+// its process ends, which closes its sockets, or its whole machine goes silent.
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { type Actor, Cast } from './cast.ts'
@@ -16,7 +16,7 @@ const deaths = {
 }
 
 for (const [what, die] of Object.entries(deaths))
-  test(`a transfer goes on by another relay when ${what}`, { skip }, (t) => survives(t, die))
+  test(`a transfer continues through another relay when ${what}`, { skip }, (t) => survives(t, die))
 
 async function survives(t: TestContext, die: (relay: Actor) => Promise<void>): Promise<void> {
   await using lab = await Lab.open()

@@ -1,5 +1,5 @@
-// Two homes in the laboratory of NATs. The DHT of the rendezvous is part of its internet, which has no way out.
-// The machines of one home share a place, and differ in their ports.
+// Two home networks in the NAT lab. The rendezvous DHT runs inside the lab's isolated internet. The machines of one
+// home network share a namespace and use different ports.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,6 +1,5 @@
-// A home's router that maps ports when it is asked (UPnP), as most that people buy do: miniupnpd, the program that many of
-// them run, in the namespace of a gateway of the laboratory. The internet of the laboratory has addresses that nobody has;
-// this router wants a real one of its own, or it refuses to map anything.
+// A home router with UPnP: miniupnpd, which many consumer routers run, in the namespace of a lab gateway. The lab's
+// internet uses reserved addresses, but miniupnpd refuses to map ports unless its external address is a public one.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'

@@ -1,5 +1,5 @@
-// In the laboratory of NATs, the open network: strangers find out from each other whether they can be dialed, tell nobody
-// of an address at which they cannot, and stay connected while they ask.
+// The open network in the NAT lab: peers check each other's reachability, announce no unreachable address, and stay
+// connected during the check.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Cast } from './cast.ts'
@@ -9,7 +9,7 @@ import { eventually } from './matrix.ts'
 const missing = await labMissing()
 const skip = missing === undefined ? false : `no laboratory of NATs: ${missing}`
 
-test('strangers tell each other whether they can be dialed, and nobody hangs up for that', { skip }, async () => {
+test("strangers check each other's reachability without disconnecting", { skip }, async () => {
   await using lab = await Lab.open()
   await using cast = await Cast.open()
   const open = { network: 'open' } as const

@@ -1,4 +1,4 @@
-// In the laboratory of NATs: a router that is asked for a port makes the peer behind it one that anybody can dial.
+// In the NAT lab, a UPnP port mapping makes the peer behind the router publicly reachable.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Cast } from './cast.ts'

@@ -1,9 +1,9 @@
-// A peer that opens a stream for each of its messages, ends it and looks after none, as Kubo does: none may be lost, however
-// slow the other side is.
+// A peer that opens a stream for each message and never waits for it, as Kubo does. No message may be lost, however
+// slow the receiver is.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { limits } from '../../../../src/core/limits.ts'
 import type { Channel } from '../../../../src/core/ports.ts'
+import { networkLimits } from '../../../../src/network/p2p/limits.ts'
 import { settled } from '../../../twins/until.ts'
 import { addressOf, testHost } from '../hosts.ts'
 
@@ -16,7 +16,7 @@ async function readAll(channel: Channel): Promise<number> {
   return bytes
 }
 
-test('who sends a message a stream faster than we work is held back, and nothing is lost', async () => {
+test('a peer that opens streams faster than we process them is slowed down, and nothing is lost', async () => {
   await using here = await testHost()
   await using there = await testHost()
   await here.network.connect(addressOf(there))
@@ -36,14 +36,14 @@ test('who sends a message a stream faster than we work is held back, and nothing
     }
   })()
   await settled('the sender', () => sent)
-  assert.ok(sent >= limits.endedStreamsMax && sent < messages / 2, `${sent} were sent`)
+  assert.ok(sent >= networkLimits.endedStreamsMax && sent < messages / 2, `${sent} were sent`)
   gate.resolve()
   await sending
   await settled('what arrives', () => lengths.size)
   assert.equal(lengths.size, messages)
 })
 
-test('on however many streams a peer sends, what nobody reads is bounded for all of them together', async () => {
+test('unread data is limited across all streams of a peer', async () => {
   await using here = await testHost()
   await using there = await testHost()
   await here.network.connect(addressOf(there))
@@ -60,7 +60,7 @@ test('on however many streams a peer sends, what nobody reads is bounded for all
   const sending = Promise.allSettled(Array.from({ length: 150 }, send))
   await settled('what it takes', () => taken)
   // What the system keeps for a connection comes on top; without a common bound it is 75 MiB.
-  assert.ok(taken > 8 * 1024 * 1024 && taken < limits.connectionWaitingBytesMax * 1.5, `${taken} bytes`)
+  assert.ok(taken > 8 * 1024 * 1024 && taken < networkLimits.connectionWaitingBytesMax * 1.5, `${taken} bytes`)
   gate.resolve()
   await there[Symbol.asyncDispose]()
   await sending

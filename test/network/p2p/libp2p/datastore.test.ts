@@ -1,14 +1,13 @@
-// libp2p's datastore over a Table: it gives back what was put whether or not it is written yet, and it is bounded.
+// libp2p's datastore over a Table: reads see writes that are not flushed yet, and its size is limited.
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import fc from 'fast-check'
 import { Key } from 'interface-datastore'
 import { Activity } from '../../../../src/base/activity.ts'
 import { lineLog, silentLog } from '../../../../src/base/log.ts'
-import { limits } from '../../../../src/core/limits.ts'
-import { times } from '../../../../src/core/times.ts'
 import { newIdentity, peerIdOf } from '../../../../src/network/p2p/identity.ts'
 import { TableDatastore } from '../../../../src/network/p2p/libp2p/datastore.ts'
+import { networkLimits, networkTimes } from '../../../../src/network/p2p/limits.ts'
 import { VirtualClock } from '../../../twins/clock.ts'
 import { MemoryTable } from '../../../twins/table.ts'
 
@@ -39,7 +38,7 @@ test('it behaves like a map, before and after its writes are durable, and after 
       const model = new Map<string, string>()
       let { table, clock, datastore } = open()
       for (const step of steps) {
-        if (step === 'time') await clock.advance(times.datastoreDelayMs)
+        if (step === 'time') await clock.advance(networkTimes.datastoreDelayMs)
         else if (step === 'restart') {
           await datastore.flush()
           ;({ table, clock, datastore } = open(table))
@@ -62,17 +61,17 @@ test('it behaves like a map, before and after its writes are durable, and after 
   )
 })
 
-test('many puts are one write, made soon', async () => {
+test('many puts are batched into one write after a short delay', async () => {
   const { table, clock, datastore } = open()
   for (let index = 0; index < 100; index++) await datastore.put(new Key(`/peers/${index}`), value)
   assert.equal(table.writes, 0)
-  await clock.advance(times.datastoreDelayMs)
+  await clock.advance(networkTimes.datastoreDelayMs)
   assert.equal(table.writes, 1)
   assert.equal(table.size, 100)
   await assert.rejects(datastore.get(new Key('/peers/none')), { name: 'NotFoundError' })
 })
 
-test('a disk that is full is told, and stops nothing', async () => {
+test('a full disk is logged, and the datastore keeps working', async () => {
   const lines: string[] = []
   const { table, clock, datastore } = open(
     new MemoryTable(),
@@ -80,7 +79,7 @@ test('a disk that is full is told, and stops nothing', async () => {
   )
   table.failWrites = new Error('no space left')
   await datastore.put(new Key('/peers/a'), value)
-  await clock.advance(times.datastoreDelayMs)
+  await clock.advance(networkTimes.datastoreDelayMs)
   assert.match(lines.join(), /could not be written: no space left/)
   table.failWrites = undefined
   await datastore.put(new Key('/peers/b'), value)
@@ -88,9 +87,9 @@ test('a disk that is full is told, and stops nothing', async () => {
   assert.deepEqual(await keysUnder(datastore, '/peers/'), ['/peers/b'])
 })
 
-test('who was heard of longest ago is forgotten when too many are known', async () => {
+test('the least recently updated peer is evicted when there are too many', async () => {
   const { table, datastore } = open()
-  const peers = limits.peersKnownMax
+  const peers = networkLimits.peersKnownMax
   for (let index = 0; index < peers; index++) await datastore.put(new Key(`/peers/${index}`), value)
   await datastore.put(new Key('/peers/0'), value)
   await datastore.put(new Key('/peers/new'), value)
@@ -100,10 +99,10 @@ test('who was heard of longest ago is forgotten when too many are known', async 
   assert.ok(!table.get('/peers/1'))
 })
 
-test('no peer can fill the disk with records, whoever it says provides', async () => {
+test('no peer can fill the disk with records, whichever provider it names', async () => {
   const [greedy, modest] = [peerIdOf(newIdentity()), peerIdOf(newIdentity())]
   const table = new MemoryTable()
-  const full = limits.dhtRecordsPerPeerMax
+  const full = networkLimits.dhtRecordsPerPeerMax
   await table.write(
     Array.from({ length: full - 1 }, (_, index) => ({ put: `/dht/provider/key${index}/${greedy}`, value })),
   )
@@ -117,7 +116,7 @@ test('no peer can fill the disk with records, whoever it says provides', async (
   await put(`/dht/provider/more/${greedy}`)
   await assert.rejects(put(`/dht/provider/evenmore/${greedy}`), /no more records/)
   await assert.rejects(
-    datastore.put(new Key('/x'), new Uint8Array(limits.datastoreValueBytesMax + 1)),
+    datastore.put(new Key('/x'), new Uint8Array(networkLimits.datastoreValueBytesMax + 1)),
     /over the limit/,
   )
 })
@@ -127,7 +126,7 @@ test('an idle peer keeps what it learns about peers in memory until it is active
   const activity = new Activity(clock, 0)
   const datastore = TableDatastore.open({ table, clock, activity, log: silentLog })
   await datastore.put(new Key('/peers/a'), value)
-  await clock.advance(100 * times.datastoreDelayMs)
+  await clock.advance(100 * networkTimes.datastoreDelayMs)
   assert.deepEqual([table.get('/peers/a'), await datastore.get(new Key('/peers/a'))], [undefined, value])
   activity.note()
   await clock.settle()

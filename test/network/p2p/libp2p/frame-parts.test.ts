@@ -1,4 +1,4 @@
-// Frames of yamux in parts: however the bytes are cut, streams get the same, and nothing is kept for a length that is only claimed.
+// Decoding yamux frames in parts: streams get the same data however it is split, and a declared length is not buffered.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { multiaddrConnectionPair } from '@libp2p/utils'
@@ -50,7 +50,7 @@ test('streams are opened before their first byte and ended after their last, whe
   )
 })
 
-test('who claims a frame of 4 GiB is dropped once it has sent more than a window', () => {
+test('a peer that declares a frame of 4 GiB is dropped once it exceeds the window', () => {
   const [, connection] = multiaddrConnectionPair()
   yamuxWithWindows()().createStreamMuxer(connection)
   const raw = rawStream(connection)

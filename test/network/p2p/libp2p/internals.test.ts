@@ -1,5 +1,5 @@
-// A release of libp2p without a part that potluck uses is told when the host opens. That the installed one has all of them is
-// shown by every test that opens a host.
+// A libp2p release that lacks an internal API that potluck uses is reported when the host opens. Every test that opens
+// a host checks the installed release.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { MultiaddrConnection, Upgrader, UpgraderOptions } from '@libp2p/interface'
@@ -34,11 +34,11 @@ function internals(): Internals {
 const isTold = (part: string) => (error: Error & { code?: string }) =>
   error.code === 'LIBP2P_CHANGED' && error.message.includes(`'${part}'`) && error.message.includes('npm ci')
 
-test('what has not changed is accepted', async () => {
+test('unchanged internals are accepted', async () => {
   await checkInternals(internals())
 })
 
-test('a changed part is named, with what to do', async () => {
+test('the error names the changed part and says what to do', async () => {
   const parts = internals()
   const without = (part: Partial<Internals>) => checkInternals({ ...parts, ...part })
   const [kad] = parts.kads as [Internals['kads'][number]]

@@ -1,4 +1,4 @@
-// The shorter way through Noise's record layer gives the same bytes, and takes nothing that was changed on its way.
+// The optimized Noise record layer delivers the same bytes, and rejects messages that were altered in transit.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { test } from 'node:test'
@@ -55,7 +55,7 @@ test('messages of every size arrive as they were sent', async () => {
   )
 })
 
-test('a message that was changed on its way breaks the connection, also one too short for its tag', async () => {
+test('an altered message breaks the connection, and so does one too short for its tag', async () => {
   for (const aes of [false, true])
     for (const change of [
       (bytes: Uint8Array) => bytes.with(bytes.byteLength - 1, bytes.at(-1)! ^ 1),
@@ -79,7 +79,7 @@ test('a message that was changed on its way breaks the connection, also one too 
 })
 
 for (const aes of [false, true])
-  test(`messages are found wherever the wire cuts them (AES: ${aes})`, async () => {
+  test(`messages are decoded however the input is split (AES: ${aes})`, async () => {
     const { dialer, listener, from, to } = await securedPair([aes, aes])
     const sizes = fc.array(fc.oneof(fc.integer({ min: 1, max: 40 }), fc.integer({ min: 1, max: 70_000 })), {
       minLength: 1,
@@ -104,7 +104,7 @@ for (const aes of [false, true])
     )
   })
 
-test('what has to wait for the socket is sent as it was, whatever becomes of its memory', async () => {
+test('queued data is sent intact even if the caller reuses its buffer', async () => {
   const { from, to } = await securedPair()
   const received = receive(to, 5_000)
   const bytes = Buffer.alloc(5_000, 1)

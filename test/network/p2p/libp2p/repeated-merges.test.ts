@@ -8,7 +8,7 @@ import { createLibp2p } from 'libp2p'
 import { mergeRememberedMs, skipRepeatedMerges } from '../../../../src/network/p2p/libp2p/repeated-merges.ts'
 import { VirtualClock } from '../../../twins/clock.ts'
 
-test('a merge reaches the store if it has news, follows another change, or is late', async (context) => {
+test('a merge reaches the store if it adds data, follows another change, or the cache has expired', async (context) => {
   const [node, clock] = [await createLibp2p({ start: false }), new VirtualClock()]
   const id = peerIdFromPrivateKey(await generateKeyPair('Ed25519'))
   const { mock } = context.mock.method(node.peerStore, 'merge')

@@ -1,5 +1,5 @@
-// A stream between two busy ends on a fast line may have more and more on its way; one that trickles may not. Small messages are
-// not followed by others that say that they were taken, and yet nobody waits for ever to be told that more may be sent.
+// The window of a busy stream on a fast link grows, and that of a slow stream does not. Small messages cause no window
+// updates, yet a sender never blocks forever waiting for one.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { test } from 'node:test'
@@ -7,8 +7,8 @@ import type { MultiaddrConnection, Stream, StreamMuxer } from '@libp2p/interface
 import { defaultLogger } from '@libp2p/logger'
 import { multiaddrConnectionPair } from '@libp2p/utils'
 import type { Uint8ArrayList } from 'uint8arraylist'
-import { limits } from '../../../../src/core/limits.ts'
 import { yamuxWithWindows } from '../../../../src/network/p2p/libp2p/stream-windows.ts'
+import { networkLimits } from '../../../../src/network/p2p/limits.ts'
 
 const [dataType, windowType] = [0, 1]
 const firstWindowBytes = 256 * 1024
@@ -49,10 +49,10 @@ async function windowAfter(rounds: number, everyMs: number, setNow: (ms: number)
   return mayBytes
 }
 
-test('what a stream may have on its way grows while it is used up soon, and has a limit', async (t) => {
+test("a stream's window grows while it is used up quickly, up to a limit", async (t) => {
   t.mock.timers.enable({ apis: ['Date'] })
   const setNow = (ms: number) => t.mock.timers.setTime(ms)
-  assert.equal(await windowAfter(10, 20, setNow), limits.streamWindowBytes)
+  assert.equal(await windowAfter(10, 20, setNow), networkLimits.streamWindowBytes)
   t.mock.timers.reset()
   t.mock.timers.enable({ apis: ['Date'] })
   assert.equal(await windowAfter(10, 1_000, setNow), firstWindowBytes)
@@ -81,7 +81,7 @@ test('a request and its answer are two messages', async () => {
   assert.ok(counted.messages < 120, `${counted.messages} messages`)
 })
 
-test('who sends small pieces may send more than a window in all', async () => {
+test('a sender of small pieces can send more than one window in total', async () => {
   const { here, there } = await openStream()
   let takenBytes = 0
   const all = Promise.withResolvers<void>()

@@ -1,12 +1,11 @@
-// Both sides of punching a hole, with time in hand: when each dials and as what, and that nothing waits for ever.
+// Both sides of a hole punch in virtual time: when each dials and in which role, and that every wait has a timeout.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { abortable } from '../../../../src/base/abort.ts'
-import { limits } from '../../../../src/core/limits.ts'
 import type { PeerId } from '../../../../src/core/peer.ts'
 import type { Channel } from '../../../../src/core/ports.ts'
-import { times } from '../../../../src/core/times.ts'
+import { networkLimits, networkTimes } from '../../../../src/network/p2p/limits.ts'
 import {
   answerPunch,
   type PunchSide,
@@ -58,7 +57,7 @@ function scene({ holes, directly = false }: { holes: number; directly?: boolean 
   return { clock, dials, starter, answers }
 }
 
-test('both dial at the same moment, and the one that was called is the server', async () => {
+test('both dial at the same moment, and the receiver of the relayed connection is the server', async () => {
   const { clock, dials, starter } = scene({ holes: 1 })
   const punched = await clock.until(startPunch({ clock, side: starter }))
   assert.deepEqual(punched, { way: 'punched', tries: 1 })
@@ -66,15 +65,15 @@ test('both dial at the same moment, and the one that was called is the server', 
   const atMs = 3 * oneWayMs
   assert.deepEqual(dials.starter, [{ atMs, to: String(there), role: 'server' }])
   assert.deepEqual(dials.asked, [{ atMs, to: String(here), role: 'client' }])
-  await clock.advance(times.punchTalkMs + times.punchDialMs)
+  await clock.advance(networkTimes.punchCoordinationMs + networkTimes.punchDialMs)
   assert.equal(clock.pendingTimers, 0)
 })
 
-test('it is tried three times, each measured anew, and then given up', async () => {
+test('a hole punch is tried three times, measuring the round trip each time, and then fails', async () => {
   const { clock, dials, starter, answers } = scene({ holes: 0 })
   const failed = assert.rejects(startPunch({ clock, side: starter }), { code: 'DIAL_FAILED', message: /took longer/ })
   await clock.until(failed)
-  assert.equal(dials.starter.length, limits.punchTries)
+  assert.equal(dials.starter.length, networkLimits.punchTries)
   assert.deepEqual(
     dials.starter.map(({ atMs }) => atMs),
     dials.asked.map(({ atMs }) => atMs),
@@ -88,20 +87,20 @@ test('the second try succeeds where the first did not', async () => {
   assert.deepEqual(await clock.until(startPunch({ clock, side: starter })), { way: 'punched', tries: 2 })
 })
 
-test('who can be dialed directly is not asked', async () => {
+test('no hole punch is requested from a peer that can be dialed directly', async () => {
   const { clock, dials, starter } = scene({ holes: 0, directly: true })
   assert.deepEqual(await clock.until(startPunch({ clock, side: starter })), { way: 'dialed' })
   assert.deepEqual(dials, { starter: [], asked: [] })
 })
 
-test('a plain dial that hangs is given up for a hole', async () => {
+test('a hanging ordinary dial is abandoned for a hole punch', async () => {
   const { clock, starter } = scene({ holes: 1 })
   const side = { ...starter, dialDirectly: (signal: AbortSignal) => abortable(new Promise<never>(() => {}), signal) }
   assert.deepEqual(await clock.until(startPunch({ clock, side })), { way: 'punched', tries: 1 })
-  assert.equal(clock.monotonicMs(), times.punchPlainMs + 3 * oneWayMs)
+  assert.equal(clock.monotonicMs(), networkTimes.punchPlainMs + 3 * oneWayMs)
 })
 
-test('it ends with its signal, wherever it is', async () => {
+test('the signal aborts a hole punch at any stage', async () => {
   for (const afterMs of [0, oneWayMs, 3 * oneWayMs, 3 * oneWayMs + 1]) {
     const { clock, starter } = scene({ holes: 0 })
     const controller = new AbortController()
@@ -138,7 +137,7 @@ async function asked(bytes: Uint8Array[], { ends }: { ends: boolean }) {
   return { code, mine, clock }
 }
 
-test('the asked side dials after CONNECT and SYNC only, and nobody makes it wait for long', async () => {
+test('the responder dials only after CONNECT and SYNC, and times out waiting for them', async () => {
   const connect = encodePunch({ type: 'connect', addresses: [here] })
   const sync = encodePunch({ type: 'sync' })
   const ended = await asked([connect, sync], { ends: true })

@@ -1,11 +1,11 @@
-// The messages of hole punching: written as the specification has them, and read from anybody without harm.
+// The messages of hole punching: encoding follows the specification, and decoding is safe for arbitrary input.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { multiaddr } from '@multiformats/multiaddr'
 import fc from 'fast-check'
 import { ByteReader } from '../../../../src/base/frames.ts'
-import { limits } from '../../../../src/core/limits.ts'
 import { tcpEndpoint } from '../../../../src/network/p2p/addresses.ts'
+import { networkLimits } from '../../../../src/network/p2p/limits.ts'
 import { allowedAddresses } from '../../../../src/network/p2p/punch/addresses.ts'
 import { decodePunch, encodePunch } from '../../../../src/network/p2p/punch/messages.ts'
 
@@ -13,23 +13,23 @@ const at = (text: string) => multiaddr(text)
 
 async function unframed(bytes: Uint8Array): Promise<Uint8Array> {
   const pieces: (Uint8Array[] | undefined)[] = [[bytes], undefined]
-  const frame = await new ByteReader(async () => pieces.shift()).frame(limits.punchMessageBytesMax)
+  const frame = await new ByteReader(async () => pieces.shift()).frame(networkLimits.punchMessageBytesMax)
   return frame!
 }
 
 const bytes = (...values: number[]) => Uint8Array.from(values)
 
-test('SYNC and CONNECT are the bytes that others send', () => {
+test('SYNC and CONNECT are encoded as by other implementations', () => {
   assert.deepEqual(Buffer.from(encodePunch({ type: 'sync' })), Buffer.of(3, 0x08, 0xac, 0x02))
   const connect = encodePunch({ type: 'connect', addresses: [at('/ip4/203.0.113.7/tcp/4001')] })
   assert.equal(Buffer.from(connect).toString('hex'), '0c08641208' + '04cb007107' + '060fa1')
 })
 
-test('what is written is read again', async () => {
+test('messages survive a round trip', async () => {
   const port = fc.integer({ min: 1, max: 65_535 })
   const address = fc.tuple(fc.ipV4(), port).map(([host, number]) => at(`/ip4/${host}/tcp/${number}`))
   await fc.assert(
-    fc.asyncProperty(fc.array(address, { maxLength: limits.punchAddressesMax }), async (addresses) => {
+    fc.asyncProperty(fc.array(address, { maxLength: networkLimits.punchAddressesMax }), async (addresses) => {
       const read = decodePunch(await unframed(encodePunch({ type: 'connect', addresses })))
       assert.equal(read.type, 'connect')
       assert.deepEqual(read.type === 'connect' && read.addresses.map(String), addresses.map(String))
@@ -37,7 +37,7 @@ test('what is written is read again', async () => {
   )
 })
 
-test('any bytes are a message, or refused with a reason', () => {
+test('arbitrary bytes either decode or are refused with a reason', () => {
   const hostile = fc.oneof(
     fc.uint8Array({ maxLength: 300 }),
     // Nearly right: a type, then fields of any kind.
@@ -51,7 +51,7 @@ test('any bytes are a message, or refused with a reason', () => {
       try {
         const message = decodePunch(input)
         if (message.type !== 'connect') return
-        assert.ok(message.addresses.length <= limits.punchAddressesMax)
+        assert.ok(message.addresses.length <= networkLimits.punchAddressesMax)
         allowedAddresses(message.addresses, ['10.0.0.0/8'])
       } catch (error) {
         assert.ok(['STREAM_BROKEN', 'PROTOBUF_INVALID'].includes((error as { code: string }).code), String(error))
@@ -61,16 +61,16 @@ test('any bytes are a message, or refused with a reason', () => {
   )
 })
 
-test('a message without a type, or of another, is refused', () => {
+test('a message with a missing or unknown type is refused', () => {
   assert.throws(() => decodePunch(bytes()), { code: 'STREAM_BROKEN' })
   assert.throws(() => decodePunch(bytes(0x08, 0x65)), { code: 'STREAM_BROKEN' })
   assert.throws(() => decodePunch(bytes(0x08)), { code: 'PROTOBUF_INVALID' })
 })
 
-test('addresses past the limit, and those that nobody can read, are left out', async () => {
+test('invalid addresses and those beyond the limit are dropped', async () => {
   const many = Array.from({ length: 100 }, (_, index) => at(`/ip4/8.8.8.8/tcp/${index + 1}`))
   const read = decodePunch(await unframed(encodePunch({ type: 'connect', addresses: many })))
-  assert.equal(read.type === 'connect' && read.addresses.length, limits.punchAddressesMax)
+  assert.equal(read.type === 'connect' && read.addresses.length, networkLimits.punchAddressesMax)
   assert.deepEqual(decodePunch(bytes(0x08, 0x64, 0x12, 2, 0xff, 0x7f)), { type: 'connect', addresses: [] })
 })
 

@@ -1,5 +1,5 @@
-// Relayed connections that become direct ones, over real sockets on loopback. What NATs add is in the laboratory; here are
-// the ports, the roles, what happens to the relayed connection, and people who ask for holes that they shall not have.
+// Upgrading relayed connections to direct ones, over real sockets on loopback: ports, roles, closing the relayed
+// connection, and requests that must be refused. The NAT lab covers the behavior of real NATs.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -10,10 +10,10 @@ import { systemClock } from '../../../../src/base/clock.ts'
 import { silentLog } from '../../../../src/base/log.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
 import { Scope } from '../../../../src/base/scope.ts'
-import { limits } from '../../../../src/core/limits.ts'
 import { newIdentity, peerIdOf } from '../../../../src/network/p2p/identity.ts'
 import { TableDatastore } from '../../../../src/network/p2p/libp2p/datastore.ts'
 import { createNode } from '../../../../src/network/p2p/libp2p/node.ts'
+import { networkLimits } from '../../../../src/network/p2p/limits.ts'
 import { Libp2pNetwork } from '../../../../src/network/p2p/network.ts'
 import { punchProtocol } from '../../../../src/network/p2p/punch/dcutr.ts'
 import { encodePunch } from '../../../../src/network/p2p/punch/messages.ts'
@@ -38,7 +38,11 @@ async function hidden(scope: Scope, relay: string, { loopback, log = silentLog }
   const interfaces = loopback ? () => ['127.0.0.1/8'] : undefined
   await startPunching({ ...made, ...deps, ...(interfaces && { interfaces }) }, scope)
   await made.node.start()
-  await keepReachable({ ...made, ...deps, network }, { alwaysRelay: false, relayRate: 0, private: false }, scope)
+  await keepReachable(
+    { ...made, ...deps, network, isChosen: () => false },
+    { alwaysRelay: false, relayRate: 0, private: false },
+    scope,
+  )
   await network.connect(relay)
   const place = () => network.addresses().find((address) => address.includes('/p2p-circuit'))
   await until('it has a place at the relay', () => place() !== undefined)
@@ -47,7 +51,7 @@ async function hidden(scope: Scope, relay: string, { loopback, log = silentLog }
 
 const relaying = { network: { kind: 'open' }, relay: { alwaysRelay: true, relayRate: 0 } } as const
 
-test('a relayed connection becomes a direct one, with agreed roles, and ends', async () => {
+test('a relayed connection is replaced by a direct one with agreed roles', async () => {
   await using scope = new Scope()
   const relay = scope.use(await testHost(relaying))
   const caller = await hidden(scope, addressOf(relay), { loopback: true })
@@ -95,7 +99,7 @@ function relayId(relay: Awaited<ReturnType<typeof testHost>>) {
     .findLast(({ name }) => name === 'p2p')!.value as never
 }
 
-test('who called may not ask, who was called not too often, and nobody for the ports of this machine', async () => {
+test('hole-punch requests are refused from the dialing side, when too frequent, and for loopback ports', async () => {
   await using scope = new Scope()
   const relay = scope.use(await testHost(relaying))
   const caller = await hidden(scope, addressOf(relay), { loopback: false })
@@ -115,12 +119,12 @@ test('who called may not ask, who was called not too often, and nobody for the p
   const [back] = called.node.getConnections(caller.node.peerId)
   assert.equal(await ask(back!, '127.0.0.1'), 'dropped')
   const answers: string[] = []
-  for (let asked = 0; asked <= limits.punchAnswersMax; asked++) answers.push(await ask(back!))
+  for (let asked = 0; asked <= networkLimits.punchAnswersMax; asked++) answers.push(await ask(back!))
   assert.ok(answers.includes('answered'))
   assert.equal(answers.at(-1), 'dropped')
 })
 
-test('two that call each other at once agree who leads', async () => {
+test('two peers that connect to each other simultaneously agree on which one leads', async () => {
   await using scope = new Scope()
   const relay = scope.use(await testHost(relaying))
   const one = await hidden(scope, addressOf(relay), { loopback: true })
@@ -131,7 +135,7 @@ test('two that call each other at once agree who leads', async () => {
   await until('both are connected directly', () => isDirect(one, other) && isDirect(other, one))
 })
 
-test('tries that fail leave nobody listening', async () => {
+test('failed attempts leave no listener open', async () => {
   const clock = new VirtualClock()
   const newPeer = () => peerIdFromString(peerIdOf(newIdentity()))
   const [relay, other, self] = [newPeer(), newPeer(), newPeer()]
@@ -182,11 +186,11 @@ test('tries that fail leave nobody listening', async () => {
   await puncher.start()
   for (const [connection, observedAddr] of [[near, multiaddr('/ip4/203.0.113.1/tcp/50000')], [relayed]])
     events.dispatchEvent(new CustomEvent('peer:identify', { detail: { connection, observedAddr } }))
-  for (let seconds = 0; seconds < 120 && accepts < limits.punchTries; seconds++) {
+  for (let seconds = 0; seconds < 120 && accepts < networkLimits.punchTries; seconds++) {
     await new Promise(setImmediate)
     await clock.advance(1_000)
   }
-  assert.ok(accepts >= limits.punchTries)
+  assert.ok(accepts >= networkLimits.punchTries)
   puncher.stop()
   await new Promise(setImmediate)
   assert.equal(listeners, 0)

@@ -1,5 +1,5 @@
-// AutoNAT among strangers, with connections that are made up: who asks as Kubo does is dialed anew, told the truth, and
-// stays connected; who hangs up on us for a question, as js-libp2p does, is not asked again.
+// AutoNAT with fake connections. A peer that asks as Kubo does is dialed on a new connection, gets the result, and
+// stays connected. A peer that disconnects when we ask, as js-libp2p does, is not asked again.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Connection, Stream } from '@libp2p/interface'
@@ -8,11 +8,16 @@ import { lpStream, streamPair } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import { systemClock } from '../../../../src/base/clock.ts'
 import { silentLog } from '../../../../src/base/log.ts'
-import { limits } from '../../../../src/core/limits.ts'
 import type { PeerId } from '../../../../src/core/peer.ts'
 import { newIdentity, peerIdOf } from '../../../../src/network/p2p/identity.ts'
+import { networkLimits } from '../../../../src/network/p2p/limits.ts'
 import { Autonat, serveAutonat } from '../../../../src/network/p2p/reach/autonat.ts'
-import { autonatStatus, decodeResult, encodeQuestion, encodeResult } from '../../../../src/network/p2p/reach/autonat-messages.ts'
+import {
+  autonatStatus,
+  decodeResult,
+  encodeQuestion,
+  encodeResult,
+} from '../../../../src/network/p2p/reach/autonat-messages.ts'
 import type { DialBackDeps } from '../../../../src/network/p2p/reach/dial-back.ts'
 
 const signal = AbortSignal.timeout(60_000)
@@ -58,7 +63,7 @@ async function setUp() {
   return { ask, dialed, stop }
 }
 
-test('who asks is dialed anew where it was seen, and told which address worked', async () => {
+test('a requester is dialed at its observed address, and told which address worked', async () => {
   const { ask, dialed, stop } = await setUp()
   const from = '/ip4/203.0.113.5/tcp/50123'
   const named = ['/ip4/192.168.1.5/tcp/4001', '/ip4/198.51.100.1/tcp/22', '/ip4/203.0.113.5/udp/4001/quic-v1']
@@ -72,13 +77,14 @@ test('who asks is dialed anew where it was seen, and told which address worked',
   await stop()
 })
 
-test('who asks all the time is refused, and dialed no more', async () => {
+test('a peer that asks too often is refused and not dialed', async () => {
   const { ask, dialed, stop } = await setUp()
   const as = peerIdOf(newIdentity())
   const how = () => ask('/ip4/203.0.113.5/tcp/1', ['/ip4/203.0.113.5/tcp/4001'], { as })
-  for (let times = 0; times < limits.dialBacksPerMinute; times++) assert.equal((await how())[0], autonatStatus.ok)
+  for (let times = 0; times < networkLimits.dialBacksPerMinute; times++)
+    assert.equal((await how())[0], autonatStatus.ok)
   assert.equal((await how())[0], autonatStatus.dialRefused)
-  assert.equal(dialed.length, limits.dialBacksPerMinute)
+  assert.equal(dialed.length, networkLimits.dialBacksPerMinute)
   await stop()
 })
 
@@ -100,7 +106,7 @@ function strangerWay(answer: Uint8Array | undefined): Connection {
   return way as unknown as Connection
 }
 
-test('an answer is believed of our own ports only, and who hangs up for a question is not asked again', async () => {
+test('an answer is trusted only for our own ports, and a peer that hangs up is not asked again', async () => {
   const autonat = new Autonat(new Uint8Array(34), () => true)
   const own = ['/ip4/192.168.1.5/tcp/4101']
   const ask = (answer: Parameters<typeof encodeResult>[0]) =>

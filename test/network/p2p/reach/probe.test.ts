@@ -1,4 +1,4 @@
-// Who answers at an address proves who it is, and neither side has a connection of that.
+// A probe verifies the identity of the peer at an address without creating a connection on either side.
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { systemClock } from '../../../../src/base/clock.ts'
@@ -25,7 +25,7 @@ async function started(t: TestContext, listen: string[]): Promise<Node> {
   return made
 }
 
-test('who answers at an address is seen, and no connection comes of it', async (t) => {
+test('a probe identifies the peer at an address and creates no connection', async (t) => {
   const here = await started(t, [])
   const there = await started(t, ['/ip4/127.0.0.1/tcp/0'])
   const opened = { here: 0, there: 0 }

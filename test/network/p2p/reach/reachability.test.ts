@@ -1,4 +1,4 @@
-// Who is asked to dial back, and what comes of it, with connections that are made up: each answers at once.
+// Which peers are asked to dial back, and the resulting verdict. The connections are fakes that answer immediately.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as dagCbor from '@ipld/dag-cbor'
@@ -8,9 +8,8 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { varintBytes } from '../../../../src/base/frames.ts'
 import { silentLog } from '../../../../src/base/log.ts'
 import { WorkerLoop } from '../../../../src/base/worker.ts'
-import { limits } from '../../../../src/core/limits.ts'
-import { times } from '../../../../src/core/times.ts'
 import { newIdentity, peerIdOf } from '../../../../src/network/p2p/identity.ts'
+import { networkLimits, networkTimes } from '../../../../src/network/p2p/limits.ts'
 import { askDialBack } from '../../../../src/network/p2p/reach/dial-back.ts'
 import { Reachability } from '../../../../src/network/p2p/reach/reachability.ts'
 import { VirtualClock } from '../../../twins/clock.ts'
@@ -55,7 +54,7 @@ function setUp(ways: Connection[], clock = new VirtualClock(), onLook = () => {}
   })
 }
 
-test('neighbours who came first do not keep somebody from outside from being asked', async () => {
+test('a peer from another network is asked even if local peers connected first', async () => {
   const asked: string[] = []
   const near = { observed: '192.168.1.9', isAble: true }
   const ways = Array.from({ length: 8 }, (_, at) => wayTo(`192.168.1.${at + 10}`, near, asked))
@@ -63,19 +62,19 @@ test('neighbours who came first do not keep somebody from outside from being ask
   const reachability = setUp(ways, clock)
   const { signal } = new AbortController()
   await reachability.step(signal)
-  assert.deepEqual([asked.length, reachability.verdict], [limits.dialBackAskedMax, 'dialable'])
+  assert.deepEqual([asked.length, reachability.verdict], [networkLimits.dialBackAskedMax, 'dialable'])
   ways.push(wayTo('203.0.113.5', { observed: '198.51.100.7', isAble: false }, asked))
-  await clock.advance(times.reachLookAgainMs)
+  await clock.advance(networkTimes.reachSettledDebounceMs)
   await reachability.step(signal)
-  assert.deepEqual(asked.slice(limits.dialBackAskedMax), ['203.0.113.5'])
+  assert.deepEqual(asked.slice(networkLimits.dialBackAskedMax), ['203.0.113.5'])
   assert.equal(reachability.verdict, 'undialable', 'it is behind a NAT after all')
   for (let at = 0; at < 50; at++) ways.push(wayTo(`10.${at}.0.1`, near, asked))
-  await clock.advance(times.reachLookAgainMs)
+  await clock.advance(networkTimes.reachSettledDebounceMs)
   await reachability.step(signal)
-  assert.ok(asked.length <= limits.dialBackAskedMax + limits.dialBackNetworksMax)
+  assert.ok(asked.length <= networkLimits.dialBackAskedMax + networkLimits.dialBackNetworksMax)
 })
 
-test('who had too much to do is asked again soon', async () => {
+test('a busy peer is asked again soon', async () => {
   const clock = new VirtualClock()
   const way = wayTo('203.0.113.5', { observed: '198.51.100.7', isAble: false }, [])
   const { newStream } = way
@@ -87,12 +86,12 @@ test('who had too much to do is asked again soon', async () => {
   way.newStream = newStream
   await clock.advance(20_000)
   await reachability.step(signal)
-  await clock.advance(times.reachLookMs)
+  await clock.advance(networkTimes.reachDebounceMs)
   await reachability.step(signal)
   assert.equal(reachability.verdict, 'undialable')
 })
 
-test('a busy machine is no NAT: one failed dial is tried again soon, and undoes no success by itself', async () => {
+test('a single failed dial-back is retried soon and does not override an earlier success', async () => {
   const clock = new VirtualClock()
   const how = { observed: '198.51.100.7', isAble: false }
   const asked: string[] = []
@@ -105,16 +104,16 @@ test('a busy machine is no NAT: one failed dial is tried again soon, and undoes 
   }
   assert.equal(await after(0), 'undialable')
   how.isAble = true
-  assert.equal(await after(times.reachRetryFirstMs), 'dialable')
+  assert.equal(await after(networkTimes.reachRetryFirstMs), 'dialable')
   how.isAble = false
-  assert.equal(await after(times.reachEveryMs), 'dialable')
-  assert.equal(await after(times.reachRetryFirstMs), 'undialable')
+  assert.equal(await after(networkTimes.reachEveryMs), 'dialable')
+  assert.equal(await after(networkTimes.reachRetryFirstMs), 'undialable')
   const before = asked.length
   for (let passedMs = 0; passedMs < 3_600_000; passedMs += 10_000) await after(10_000)
-  assert.ok(asked.length - before <= 3_600_000 / times.reachRetryMs + 2, 'and then less and less often')
+  assert.ok(asked.length - before <= 3_600_000 / networkTimes.reachRetryMs + 2, 'and then less and less often')
 })
 
-test('many who come at once are looked at together, a moment later', async () => {
+test('peers that connect at the same time are handled in one batch after a short delay', async () => {
   const clock = new VirtualClock()
   let looks = 0
   const reachability = setUp([], clock, () => looks++)
@@ -127,7 +126,7 @@ test('many who come at once are looked at together, a moment later', async () =>
     await clock.advance(1)
   }
   assert.equal(looks, 1)
-  await clock.advance(times.reachLookMs)
+  await clock.advance(networkTimes.reachDebounceMs)
   assert.equal(looks, 2)
   await loop.stop()
 })

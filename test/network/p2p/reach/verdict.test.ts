@@ -1,5 +1,5 @@
-// What is concluded from dials back, in words; which addresses are dialed for somebody who asks; and in which order the
-// addresses of a peer are tried.
+// The verdict from dial-backs and its explanation, the addresses that are dialed back for a requester, and the order in
+// which a peer's addresses are dialed.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
@@ -22,7 +22,7 @@ import { VirtualClock } from '../../../twins/clock.ts'
 const yes = (observed: string): DialBackResult => ({ observed, worked: [`/ip4/${observed}/tcp/4101`] })
 const no = (observed: string): DialBackResult => ({ observed, worked: [] })
 
-test('one peer of the internet that could dial is enough; neighbours are not', () => {
+test('one successful dial-back from the internet is enough, but local ones are not', () => {
   const verdict = (...results: DialBackResult[]) => verdictOf(results, { listens: true, strangers: false })
   assert.equal(verdict(), 'unknown')
   assert.equal(verdict(yes('8.8.8.8'), no('8.8.8.8')), 'dialable')
@@ -35,7 +35,7 @@ test('one peer of the internet that could dial is enough; neighbours are not', (
   assert.equal(verdictOf([yes('8.8.8.8')], { listens: false, strangers: false }), 'undialable')
 })
 
-test('of strangers most must agree, and what this peer does not know itself is trustedAddresses of half of them', () => {
+test('among strangers the majority decides, and an unknown address needs half of them', () => {
   const verdict = (...results: DialBackResult[]) => verdictOf(results, { listens: true, strangers: true })
   assert.equal(verdict(), 'unknown')
   assert.equal(verdict(yes('8.8.8.8'), no('')), 'undialable')
@@ -48,7 +48,7 @@ test('of strangers most must agree, and what this peer does not know itself is t
   assert.equal(confirmedAddresses(results, { own, strangers: false }).length, 3)
 })
 
-test('of what a peer says of itself only that is told which others can dial from where it is', () => {
+test("a peer's announced addresses are filtered by where it connects from", () => {
   const told = ['/ip4/8.8.8.8/tcp/1', '/ip4/192.168.1.5/tcp/1', '/ip4/127.0.0.1/tcp/1'].map((text) => multiaddr(text))
   const from = (ip: string) => reachableFrom(multiaddr(`/ip4/${ip}/tcp/50000`), told).length
   assert.deepEqual(['8.8.8.8', '192.168.1.5', '127.0.0.1'].map(from), [1, 2, 3])
@@ -69,7 +69,7 @@ const facts: ReachFacts = {
   connections: 2,
 }
 
-test('each case has its sentence, with what to do', () => {
+test('each case has an explanation that says what to do', () => {
   const say = (changed: Partial<ReachFacts>) => {
     const all = { ...facts, ...changed }
     return `${kindOf(all)}: ${whyOf(all)}`
@@ -99,7 +99,7 @@ test('each case has its sentence, with what to do', () => {
   assert.match(say({ mapped: true }), /although the router maps a port/)
 })
 
-test('nobody is sent to dial anything but the one who asks', () => {
+test("a dial-back goes only to the requester's own addresses", () => {
   const near = ['192.168.1.9/24']
   assert.deepEqual(ownAddresses(['/ip4/8.8.8.8/tcp/4101', '/ip4/1.1.1.1/tcp/80'], '8.8.8.8', near), [
     '/ip4/8.8.8.8/tcp/4101',
@@ -121,7 +121,7 @@ test('nobody is sent to dial anything but the one who asks', () => {
   )
 })
 
-test('of an answer only our own addresses are trustedAddresses, and our port where we were seen', () => {
+test('an answer is trusted only for our own addresses, and for our port at the observed IP address', () => {
   const asked = ['/ip4/192.168.1.7/tcp/4101', '/dns4/home.example/tcp/4102']
   const worked = [
     asked[0]!,
@@ -191,7 +191,7 @@ test('public addresses are announced first, relays last, each once and with the 
   )
 })
 
-test('being reached over IPv6 does not excuse a failure over IPv4, and temporary addresses are told once', () => {
+test('success over IPv6 does not override a failure over IPv4, and temporary addresses are deduplicated', () => {
   const verdict = (...results) => verdictOf(results, { listens: true, strangers: false })
   assert.equal(verdict(yes('2001:db8::1')), 'dialable')
   assert.equal(verdict(yes('2001:db8::1'), no('8.8.8.8')), 'undialable')

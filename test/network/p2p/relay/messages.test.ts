@@ -1,4 +1,4 @@
-// Messages of circuit relay v2: both ways, as another implementation writes them, and whatever else may come.
+// Messages of circuit relay v2: round trips, the encoding of another implementation, and malformed input.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -24,7 +24,7 @@ const message: fc.Arbitrary<CircuitMessage> = fc.record(
 )
 const reservation = fc.record({ expires: count, addresses: fc.array(bytes, { maxLength: 5 }) })
 
-test('what is written is read', () => {
+test('messages survive a round trip', () => {
   fc.assert(
     fc.property(message, reservation, (plain, place) => {
       const whole = { ...plain, reservation: place }
@@ -48,11 +48,11 @@ test('the bytes are those of the specification', () => {
   assert.equal(decodeCircuit('stop', Uint8Array.of(8, 1, 32, 100)).status, circuitStatus.ok)
 })
 
-test('a limit of nothing is none', () => {
+test('a limit of 0 means no limit', () => {
   assert.equal(decodeCircuit('hop', Uint8Array.of(8, 2, 34, 4, 8, 0, 16, 0)).limits, undefined)
 })
 
-test('anything else is refused or passed over, never thrown as something else', () => {
+test('malformed input is refused or ignored, and never causes an unexpected error', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (noise) => {
       try {

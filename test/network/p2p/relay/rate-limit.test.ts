@@ -1,10 +1,10 @@
-// The budget of a relay: over any second no more than it gives, however many ask, and nobody waits while there is room.
+// A relay's rate limit: it holds in every second for any number of circuits, and none waits while the budget allows.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { RelayRateLimit } from '../../../../src/network/p2p/relay/rate-limit.ts'
 import { VirtualClock } from '../../../twins/clock.ts'
 
-test('many that take together get what the budget gives, in the order in which they came', async () => {
+test('concurrent callers share the rate in order of arrival', async () => {
   const clock = new VirtualClock()
   const budget = new RelayRateLimit({ clock }, { bytesPerSecond: 1_000_000 })
   const done: number[] = []
@@ -28,7 +28,7 @@ test('many that take together get what the budget gives, in the order in which t
   assert.equal(clock.monotonicMs(), startMs, 'after a pause there is room')
 })
 
-test('without a figure there is no limit, and a signal ends a wait', async () => {
+test('a rate of 0 is no limit, and a signal aborts a wait', async () => {
   const clock = new VirtualClock()
   await new RelayRateLimit({ clock }, { bytesPerSecond: 0 }).take(1e12)
   const budget = new RelayRateLimit({ clock }, { bytesPerSecond: 10 })
@@ -39,7 +39,7 @@ test('without a figure there is no limit, and a signal ends a wait', async () =>
   assert.equal(clock.pendingTimers, 0)
 })
 
-test('another rate counts for whoever comes next, however long those before have to wait', async () => {
+test('a new rate applies to the next caller, however long earlier ones still wait', async () => {
   const clock = new VirtualClock()
   const budget = new RelayRateLimit({ clock }, { bytesPerSecond: 10 })
   const before = budget.take(1_000)

@@ -1,5 +1,5 @@
-// Peers that nobody can dial, reached through relays: everything runs across them as over any other connection, and a relay
-// that dies, refuses or lies costs no more than a moment while there is another.
+// Peers that are reachable only through relays. All protocols work over relayed connections, and a relay that dies,
+// refuses or misbehaves causes only a brief delay as long as there is another.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { multiaddr } from '@multiformats/multiaddr'
@@ -45,7 +45,7 @@ async function roundTrip(channel: Channel, bytes = 100_000): Promise<number> {
   return back
 }
 
-test('two peers behind relays meet through one, and it counts as no direct connection', async () => {
+test('two peers connect through a relay, and the connection is reported as relayed', async () => {
   await using relay = await testHost()
   await using here = await hidden([relay])
   await using there = await hidden([relay])
@@ -116,7 +116,7 @@ test('new streams go over the direct connection, and gossip goes on when the rel
   })
 })
 
-test('who loses a relay gets another one, and the first again when it is back', async () => {
+test('a peer that loses a relay uses another, and the first one again when it returns', async () => {
   const identity = newIdentity()
   const first = await testHost({ identity })
   const at = addressOf(first)
@@ -131,7 +131,7 @@ test('who loses a relay gets another one, and the first again when it is back', 
   await until('it has both again', () => here.reach().relays.length === 2)
 })
 
-test('a relay that is back and calls through another one first gives a place all the same', async () => {
+test('a returning relay grants a reservation even if it first connects through another relay', async () => {
   await using second = await testHost()
   const [identity, port] = [newIdentity(), await reservedPort()]
   const listen = [`/ip4/127.0.0.1/tcp/${port}`]
@@ -182,7 +182,7 @@ for (const [what, answer, told] of bad)
     assert.deepEqual(here.reach().relays, [relay.network.self])
   })
 
-test('of what a relay claims of its addresses only its own count, and few', async () => {
+test("only a relay's own addresses are accepted from it, up to a limit", async () => {
   const nowSeconds = Math.floor(systemClock.nowMs() / 1000)
   const stranger = peerIdOf(newIdentity())
   await using liar = await scriptedRelay(() =>
@@ -207,7 +207,7 @@ test('of what a relay claims of its addresses only its own count, and few', asyn
   )
 })
 
-test('whoever has no place at a relay is not reached through it, and the dialer is told why', async () => {
+test('a peer without a reservation is not reached through the relay, and the dialer is told why', async () => {
   await using relay = await testHost()
   // They tell nobody where they are: the two would meet directly.
   await using here = await testHost({ announce: [nowhere], bootstrap: [addressOf(relay)] })
@@ -218,7 +218,7 @@ test('whoever has no place at a relay is not reached through it, and the dialer 
   await assert.rejects(guest.network.connect(through), { code: 'DIAL_FAILED', message: /has no reservation there/ })
 })
 
-test('in the open network a relay lets through little, and says so', async () => {
+test('in the open network a relay limits circuits and reports the limits', async () => {
   const open = { network: { kind: 'open' } as const }
   await using relay = await testHost({ ...open, relay: { alwaysRelay: true, relayRate: 0 } })
   await using here = await hidden([relay], open)
@@ -233,7 +233,7 @@ test('in the open network a relay lets through little, and says so', async () =>
   assert.equal(await roundTrip(await here.network.open(info, ['/test/echo'])), 100_000)
 })
 
-test('a peer that others dialed back is direct, relays, and says so; one that is alone does not know', async () => {
+test('a peer that was dialed back reports direct and relays; a peer alone reports unknown', async () => {
   await using here = await testHost()
   assert.equal(here.reach().kind, 'unknown')
   assert.match(here.reach().why, /no other peer is connected/)
@@ -263,7 +263,7 @@ function statusOf(host: Host): string {
   return host.loops.map((loop) => loop.status().status).join()
 }
 
-test('what the user announces is told first, and to the cluster also where it listens and its places at relays', async () => {
+test('configured addresses are announced first, and members also get listen and relay addresses', async () => {
   await using relay = await testHost()
   const announce = ['/dns4/home.example/tcp/4101']
   await using here = await testHost({ announce })
@@ -279,7 +279,7 @@ test('what the user announces is told first, and to the cluster also where it li
   await assert.rejects(testHost({ announce: ['home.example:4101'] }), { code: 'ADDRESS_INVALID' })
 })
 
-test('other addresses can be announced while it runs, and those that were found again', async () => {
+test('announced addresses can be changed at runtime, and reset to the detected ones', async () => {
   await using here = await testHost()
   const { self } = here.network
   const found = here.network.addresses()

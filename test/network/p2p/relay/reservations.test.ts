@@ -1,5 +1,5 @@
-// Reservations at relays in virtual time: renewed before they end, given up when they have ended, requested again with longer and
-// longer waits, and none while this peer can be dialed.
+// Reservations at relays in virtual time: renewed before they end, given up when they have ended, requested again with
+// longer and longer waits, and none while this peer can be dialed.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { peerIdFromString } from '@libp2p/peer-id'
@@ -7,10 +7,9 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { silentLog } from '../../../../src/base/log.ts'
 import { seededRandom } from '../../../../src/base/random.ts'
 import { WorkerLoop } from '../../../../src/base/worker.ts'
-import { limits } from '../../../../src/core/limits.ts'
 import type { PeerId } from '../../../../src/core/peer.ts'
-import { times } from '../../../../src/core/times.ts'
 import { newIdentity, peerIdOf } from '../../../../src/network/p2p/identity.ts'
+import { networkLimits, networkTimes } from '../../../../src/network/p2p/limits.ts'
 import { acceptReservation, Reservations } from '../../../../src/network/p2p/relay/reservations.ts'
 import type { Reservation } from '../../../../src/network/p2p/relay/transport.ts'
 import { VirtualClock } from '../../../twins/clock.ts'
@@ -62,25 +61,25 @@ function relayTwin(index: number): RelayTwin {
     direct: true,
     status: 'open',
   } as unknown as Connection
-  return { peer, connection, asked: [], lifeMs: times.reservationMs, refuses: false }
+  return { peer, connection, asked: [], lifeMs: networkTimes.reservationMs, refuses: false }
 }
 
 test('it keeps as many reservations as it wants, and renews each before it ends', async () => {
   const { clock, reservations, relays, loop } = setUp(5)
   await clock.advance(1_000)
-  assert.equal(reservations.size, limits.relaysWanted)
+  assert.equal(reservations.size, networkLimits.relaysWanted)
   const before = new Set(reservations.keys())
-  await clock.advance(3 * times.reservationMs)
+  await clock.advance(3 * networkTimes.reservationMs)
   assert.deepEqual(new Set(reservations.keys()), before, 'the same all the time')
   for (const { peer, asked } of relays) {
     const gaps = asked.slice(1).map((ms, index) => ms - asked[index]!)
-    assert.ok(gaps.every((gapMs) => gapMs < times.reservationMs && gapMs > times.reservationMs / 3))
+    assert.ok(gaps.every((gapMs) => gapMs < networkTimes.reservationMs && gapMs > networkTimes.reservationMs / 3))
     assert.equal(asked.length > 0, before.has(peer))
   }
   await loop.stop()
 })
 
-test('a relay that goes is replaced within a step, and one that refuses is asked less and less', async () => {
+test('a lost relay is replaced within one step, and one that refuses is retried with backoff', async () => {
   const { clock, reservations, relays, worker, loop } = setUp(4)
   await clock.advance(100)
   const [gone] = relays.filter(({ peer }) => reservations.has(peer))
@@ -97,12 +96,12 @@ test('a relay that goes is replaced within a step, and one that refuses is asked
   const asked = spare.asked.length - from
   assert.ok(asked >= 60 && asked <= 90, `asked ${asked} times in an hour`)
   spare.refuses = false
-  await clock.advance(times.relayRetryMostMs + times.relaysPollMs)
+  await clock.advance(networkTimes.relayRetryMostMs + networkTimes.relaysPollMs)
   assert.ok(reservations.has(spare.peer))
   await loop.stop()
 })
 
-test('relays of the same network do not take the reservations of those further away, and yield theirs', async () => {
+test('remote relays are preferred to local ones, and replace them', async () => {
   const { clock, reservations, relays, worker, loop } = setUp(6)
   const [far, ...near] = relays
   for (const [at, { peer, connection }] of near.entries())
@@ -111,13 +110,13 @@ test('relays of the same network do not take the reservations of those further a
   worker.lost(far!.connection)
   // What was got before these addresses were given.
   reservations.clear()
-  await clock.advance(times.relaysPollMs)
-  assert.equal(reservations.size, limits.relaysWanted)
+  await clock.advance(networkTimes.relaysPollMs)
+  assert.equal(reservations.size, networkLimits.relaysWanted)
   assert.ok(!reservations.has(far!.peer))
   Object.assign(far!.connection, { status: 'open' })
-  await clock.advance(times.relaysPollMs)
+  await clock.advance(networkTimes.relaysPollMs)
   assert.ok(reservations.has(far!.peer))
-  assert.equal(reservations.size, limits.relaysWanted)
+  assert.equal(reservations.size, networkLimits.relaysWanted)
   await loop.stop()
 })
 
@@ -125,18 +124,18 @@ test('a reservation whose renewal fails is used until it ends, and not longer', 
   const { clock, reservations, relays, state, loop } = setUp(1)
   await clock.advance(100)
   relays[0]!.refuses = true
-  await clock.advance(times.reservationMs * 0.9)
+  await clock.advance(networkTimes.reservationMs * 0.9)
   assert.equal(reservations.size, 1)
-  await clock.advance(times.reservationMs * 0.2)
+  await clock.advance(networkTimes.reservationMs * 0.2)
   assert.equal(reservations.size, 0)
   assert.equal(state.changes, 2, 'told when it came and when it went')
   await loop.stop()
 })
 
-test('a relay that gives reservations for a moment only does not have this peer ask and announce all the time', async () => {
+test('very short reservations do not cause constant requests and announcements', async () => {
   const { clock, state, relays, loop } = setUp(1)
   relays[0]!.lifeMs = 1_000
-  await clock.advance(2 * times.reservationMs)
+  await clock.advance(2 * networkTimes.reservationMs)
   const [{ length: before }, changes] = [relays[0]!.asked, state.changes]
   await clock.advance(3_600_000)
   const asked = relays[0]!.asked.length - before
@@ -145,7 +144,7 @@ test('a relay that gives reservations for a moment only does not have this peer 
   await loop.stop()
 })
 
-test('a relay that says that it relays no more is left', async () => {
+test('a reservation is dropped when its relay stops relaying', async () => {
   const { clock, reservations, state, relays, worker, loop } = setUp(4)
   await clock.advance(100)
   const [first] = [...reservations.keys()]
@@ -157,7 +156,7 @@ test('a relay that says that it relays no more is left', async () => {
   await loop.stop()
 })
 
-test('who can be dialed gives its reservations up', async () => {
+test('a peer that can be dialed drops its reservations', async () => {
   const { clock, reservations, state, worker, loop } = setUp(2)
   await clock.advance(100)
   assert.equal(reservations.size, 2)
@@ -169,7 +168,7 @@ test('who can be dialed gives its reservations up', async () => {
   await loop.stop()
 })
 
-test('times are believed within bounds', () => {
+test('the lifetime of a reservation is accepted only within bounds', () => {
   const clock = new VirtualClock()
   const { peer, connection } = relayTwin(0)
   const reservation = (lifeMs: number) =>
@@ -177,13 +176,16 @@ test('times are believed within bounds', () => {
       { expires: (clock.nowMs() + lifeMs) / 1000, addresses: [] },
       { relay: peer, connection: connection, clock },
     )
-  assert.equal(reservation(1e15).endMs, times.reservationMostMs)
-  assert.equal(reservation(2 * times.reservationLeastMs).renewMs, times.reservationLeastMs)
-  assert.throws(() => reservation(times.reservationLeastMs - 1_000), { code: 'CIRCUIT_FAILED', message: /too short/ })
+  assert.equal(reservation(1e15).endMs, networkTimes.reservationMostMs)
+  assert.equal(reservation(2 * networkTimes.reservationLeastMs).renewMs, networkTimes.reservationLeastMs)
+  assert.throws(() => reservation(networkTimes.reservationLeastMs - 1_000), {
+    code: 'CIRCUIT_FAILED',
+    message: /too short/,
+  })
   assert.throws(() => reservation(-1), { code: 'CIRCUIT_FAILED', message: /ended already/ })
 })
 
-test('a relay cannot have this peer announce addresses that nobody would read', () => {
+test('a relay cannot make this peer announce overlong addresses', () => {
   const clock = new VirtualClock()
   const { peer, connection } = relayTwin(0)
   const claimed = [

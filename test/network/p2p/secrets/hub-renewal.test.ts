@@ -5,7 +5,12 @@ import { systemClock } from '../../../../src/base/clock.ts'
 import { silentLog } from '../../../../src/base/log.ts'
 import { seededRandom } from '../../../../src/base/random.ts'
 import type { Host } from '../../../../src/network/p2p/host.ts'
-import { HubRenewal, type HubRenewalDeps, renewed, serveHubRenewal } from '../../../../src/network/p2p/secrets/hub-renewal.ts'
+import {
+  HubRenewal,
+  type HubRenewalDeps,
+  renewed,
+  serveHubRenewal,
+} from '../../../../src/network/p2p/secrets/hub-renewal.ts'
 import { deriveKeys } from '../../../../src/network/p2p/secrets/keys.ts'
 import { signRotation } from '../../../../src/network/p2p/secrets/rotation-message.ts'
 import { type Rotation, rotated, secretsOf } from '../../../../src/network/p2p/secrets/secrets.ts'
@@ -18,7 +23,7 @@ const [inviter, member, stranger] = [newPeerId(random), newPeerId(random), newPe
 const key = (fill: number) => deriveKeys(new Uint8Array(32).fill(fill)).networkKey
 const nowMs = 1_000
 
-test('a hub believes those whom it was told of, then those whom they have named', () => {
+test('a hub trusts its configured peers, and then the members that they list', () => {
   const first = secretsOf({ kind: 'hub', bytes: key(1) })
   const renewal = { generation: 1, networkKey: key(2), members: [inviter, member] }
   const known = [inviter]
@@ -46,7 +51,7 @@ const depsOf = (host: Host, known: Host[]): HubRenewalDeps => ({
 })
 
 for (const excludes of [false, true]) {
-  test(`a connected hub ${excludes ? 'is told nothing when somebody was shut out' : 'has the new key at once'}`, async () => {
+  test(`a connected hub ${excludes ? 'gets no new key after an exclusion' : 'has the new key at once'}`, async () => {
     const hubSecrets = secretsOf({ kind: 'hub', bytes: deriveKeys(secret).networkKey })
     await using host = await testHost()
     await using hub = await testHost({ network: { kind: 'private', secrets: hubSecrets } })

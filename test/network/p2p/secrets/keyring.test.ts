@@ -1,4 +1,4 @@
-// The keys that connect now: in order, and gone when their time is over.
+// The keys that a host accepts for connections: their order and their expiry.
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import type { ConnectionEncrypter } from '@libp2p/interface'
@@ -27,7 +27,7 @@ function keyring(self: PeerId, clock: VirtualClock) {
   return { ring, names: () => [...encrypters.keys()] }
 }
 
-test('the newest secret is asked for first, and an old one goes when its time is over', async () => {
+test('the newest secret is proposed first, and an old one is removed when it expires', async () => {
   const clock = new VirtualClock()
   const { ring, names } = keyring(ann, clock)
   assert.deepEqual(names(), [nameOf(1)])
@@ -42,7 +42,7 @@ test('the newest secret is asked for first, and an old one goes when its time is
   assert.equal(clock.pendingTimers, 0)
 })
 
-test('proofs and broadcasts work between the old secret and the new, for members of then alone', () => {
+test('proofs and broadcasts work across a rotation, but only for the members at that time', () => {
   const clock = new VirtualClock()
   const rings = new Map([ann, ben, cleo].map((peer) => [peer, keyring(peer, clock).ring]))
   const [a, b, c] = [rings.get(ann)!, rings.get(ben)!, rings.get(cleo)!]
@@ -60,7 +60,7 @@ test('proofs and broadcasts work between the old secret and the new, for members
   for (const ring of rings.values()) ring.close()
 })
 
-test('what opens the index of a hub goes with the network key, and an old one as long as its secret connects', async () => {
+test('hub tokens derive from the network key, and an old one is valid as long as its secret', async () => {
   const clock = new VirtualClock()
   const { ring } = keyring(ann, clock)
   const hub = new Keyring(

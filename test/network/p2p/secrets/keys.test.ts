@@ -1,4 +1,4 @@
-// Keys, proofs and invite lines: the same on every machine, and no typo passes.
+// Keys, proofs and invites: they are the same on every machine, and every typo is detected.
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import fc from 'fast-check'
@@ -6,7 +6,13 @@ import { seededRandom } from '../../../../src/base/random.ts'
 import type { NetError } from '../../../../src/network/p2p/errors.ts'
 import { newIdentity, peerIdOf } from '../../../../src/network/p2p/identity.ts'
 import { decodeInvite, encodeInvite } from '../../../../src/network/p2p/secrets/invite.ts'
-import { deriveKeys, memberProof, newSecret, provesMember, securityProtocol } from '../../../../src/network/p2p/secrets/keys.ts'
+import {
+  deriveKeys,
+  memberProof,
+  newSecret,
+  provesMember,
+  securityProtocol,
+} from '../../../../src/network/p2p/secrets/keys.ts'
 
 const secret = newSecret(seededRandom(1))
 
@@ -59,7 +65,7 @@ const invite = fc
   .map(([kind, bytes, generation, addresses]) => ({ key: { kind, bytes }, generation, addresses }))
 const key = { kind: 'member' as const, bytes: secret }
 
-test('an invite line is one shell word and comes back whole', () => {
+test('an invite is one shell word and survives a round trip', () => {
   fc.assert(
     fc.property(invite, (given) => {
       const line = encodeInvite(given)
@@ -69,7 +75,7 @@ test('an invite line is one shell word and comes back whole', () => {
   )
 })
 
-test('addresses that mean this machine alone are left out of a line when there are others', () => {
+test('loopback addresses are left out of an invite when there are others', () => {
   const all = ['/ip4/127.0.0.1/tcp/1/p2p/x', '/ip4/192.168.1.20/tcp/1/p2p/x', '/ip6/::1/tcp/1/p2p/x']
   assert.deepEqual(decodeInvite(encodeInvite({ key, generation: 0, addresses: all })).addresses, [all[1]])
   assert.deepEqual(decodeInvite(encodeInvite({ key, generation: 0, addresses: [all[0]!] })).addresses, [all[0]])

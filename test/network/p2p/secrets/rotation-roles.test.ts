@@ -1,4 +1,5 @@
-// Rotations in a cluster with roles, in virtual time: whose rotation counts, who gets which key, and how mismatches are repaired.
+// Rotations in a cluster with roles, in virtual time: whose rotation counts, who gets which key, and how mismatches are
+// repaired.
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import * as dagCbor from '@ipld/dag-cbor'
@@ -9,11 +10,22 @@ import { runWorkers } from '../../../../src/base/worker.ts'
 import { newIdentity } from '../../../../src/network/p2p/identity.ts'
 import { renewed } from '../../../../src/network/p2p/secrets/hub-renewal.ts'
 import { rotationLimits } from '../../../../src/network/p2p/secrets/limits.ts'
-import { openRotation, rotationOf, signRotation, storageFormOf } from '../../../../src/network/p2p/secrets/rotation-message.ts'
-import { decodeSecrets, encodeSecrets, keysOf, rotated, secretsOf } from '../../../../src/network/p2p/secrets/secrets.ts'
+import {
+  openRotation,
+  rotationOf,
+  signRotation,
+  storageFormOf,
+} from '../../../../src/network/p2p/secrets/rotation-message.ts'
+import {
+  decodeSecrets,
+  encodeSecrets,
+  keysOf,
+  rotated,
+  secretsOf,
+} from '../../../../src/network/p2p/secrets/secrets.ts'
 import { ValidSecrets } from '../../../../src/network/p2p/secrets/valid-secrets.ts'
 import { Ed25519Signer } from '../../../../src/network/p2p/signer.ts'
-import { KeptSecrets } from '../../../../src/peer/node/stored-secrets.ts'
+import { StoredSecrets } from '../../../../src/peer/node/stored-secrets.ts'
 import { VirtualClock } from '../../../twins/clock.ts'
 import { MemoryNetwork } from '../../../twins/memory-network.ts'
 import { MemoryTable } from '../../../twins/table.ts'
@@ -42,7 +54,7 @@ async function clusterOf(scope: Scope, given: string[]) {
     }
     const invited =
       given[at] === 'storage' ? secretsOf({ kind: 'storage', bytes: keysOf(first.current).networkKey }) : first
-    const kept = new KeptSecrets({ clock, table: new MemoryTable() }, { self, invited })
+    const kept = new StoredSecrets({ clock, table: new MemoryTable() }, { self, invited })
     const machine = { self, roles, isAway: false, held: () => kept.live.secrets }
     const network = new MemoryNetwork(networks, self)
     const membership = { self, members: () => [], proven: () => !machine.isAway }
@@ -60,7 +72,7 @@ async function clusterOf(scope: Scope, given: string[]) {
   return { all, clock, assign }
 }
 
-test("only an admin's rotation is taken, whatever its author believes", async () => {
+test("only an admin's rotation is adopted, even if another author believes it is one", async () => {
   await using scope = new Scope()
   const { all, clock } = await clusterOf(scope, ['admin', 'member', 'storage'])
   const [admin, member, storage] = all
@@ -86,7 +98,7 @@ test('a storage machine hands the network key on to another, and never gets the 
   }
 })
 
-test('an admin replaces a secret that a storage machine knows, and tickets stay open', async () => {
+test('an admin replaces a secret that a storage machine knows, and tickets stay valid', async () => {
   await using scope = new Scope()
   const { all, clock, assign } = await clusterOf(scope, ['admin', 'member'])
   const [admin, demoted] = all
@@ -118,7 +130,7 @@ test('machines that took the secret of an admin who was demoted meanwhile end wi
   for (const { held } of [loser, member]) assert.deepEqual(held().current, winner.held().current)
 })
 
-test('a rotation that ends tickets is repeated if it loses against one that keeps them', async () => {
+test('a rotation that invalidates tickets is repeated if it loses to one that keeps them', async () => {
   await using scope = new Scope()
   const { all, clock } = await clusterOf(scope, ['admin', 'admin'])
   for (const machine of all) machine.isAway = true
@@ -147,7 +159,7 @@ test('a rotation without its signature for storage machines is refused, and one 
   assert.deepEqual(Buffer.from(encodeSecrets(secrets)), Buffer.concat([Buffer.from('potluck cluster key 1\n'), stored]))
 })
 
-test('a hub connects storage machines with its previous key, and takes no key from them', () => {
+test('a hub admits storage machines with its previous key, and accepts no key from them', () => {
   const clock = new VirtualClock()
   const key = (byte: number) => new Uint8Array(32).fill(byte)
   const renewal = { generation: 1, networkKey: key(2), members: ['admin'], storage: ['store'] }

@@ -1,4 +1,4 @@
-// Rotations between real hosts: who ends with the new secret, who may still come with the old one, and who may not.
+// Rotations between real hosts: which peers get the new secret, and which may still connect with the old one.
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import { type Clock, systemClock } from '../../../../src/base/clock.ts'
@@ -12,6 +12,7 @@ import type { Membership } from '../../../../src/core/ports.ts'
 import { times } from '../../../../src/core/times.ts'
 import { type Host, openHost } from '../../../../src/network/p2p/host.ts'
 import { newIdentity } from '../../../../src/network/p2p/identity.ts'
+import { rotationLimits } from '../../../../src/network/p2p/secrets/limits.ts'
 import { openRotations, type Rotations } from '../../../../src/network/p2p/secrets/rotation.ts'
 import { keysOf, type Secrets, secretsOf } from '../../../../src/network/p2p/secrets/secrets.ts'
 import { MemoryTable } from '../../../twins/table.ts'
@@ -142,7 +143,7 @@ const connectedTo = (peer: Peer, other: Peer) =>
   peer.host.network.connected().some(({ peer: id }) => id === idOf(other))
 const stepOf = (peer: Peer) => peer.rotations.step(new AbortController().signal)
 
-test('a rotation reaches every member that is there, and both secrets connect for the stated time', async () => {
+test('a rotation reaches every online member, and both secrets work during the overlap', async () => {
   await using scope = new Scope()
   const [ann, ben, cleo] = await cluster(scope, 3)
   // Cleo sleeps while the others rotate, and wakes with what she had.
@@ -164,7 +165,7 @@ test('a rotation reaches every member that is there, and both secrets connect fo
   assert.match(ben.rotations.status(), /every member/)
 })
 
-test('after the stated time the old secret connects nobody, and before it no stranger', async () => {
+test('the old secret admits no stranger during the overlap, and no peer after it', async () => {
   await using scope = new Scope()
   const [ann, ben, cleo] = await cluster(scope, 3)
   await cleo.stop()
@@ -187,7 +188,7 @@ test('after the stated time the old secret connects nobody, and before it no str
   await assert.rejects(ann.host.network.connect(addressOf(awake.host)), { code: 'OTHER_NETWORK' })
 })
 
-test('who is excluded is out at once, and stays out with any name', async () => {
+test('an excluded peer is disconnected at once, and cannot return under any identity', async () => {
   await using scope = new Scope()
   const [ann, ben, cleo, dora] = (await cluster(scope, 4)) as [Peer, Peer, Peer, Peer]
   const { reached, missed } = await ann.rotations.rotate({ exclude: [idOf(cleo)] })
@@ -204,17 +205,17 @@ test('who is excluded is out at once, and stays out with any name', async () => 
       await until('it is hung up on', () => !guest.network.connected().some(({ peer: id }) => id === idOf(peer)))
       await assert.rejects(peer.host.network.connect(addressOf(guest)), { code: /OTHER_NETWORK|DIAL_FAILED|HUNG_UP/ })
     }
-    peer.later(times.rotationHandMs + 1)
+    peer.later(rotationLimits.exclusionOverlapMs + 1)
   }
   // A restart does not let her in either, and from then on she is told why.
   await ann.stop()
   const again = await openPeer(scope, { identity: ann.identity, secrets: ann.kept() })
-  again.later(times.rotationHandMs + 1)
+  again.later(rotationLimits.exclusionOverlapMs + 1)
   await assert.rejects(again.host.network.connect(addressOf(cleo.host)), { code: 'OTHER_NETWORK' })
   await again.host.network.connect(addressOf(ben.host))
 })
 
-test('two rotations at once end with one secret, and whoever either shut out is out', async () => {
+test('two concurrent rotations end with one secret, and the exclusions of both apply', async () => {
   for (const excludes of [false, true]) {
     await using scope = new Scope()
     const [ann, ben, cleo, dora] = (await cluster(scope, 4)) as [Peer, Peer, Peer, Peer]
@@ -247,7 +248,7 @@ test('a secret is taken only from a proven member, and only if a known member ma
   assert.equal(keyId(ann), keyId(ben))
 })
 
-test('a secret that could not be kept is not put in force', async () => {
+test('a secret that could not be stored is not activated', async () => {
   await using scope = new Scope()
   const [ann, ben] = await cluster(scope, 3)
   ben.failing = true
@@ -259,7 +260,7 @@ test('a secret that could not be kept is not put in force', async () => {
   assert.equal(keyId(ann), keyId(ben))
 })
 
-test('an exclusion of oneself and peers that are no members are refused', async () => {
+test('a rotation is refused if a peer excludes itself or is not a member', async () => {
   await using scope = new Scope()
   const [ann, ben] = await cluster(scope, 3)
   await assert.rejects(ann.rotations.rotate({ exclude: [idOf(ann)] }), { code: 'ROTATION_REFUSED', message: /leave/ })

@@ -1,4 +1,4 @@
-// Secrets as a value: what a rotation leaves, which of two wins, and that a home's bytes come back, old ones included.
+// The `Secrets` value: the result of a rotation, which of two rotations wins, and the current and older stored formats.
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import fc from 'fast-check'
@@ -10,6 +10,7 @@ import { times } from '../../../../src/core/times.ts'
 import { seal, unseal } from '../../../../src/network/p2p/gossip/seal.ts'
 import { newIdentity } from '../../../../src/network/p2p/identity.ts'
 import { decodeInvite } from '../../../../src/network/p2p/secrets/invite.ts'
+import { rotationLimits } from '../../../../src/network/p2p/secrets/limits.ts'
 import { decodeRotation, openRotation, signRotation } from '../../../../src/network/p2p/secrets/rotation-message.ts'
 import {
   decodeSecrets,
@@ -44,7 +45,7 @@ const rotation = (given: Partial<Rotation> = {}): Rotation => ({
 const after = (held: Secrets, given: Partial<Rotation> = {}, atMs = nowMs) =>
   rotated(held, rotation(given), Uint8Array.of(9), atMs)
 
-test('the secret before connects the members of then for the stated time, and longer for nobody', () => {
+test('the previous secret admits the members of its time, and only during the overlap', () => {
   const { current, generation, previous } = after(first)
   assert.deepEqual([current.bytes, generation, previous.length], [bytes(2), 1, 1])
   assert.deepEqual(previous[0], {
@@ -59,11 +60,11 @@ test('the secret before connects the members of then for the stated time, and lo
   assert.deepEqual(after(first, {}, nowMs + times.rotationOverlapMs).previous, [])
 })
 
-test('with somebody shut out all older secrets end soon, and connect only those who stay', () => {
+test('after an exclusion, all older secrets expire soon and admit only the remaining members', () => {
   const held = after(after(after(first)), { generation: 3, secret: bytes(3), members: [ann, ben], excluded: [cleo] })
   assert.equal(held.previous.length, 3)
   for (const { untilMs, members, bootstrap } of held.previous) {
-    assert.deepEqual([untilMs, members, bootstrap], [nowMs + times.rotationHandMs, [ann, ben], false])
+    assert.deepEqual([untilMs, members, bootstrap], [nowMs + rotationLimits.exclusionOverlapMs, [ann, ben], false])
   }
 })
 
@@ -75,7 +76,7 @@ test('no more old secrets are kept than allowed', () => {
   assert.deepEqual(held.previous[0]?.secret, bytes(9))
 })
 
-test('who sleeps through five rotations in five days still connects', () => {
+test('a member that misses five rotations in five days still connects', () => {
   let held = first
   const atMs = (generation: number) => nowMs + generation * 86_400_000
   for (let generation = 1; generation <= 5; generation++)
@@ -90,7 +91,7 @@ const rank: fc.Arbitrary<Rank> = fc.record({
   hash: fc.uint8Array({ minLength: 32, maxLength: 32 }),
 })
 
-test('of any rotations the same one wins in every order', () => {
+test('the same rotation wins in any order of arrival', () => {
   fc.assert(
     fc.property(fc.array(rank, { minLength: 1, maxLength: 6 }), fc.nat(), (ranks, seed) => {
       const best = (order: Rank[]) => order.reduce((held, next) => (outranks(next, held) ? next : held))
@@ -102,14 +103,14 @@ test('of any rotations the same one wins in every order', () => {
   )
 })
 
-test('shutting somebody out goes before not, a later generation before both', () => {
+test('a later generation wins, and within one generation an exclusion does', () => {
   const ranked = (given: Partial<Rotation>) => rankOf(rotation(given))
   assert.ok(outranks(ranked({ excluded: [cleo] }), ranked({})))
   assert.ok(!outranks(ranked({}), ranked({ excluded: [cleo] })))
   assert.ok(outranks(ranked({ generation: 2 }), ranked({ excluded: [cleo] })))
 })
 
-test('what is kept comes back whole; a bare secret stays as older homes have it', () => {
+test('stored secrets survive a round trip, and a bare secret keeps the older format', () => {
   assert.deepEqual(encodeSecrets(first), bytes(1))
   const hub = secretsOf({ kind: 'hub', bytes: bytes(4) }, 2)
   const rotatedTwice = after(after(first), { generation: 2, secret: bytes(3), excluded: [cleo], members: [ann] })
@@ -117,7 +118,7 @@ test('what is kept comes back whole; a bare secret stays as older homes have it'
     assert.deepEqual(decodeSecrets(encodeSecrets(secrets)), secrets)
 })
 
-test('damaged bytes are refused with one sentence', () => {
+test('damaged bytes are always refused with the same message', () => {
   const whole = encodeSecrets(after(first))
   fc.assert(
     fc.property(fc.nat(whole.length - 1), fc.integer({ min: 1, max: 255 }), (at, change) => {
@@ -163,7 +164,7 @@ test('a sealed message opens with its key, for its topic and author, and in no o
   )
 })
 
-test('a rotation holds as signed, and nothing else passes', () => {
+test('a rotation is accepted only exactly as it was signed', () => {
   const [signer, other] = [new Ed25519Signer(newIdentity()), new Ed25519Signer(newIdentity())]
   const given = rotation({ by: signer.self })
   const signed = signRotation(signer, given)

@@ -1,0 +1,25 @@
+// Multiaddrs of WebSocket endpoints: `/dns4/hub.example/tcp/443/tls/ws`, or with `/wss`, `/tls/sni/NAME/ws` or plain `/ws`.
+import type { Multiaddr } from '@multiformats/multiaddr'
+
+export interface WebSocketEndpoint {
+  host: string
+  port: number
+  /** 0 if the name may have addresses of either version. */
+  family: number
+  isSecure: boolean
+  /** The name on the certificate, if it is not the host. */
+  serverName: string | undefined
+}
+
+const pattern = /^\/(?:ip|dns)([46]?)\/([^/]+)\/tcp\/(\d+)\/(ws|wss|tls(?:\/sni\/([^/]+))?\/ws)(?:\/p2p\/[^/]+)?$/
+
+/** Undefined for any other address, also for one through a relay. */
+export function webSocketEndpoint(address: Multiaddr): WebSocketEndpoint | undefined {
+  const [, family, host, port, scheme, serverName] = pattern.exec(address.toString()) ?? []
+  if (host === undefined) return undefined
+  return { host, port: Number(port), family: Number(family), isSecure: scheme !== 'ws', serverName }
+}
+
+export function isWebSocket(address: Multiaddr): boolean {
+  return pattern.test(address.toString())
+}

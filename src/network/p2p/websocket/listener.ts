@@ -1,0 +1,144 @@
+// Accepts WebSocket connections at one address. A socket counts against the limit on handshakes from its first moment,
+// also while it has not finished TLS or its HTTP request.
+import type { Server } from 'node:http'
+import type { AddressInfo, Socket } from 'node:net'
+import { type Listener, type ListenerEvents, TypedEventEmitter, type Upgrader } from '@libp2p/interface'
+import { getThinWaistAddresses } from '@libp2p/utils'
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import type { Clock } from '../../../base/clock.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import type { HandshakeLimiter } from '../connections/limit.ts'
+import { isLocalIp } from '../ip.ts'
+import { networkTimes } from '../limits.ts'
+import { type Client, type Proxies, plainIp } from '../proxies.ts'
+import { webSocketEndpoint } from './address.ts'
+import { socketOptions, WebSocketConnection } from './connection.ts'
+
+/** Reads the current certificate chain and its key. Throws if there is none. */
+export type ReadCertificate = () => Promise<{ cert: Buffer | string; key: Buffer | string }>
+
+export interface ListenerDeps {
+  handshakes: HandshakeLimiter
+  proxies: Proxies
+  certificate: ReadCertificate
+  clock: Clock
+  log: Log
+}
+
+/** The minimum interval at which a new connection makes the listener reload its certificate. */
+const renewalMs = 60_000
+
+export class WebSocketListener extends TypedEventEmitter<ListenerEvents> implements Listener {
+  /** Set if `listen` has failed. */
+  failure: { error: unknown; address: string } | undefined
+  readonly #deps: ListenerDeps
+  readonly #upgrader: Upgrader
+  readonly #stop = new AbortController()
+  readonly #sockets = new Set<Socket>()
+  /** Ends each socket's wait for the upgrade. Keyed by address, because TLS replaces the socket object. */
+  readonly #waiting = new Map<string, () => void>()
+  #bound: { server: Server; address: Multiaddr; port: number } | undefined
+
+  constructor(deps: ListenerDeps, upgrader: Upgrader) {
+    super()
+    this.#deps = deps
+    this.#upgrader = upgrader
+  }
+
+  async listen(address: Multiaddr): Promise<void> {
+    const { host, port, family, isSecure } = webSocketEndpoint(address)!
+    try {
+      const server = isSecure ? await this.#secureServer() : process.getBuiltinModule('node:http').createServer()
+      await this.#serve(server)
+      await new Promise<void>((resolve, reject) =>
+        server.on('error', reject).listen({ host, port, ipv6Only: family === 6 }, resolve),
+      )
+      this.#bound = { server, address, port: (server.address() as AddressInfo).port }
+    } catch (error) {
+      this.failure = { error, address: address.toString() }
+      throw error
+    }
+    this.safeDispatchEvent('listening')
+  }
+
+  getAddrs(): Multiaddr[] {
+    if (!this.#bound) return []
+    const { address, port } = this.#bound
+    const scheme = address.toString().replace(/^.*\/tcp\/\d+|\/p2p\/.*$/g, '')
+    return getThinWaistAddresses(address, port).map((one) => one.encapsulate(scheme))
+  }
+
+  updateAnnounceAddrs(): void {}
+
+  async close(): Promise<void> {
+    const { server } = this.#bound ?? {}
+    this.#bound = undefined
+    this.#stop.abort()
+    for (const socket of this.#sockets) socket.destroy()
+    if (server) await new Promise((resolve) => server.close(resolve))
+    this.safeDispatchEvent('close')
+  }
+
+  async #secureServer(): Promise<Server> {
+    const { certificate, clock, log } = this.#deps
+    const server = process.getBuiltinModule('node:https').createServer(await certificate())
+    let readAtMs = clock.monotonicMs()
+    return server.on('connection', () => {
+      if (clock.monotonicMs() - readAtMs < renewalMs) return
+      readAtMs = clock.monotonicMs()
+      certificate()
+        .then((pem) => server.setSecureContext(pem))
+        .catch((error: unknown) => log.warn(`WebSocket keeps its previous certificate: ${sentenceOf(error)}`))
+    })
+  }
+
+  async #serve(server: Server): Promise<void> {
+    const { WebSocketServer } = await import('ws')
+    const upgrades = new WebSocketServer({ ...socketOptions, noServer: true, clientTracking: false })
+    server.on('connection', (socket: Socket) => this.#admit(socket))
+    server.on('request', (_, response) => response.writeHead(426, { connection: 'close' }).end('WebSocket only\n'))
+    server.on('upgrade', (request, socket, head) =>
+      upgrades.handleUpgrade(request, socket, head, (webSocket) => {
+        this.#waiting.get(keyOf(request.socket))?.()
+        const connection = new WebSocketConnection(
+          webSocket,
+          addressOf(this.#deps.proxies.clientOf(request), request.socket),
+          'inbound',
+        )
+        this.#upgrader
+          .upgradeInbound(connection, { signal: this.#stop.signal })
+          .catch((error) => connection.abort(error))
+      }),
+    )
+  }
+
+  #admit(socket: Socket): void {
+    const { handshakes, clock } = this.#deps
+    const [key, abort] = [keyOf(socket), (): void => void socket.destroy()]
+    const remoteAddr = addressOf({ ip: plainIp(socket.remoteAddress), isProxied: false }, socket)
+    const [leave, cancel] = [handshakes.enter({ remoteAddr, abort }), clock.timer(networkTimes.handshakeMs, abort)]
+    const stopWaiting = (): void => {
+      this.#waiting.delete(key)
+      leave()
+      cancel()
+    }
+    this.#waiting.set(key, stopWaiting)
+    this.#sockets.add(socket)
+    socket.once('close', stopWaiting).once('close', () => this.#sockets.delete(socket))
+  }
+}
+
+function keyOf({ localAddress, remoteAddress, remotePort }: Socket): string {
+  return `${localAddress} ${remoteAddress} ${remotePort}`
+}
+
+/**
+ * A proxied client's private IP address is replaced by a name under `.invalid`. Per-site limits can still distinguish
+ * the client, but it is never treated as local.
+ */
+function addressOf({ ip, isProxied }: Client, { remotePort = 0 }: Socket): Multiaddr {
+  const isHidden = isProxied && isLocalIp(ip)
+  const host = isHidden ? `dns/${ip.replace(/[.:]/g, '-')}.proxied.invalid` : `ip${ip.includes(':') ? 6 : 4}/${ip}`
+  return multiaddr(`/${host}/tcp/${remotePort}/ws`)
+}
