@@ -1,4 +1,4 @@
-// Who waits for which block of a fetch, and whether anybody wants to have it in the store.
+// The listeners that wait for each block of a fetch, and whether any of them needs the block to be stored.
 import type { CID } from 'multiformats/cid'
 import { Block, keyOfBlock } from '../../core/block.ts'
 
@@ -6,7 +6,7 @@ export type Listener = (block: Block) => void
 
 export interface Awaiting {
   isKept?: boolean | undefined
-  /** Called, once, if nobody who is asked now has it. */
+  /** Called once if none of the current suppliers has the block. */
   onLacking?: (() => void) | undefined
 }
 
@@ -36,8 +36,11 @@ export class Arrivals {
     for (const tell of this.#waiting.get(keyOfBlock(cid))?.impatient.splice(0) ?? []) tell()
   }
 
-  /** Each listener gets the CID that it asked for. The same bytes may have been fetched with another codec, which would be misread. */
-  tell(block: Block): void {
+  /**
+   * Passes a block to its listeners, each under the CID that it asked for. Blocks are matched by hash alone, so the
+   * fetched CID may name another codec, with which a listener would decode the bytes wrongly.
+   */
+  deliver(block: Block): void {
     const name = keyOfBlock(block.cid)
     const { listeners = [] } = this.#waiting.get(name) ?? {}
     this.#waiting.delete(name)

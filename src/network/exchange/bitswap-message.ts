@@ -1,14 +1,14 @@
 // The messages of Bitswap 1.2, to and from bytes. https://specs.ipfs.tech/bitswap-protocol/
 //
-//   Message    wantlist 1 {entries 1, full 2}, payload 3 {prefix 1, data 2}, presences 4 {cid 1, type 2}, pendingBytes 5
-//   Entry      block 1, priority 2, cancel 3, wantType 4 (0 block, 1 have), sendDontHave 5
+//   Message  wantlist 1 {entries 1, full 2}, payload 3 {prefix 1, data 2}, presences 4 {cid 1, type 2}, pendingBytes 5
+//   Entry    block 1, priority 2, cancel 3, wantType 4 (0 block, 1 have), sendDontHave 5
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { readVarint, varintBytes } from '../../base/frames.ts'
 import { bytesField, fields, varintField } from '../../base/protobuf.ts'
 import { digestOf } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
 import { ExchangeError } from './errors.ts'
+import { exchangeLimits } from './limits.ts'
 
 export const bitswapProtocol = '/ipfs/bitswap/1.2.0'
 
@@ -19,19 +19,19 @@ export interface WantEntry {
   sendDontHave: boolean
 }
 
-/** One thing that a message says. A block has the CID that its bytes have: they are what they say, but perhaps not what was wanted. */
-export type Said = { want: WantEntry } | { block: { cid: CID; bytes: Uint8Array } } | { presence: Presence }
+/** One item of a message. A block's CID is computed from its bytes, so it is valid, but may not have been requested. */
+export type MessageItem = { want: WantEntry } | { block: { cid: CID; bytes: Uint8Array } } | { presence: Presence }
 
 export interface Presence {
   cid: CID
   have: boolean
 }
 
-/** An entry, block or presence of a message being made, with its size on the wire. */
+/** An encoded want, block or presence for an outgoing message, with its size on the wire. */
 export interface Part {
   pieces: Uint8Array[]
   sizeBytes: number
-  /** An entry of the want-list, of which a message has one. */
+  /** Set for a want, which belongs in the message's single want-list. */
   isWant?: true
 }
 
@@ -57,8 +57,8 @@ export function presencePart(cid: CID, have: boolean): Part {
 }
 
 /**
- * Parts as one message with its length before it. All wants go into one want-list: the format says that several would be
- * put together, but some readers keep only the last.
+ * Combines parts into one length-prefixed message. All wants share one want-list: the format says that several would be
+ * merged, but some implementations keep only the last.
  */
 export function messageOf(parts: Part[]): Uint8Array[] {
   const wants = parts.filter(({ isWant }) => isWant).flatMap(({ pieces }) => pieces)
@@ -72,10 +72,10 @@ function part(pieces: Uint8Array[]): Part {
 }
 
 /**
- * What a message says, one by one, so that a long one takes no more room than on the wire. Throws PEER_BROKEN where it is none.
- * Blocks with hashes that we do not know are left out.
+ * Decodes a message lazily, so that a long one takes no more memory than on the wire. Skips blocks with an unknown hash
+ * function. Throws PEER_BROKEN if the message is malformed.
  */
-export function* readMessage(message: Uint8Array): Generator<Said> {
+export function* readMessage(message: Uint8Array): Generator<MessageItem> {
   try {
     for (const { number, bytes } of fields(message)) {
       if (number === 1) yield* wantsIn(bytes)
@@ -89,7 +89,7 @@ export function* readMessage(message: Uint8Array): Generator<Said> {
   }
 }
 
-/** Whether its wants replace all earlier ones. Throws like `readMessage`. */
+/** Whether the message's wants replace all earlier ones. Throws like `readMessage`. */
 export function isFull(message: Uint8Array): boolean {
   let full = false
   try {
@@ -106,7 +106,7 @@ function unreadable(cause: unknown): unknown {
   return new ExchangeError('PEER_BROKEN', 'the peer sent a Bitswap message that cannot be read', { cause })
 }
 
-function* wantsIn(wantlist: Uint8Array): Generator<Said> {
+function* wantsIn(wantlist: Uint8Array): Generator<MessageItem> {
   for (const { number, bytes: entry } of fields(wantlist)) {
     if (number !== 1) continue
     let cid: CID | undefined
@@ -138,7 +138,7 @@ function blockIn(bytes: Uint8Array): { cid: CID; bytes: Uint8Array } | undefined
   const [version, codec = 0, hash = 0] = numbers
   const digest = digestOf(hash, data)
   if (!digest || (version !== 0 && version !== 1)) return undefined
-  // A copy of its own: a view would keep the whole message alive.
+  // Copy the bytes, because a view would keep the whole message in memory.
   return { cid: CID.create(version, codec, createDigest(hash, digest)), bytes: data.slice() }
 }
 
@@ -152,7 +152,7 @@ function presenceIn(bytes: Uint8Array): Presence | undefined {
   return cid && { cid, have }
 }
 
-/** Undefined for one that is longer than any whose block could be checked: it would be kept with what it wants. */
+/** Decodes a CID. Returns undefined if it is too long to be verifiable: keeping a want for it would waste memory. */
 function cidOf(bytes: Uint8Array): CID | undefined {
-  return bytes.byteLength <= limits.cidBytesMax ? CID.decode(bytes.slice()) : undefined
+  return bytes.byteLength <= exchangeLimits.cidBytesMax ? CID.decode(bytes.slice()) : undefined
 }

@@ -1,13 +1,12 @@
-// One peer that speaks Bitswap with us: what it wants from us, what our fetches want from it, and the messages that leave
-// for it, one at a time over one stream. Blocks are read from the store only when a message is put together. While many
-// answers wait to be sent no more wants are taken, and a peer that does not read its answers is dropped. Wants that cannot be
-// met are kept, within a limit, and met when the block comes.
+// The Bitswap state for one remote peer: its wants, our fetches' wants, and the outgoing messages, which are sent one
+// at a time over one stream. Blocks are read from the store only when a message is built. While many answers are
+// queued, no more wants are read, and a peer that does not read its answers is dropped. Wants for blocks that we lack
+// are kept, up to a limit, and answered when the block arrives.
 import type { CID } from 'multiformats/cid'
 import { abortable, withDeadline } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { keyOfBlock } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { PeerBudget, Share } from '../../core/peer-budget.ts'
 import type { BlockStore, Channel, Network } from '../../core/ports.ts'
@@ -16,16 +15,17 @@ import {
   bitswapProtocol,
   blockPart,
   isFull,
+  type MessageItem,
   messageOf,
   type Part,
   presencePart,
   readMessage,
-  type Said,
   type WantEntry,
   wantPart,
 } from './bitswap-message.ts'
 import { ExchangeError } from './errors.ts'
-import type { Held } from './memory-budgets.ts'
+import { exchangeLimits } from './limits.ts'
+import type { MemoryBudgets } from './memory-budgets.ts'
 import type { Supplier, SupplierEvents } from './supplier.ts'
 import type { Throttle } from './throttle.ts'
 
@@ -33,19 +33,19 @@ export interface BitswapDeps {
   network: Network
   store: BlockStore
   clock: Clock
-  held: Held
+  held: MemoryBudgets
   upload: Pick<Throttle, 'bytesPerSecond'>
-  /** Wants of all peers that could not be met. */
+  /** Limits the unmet wants that are kept, per peer and in total. */
   unmet: PeerBudget
   onSent: (peer: PeerId, bytes: number) => void
 }
 
-/** A block up to this size is sent in place of the word that we have it. As other implementations do. */
+/** A want-have for a block up to this size is answered with the block itself, as in other implementations. */
 const inlineAnswerBytes = 1_024
-/** A message is sent when it has this size: two thirds of what a peer accepts, since one block more may go over. */
-const messageBytesMax = limits.bitswapMessageBytesMax / 2
-/** After so many things that a message says, others have their turn: a long one takes a second. */
-const saidAtATime = 1_000
+/** A message is sent once it reaches this size: half of what a peer accepts, since the last block may overshoot. */
+const messageBytesMax = exchangeLimits.bitswapMessageBytesMax / 2
+/** Items of a message handled before yielding to the event loop. A long message would block it for a second. */
+const itemsPerTurn = 1_000
 
 interface Answer {
   cid: CID
@@ -55,21 +55,21 @@ interface Answer {
 export class BitswapPeer {
   readonly peer: PeerId
   readonly #deps: BitswapDeps
-  /** What it wants and we do not have (yet). */
+  /** The peer's wants for blocks that we do not have yet. */
   readonly #unmet = new Map<string, WantEntry>()
-  /** What it will be told; a block is only named. */
+  /** Answers queued for the peer. They hold only CIDs, not block bytes. */
   readonly #answers = new Map<string, Answer>()
-  /** What we ask of it and withdraw, not sent yet: of each block the last word, since in one message the order is lost. */
+  /** Our unsent wants and cancellations. Only the latest per block is kept, since a message does not preserve order. */
   readonly #asks = new Map<string, WantEntry>()
   #pumping = false
   #channel: Channel | undefined
   /** Aborts when the peer is dropped. */
   #dropped = new AbortController()
-  /** Wakes those that wait until fewer answers are to be sent. */
+  /** Wakes `receive` calls that wait for the answer queue to shrink. */
   #room = Promise.withResolvers<void>()
-  /** Fetches that have asked and not withdrawn. */
+  /** One supplier for each open fetch that has sent wants to this peer. */
   readonly #suppliers = new Set<BitswapSupplier>()
-  /** Who waits for an answer about a block. */
+  /** For each block, the suppliers that wait for an answer. */
   readonly #waiting = new Map<string, { cid: CID; suppliers: Set<BitswapSupplier> }>()
 
   constructor(deps: BitswapDeps, peer: PeerId) {
@@ -77,38 +77,38 @@ export class BitswapPeer {
     this.peer = peer
   }
 
-  /** True while it wants something that we do not have. */
+  /** True while the peer wants a block that we do not have. */
   get hasUnmetWants(): boolean {
     return this.#unmet.size > 0
   }
 
-  /** Resolves when all that the message says has been dealt with, or at least its answers will be sent. */
+  /** Resolves when every item of the message has been handled. Answers may still be queued. */
   async receive(message: Uint8Array): Promise<void> {
     const { signal } = this.#dropped
-    if (isFull(message)) for (const name of [...this.#unmet.keys()]) this.#forget(name)
+    if (isFull(message)) for (const name of [...this.#unmet.keys()]) this.#removeUnmet(name)
     let count = 0
-    for (const said of readMessage(message)) {
-      if (++count % saidAtATime === 0) await sleep(this.#deps.clock, 0, signal)
-      while (this.#answers.size >= limits.bitswapWantsMax) {
+    for (const item of readMessage(message)) {
+      if (++count % itemsPerTurn === 0) await sleep(this.#deps.clock, 0, signal)
+      while (this.#answers.size >= exchangeLimits.bitswapWantsMax) {
         this.#pump()
         await abortable(this.#room.promise, signal)
       }
-      await this.#hear(said)
+      await this.#handleItem(item)
     }
     this.#pump()
   }
 
-  /** Part of a message has come. */
+  /** Reports to the suppliers that part of a message has arrived. */
   receiving(bytes: number): void {
-    for (const supplier of this.#suppliers) supplier.hearBytes(bytes)
+    for (const supplier of this.#suppliers) supplier.reportBytes(bytes)
   }
 
-  /** Looks again at wants that could not be met. */
+  /** Answers the unmet wants whose blocks are now in the store. */
   meetWants(): void {
     for (const [name, want] of this.#unmet) {
-      if (this.#answers.size >= limits.bitswapWantsMax) break
+      if (this.#answers.size >= exchangeLimits.bitswapWantsMax) break
       if (!this.#deps.store.has(want.cid)) continue
-      this.#forget(name)
+      this.#removeUnmet(name)
       this.#answer(want)
     }
     this.#pump()
@@ -128,7 +128,7 @@ export class BitswapPeer {
     this.#pump()
   }
 
-  /** Withdraws what this supplier still waits for, unless another waits for it too. */
+  /** Cancels this supplier's outstanding wants, except those that another supplier shares. */
   withdraw(supplier: BitswapSupplier): void {
     this.#suppliers.delete(supplier)
     for (const [name, { cid, suppliers }] of this.#waiting) {
@@ -139,37 +139,37 @@ export class BitswapPeer {
     this.#pump()
   }
 
-  /** The peer is gone, or broken. */
+  /** Discards the queues and notifies waiting suppliers, after a disconnect or an error. */
   drop(reason: unknown): void {
     const error = reason instanceof Error ? reason : new ExchangeError('CLOSED', 'the peer is gone')
     this.#dropped.abort(error)
     this.#dropped = new AbortController()
     this.#answers.clear()
     this.#asks.clear()
-    for (const name of [...this.#unmet.keys()]) this.#forget(name)
+    for (const name of [...this.#unmet.keys()]) this.#removeUnmet(name)
     this.#channel?.abort(error)
     this.#channel = undefined
     const suppliers = new Set([...this.#waiting.values()].flatMap((waiting) => [...waiting.suppliers]))
     this.#waiting.clear()
-    for (const supplier of suppliers) supplier.hearGone(reason)
+    for (const supplier of suppliers) supplier.reportGone(reason)
   }
 
-  async #hear(said: Said): Promise<void> {
-    if ('want' in said) return this.#hearWant(said.want)
-    if ('block' in said) return await this.#answered(said.block.cid, said.block.bytes)
-    const { cid, have } = said.presence
+  async #handleItem(item: MessageItem): Promise<void> {
+    if ('want' in item) return this.#handleWant(item.want)
+    if ('block' in item) return await this.#answered(item.block.cid, item.block.bytes)
+    const { cid, have } = item.presence
     const name = keyOfBlock(cid)
-    if (have) for (const supplier of this.#waiting.get(name)?.suppliers ?? []) supplier.hearHave(cid)
+    if (have) for (const supplier of this.#waiting.get(name)?.suppliers ?? []) supplier.reportHave(cid)
     else if (this.#waiting.has(name)) {
-      // It would remember the want, and send the block for nothing if it gets it later.
+      // Cancel the want, or the peer would keep it and needlessly send the block if it gets it later.
       this.#cancel(name, cid)
       await this.#answered(cid, undefined)
     }
   }
 
-  #hearWant(want: WantEntry): void {
+  #handleWant(want: WantEntry): void {
     const name = keyOfBlock(want.cid)
-    this.#forget(name)
+    this.#removeUnmet(name)
     if (want.cancel) this.#answers.delete(name)
     else if (this.#deps.store.has(want.cid)) this.#answer(want)
     else {
@@ -181,11 +181,11 @@ export class BitswapPeer {
   #answer({ cid, type }: WantEntry): void {
     const name = keyOfBlock(cid)
     const inPlace = (this.#deps.store.sizeOf(cid) ?? 0) <= inlineAnswerBytes
-    const tellsBlock = type === 'block' || inPlace || this.#answers.get(name)?.tells === 'block'
-    this.#answers.set(name, { cid, tells: tellsBlock ? 'block' : 'have' })
+    const sendsBlock = type === 'block' || inPlace || this.#answers.get(name)?.tells === 'block'
+    this.#answers.set(name, { cid, tells: sendsBlock ? 'block' : 'have' })
   }
 
-  #forget(name: string): void {
+  #removeUnmet(name: string): void {
     if (this.#unmet.delete(name)) this.#deps.unmet.giveBack(this.peer, 1)
   }
 
@@ -197,11 +197,11 @@ export class BitswapPeer {
     const name = keyOfBlock(cid)
     const waiting = this.#waiting.get(name)
     if (!waiting) {
-      for (const supplier of this.#suppliers) supplier.hearNoise()
+      for (const supplier of this.#suppliers) supplier.reportNoise()
       return
     }
     this.#waiting.delete(name)
-    for (const supplier of waiting.suppliers) await supplier.hearAnswer(waiting.cid, bytes)
+    for (const supplier of waiting.suppliers) await supplier.reportAnswer(waiting.cid, bytes)
   }
 
   #pump(): void {
@@ -210,7 +210,7 @@ export class BitswapPeer {
     const { signal } = this.#dropped
     this.#sendAll(signal)
       .catch((error) => {
-        if (codeOf(error) === 'NOT_TAKEN') this.#deps.held.told.refuse(this.peer, error)
+        if (codeOf(error) === 'NOT_TAKEN') this.#deps.held.outbound.refuse(this.peer, error)
         if (!signal.aborted) this.drop(error)
       })
       .finally(() => {
@@ -222,7 +222,7 @@ export class BitswapPeer {
   async #sendAll(signal: AbortSignal): Promise<void> {
     const { network, clock, held } = this.#deps
     while (!signal.aborted && this.#asks.size + this.#answers.size > 0) {
-      using share = held.told.share(this.peer)
+      using share = held.outbound.share(this.peer)
       const parts = await this.#nextParts(share, signal)
       this.#room.resolve()
       this.#room = Promise.withResolvers()
@@ -238,7 +238,7 @@ export class BitswapPeer {
     }
   }
 
-  /** What the next message says, as far as there is room for it: one block at least. */
+  /** Dequeues the parts of the next message, within the memory budget. Waits for memory only if it has no part yet. */
   async #nextParts(share: Share, signal: AbortSignal): Promise<Part[]> {
     const parts: Part[] = []
     // Under an upload limit, our own wants and the peer's cancellations should not wait long behind a message.
@@ -260,7 +260,7 @@ export class BitswapPeer {
         if (parts.length > 0) break
         await share.take(blockBytes, { signal })
       }
-      // It may have been withdrawn meanwhile.
+      // The peer may have canceled the want in the meantime.
       if (this.#answers.get(name) !== answer) continue
       this.#answers.delete(name)
       add(
@@ -283,7 +283,7 @@ export class BitswapPeer {
   }
 }
 
-/** A fetch's side of a Bitswap peer. */
+/** One fetch's handle for requesting blocks from a `BitswapPeer`, which all fetches share. */
 export class BitswapSupplier implements Supplier {
   readonly #bitswap: BitswapPeer
   readonly #events: SupplierEvents & { onHave?: (cid: CID) => void }
@@ -305,24 +305,24 @@ export class BitswapSupplier implements Supplier {
     this.#bitswap.withdraw(this)
   }
 
-  /** Resolves when there is room for more. */
-  async hearAnswer(cid: CID, bytes: Uint8Array | undefined): Promise<void> {
+  /** Resolves when the fetch is ready for the next answer. */
+  async reportAnswer(cid: CID, bytes: Uint8Array | undefined): Promise<void> {
     await this.#events.onAnswer(cid, bytes)
   }
 
-  hearBytes(bytes: number): void {
+  reportBytes(bytes: number): void {
     this.#events.onBytes?.(bytes)
   }
 
-  hearNoise(): void {
+  reportNoise(): void {
     this.#events.onNoise?.()
   }
 
-  hearHave(cid: CID): void {
+  reportHave(cid: CID): void {
     this.#events.onHave?.(cid)
   }
 
-  hearGone(reason: unknown): void {
+  reportGone(reason: unknown): void {
     this.#events.onGone(reason)
   }
 }

@@ -1,11 +1,10 @@
-// Bitswap 1.2 with everybody who speaks it: reads their messages, whether each comes on a stream of its own or many on one,
-// and keeps one BitswapPeer for each of them.
+// Serves Bitswap 1.2. It reads incoming messages, whether a peer opens a stream for each or sends many on one, and
+// keeps one `BitswapPeer` per remote peer.
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { Scope } from '../../base/scope.ts'
-import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { PeerBudget } from '../../core/peer-budget.ts'
 import type { Channel } from '../../core/ports.ts'
@@ -13,9 +12,10 @@ import { bitswapProtocol } from './bitswap-message.ts'
 import { type BitswapDeps, BitswapPeer, BitswapSupplier } from './bitswap-peer.ts'
 import { ExchangeError } from './errors.ts'
 import { Incoming } from './incoming.ts'
+import { exchangeLimits } from './limits.ts'
 import type { SupplierEvents } from './supplier.ts'
 
-/** How often wants that could not be met are looked at again. */
+/** How often unmet wants are checked against the store. */
 const meetWantsEveryMs = 1_000
 
 export class Bitswap implements AsyncDisposable {
@@ -25,14 +25,14 @@ export class Bitswap implements AsyncDisposable {
   #cancelTimer: (() => void) | undefined
 
   private constructor(deps: Omit<BitswapDeps, 'unmet'> & { log: Log }) {
-    const unmet = new PeerBudget({ most: limits.bitswapUnmetMax, each: limits.bitswapWantsMax })
+    const unmet = new PeerBudget({ most: exchangeLimits.bitswapUnmetMax, each: exchangeLimits.bitswapWantsMax })
     this.#deps = { ...deps, unmet }
   }
 
   static async open(deps: Omit<BitswapDeps, 'unmet'> & { log: Log }): Promise<Bitswap> {
     const bitswap = new Bitswap(deps)
     const { network } = deps
-    const options = { streamsMax: limits.bitswapStreamsMax }
+    const options = { streamsMax: exchangeLimits.bitswapStreamsMax }
     bitswap.#scope.defer(await network.handle(bitswapProtocol, options, (channel) => bitswap.#serve(channel)))
     bitswap.#scope.defer(
       network.onPeer(({ peer, connected }) => {
@@ -74,10 +74,10 @@ export class Bitswap implements AsyncDisposable {
     const { clock, held, log } = this.#deps
     const { peer } = channel
     const onBytes = (bytes: number) => this.#peers.get(peer)?.receiving(bytes)
-    const incoming = new Incoming(channel, { clock, budget: held.heard, onBytes })
+    const incoming = new Incoming(channel, { clock, budget: held.inbound, onBytes })
     const receive = (message: Uint8Array) => this.#peer(peer).receive(message)
     try {
-      while (await incoming.next(limits.bitswapMessageBytesMax, receive)) this.#watchWants()
+      while (await incoming.next(exchangeLimits.bitswapMessageBytesMax, receive)) this.#watchWants()
       await channel.close()
     } catch (error) {
       log.debug(`Bitswap with ${peer}: ${sentenceOf(error)}`)

@@ -1,4 +1,4 @@
-// The client's side of the block protocol: a supplier for a fetch, and the short question who has something.
+// The client side of the block protocol: a supplier for fetches, and a one-off query whether a peer has a block.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { ByteReader } from '../../base/frames.ts'
@@ -6,6 +6,7 @@ import { limits } from '../../core/limits.ts'
 import type { Channel } from '../../core/ports.ts'
 import { encodeQuestion, type Question } from './blocks-protocol.ts'
 import { ExchangeError } from './errors.ts'
+import { exchangeLimits } from './limits.ts'
 import type { Presence, Supplier, SupplierEvents } from './supplier.ts'
 
 export interface Asked {
@@ -16,8 +17,8 @@ export interface Asked {
 export class BlocksSupplier implements Supplier {
   readonly #channel: Channel
   readonly #events: SupplierEvents
-  /** Asked and not answered, in order. */
-  #open: Asked[] = []
+  /** Requests in the order sent. The first `#answered` of them have been answered. */
+  #requests: Asked[] = []
   #answered = 0
   #presences: Presence[] = []
   #closed = false
@@ -33,10 +34,10 @@ export class BlocksSupplier implements Supplier {
   }
 
   ask(cids: CID[], question: Question = 'want'): void {
-    for (let at = 0; at < cids.length; at += limits.blocksRequestWantsMax) {
-      const some = cids.slice(at, at + limits.blocksRequestWantsMax)
-      for (const cid of some) this.#open.push({ question, cid })
-      this.#channel.write([encodeQuestion(question, some)]).catch((error) => this.#gone(error))
+    for (let at = 0; at < cids.length; at += exchangeLimits.blocksRequestWantsMax) {
+      const some = cids.slice(at, at + exchangeLimits.blocksRequestWantsMax)
+      for (const cid of some) this.#requests.push({ question, cid })
+      this.#channel.write([encodeQuestion(question, some)]).catch((error) => this.#fail(error))
     }
   }
 
@@ -55,7 +56,7 @@ export class BlocksSupplier implements Supplier {
     try {
       while (!(await reader.atEnd())) {
         const size = await reader.varint()
-        const asked = this.#open[this.#answered++]
+        const asked = this.#requests[this.#answered++]
         if (!asked) throw new ExchangeError('PEER_BROKEN', 'the peer sent what nobody asked for')
         const { question, cid } = asked
         if (this.#answered > 1024) this.#forgetAnswered()
@@ -66,16 +67,16 @@ export class BlocksSupplier implements Supplier {
         else await this.#receiveBlock(reader, cid, size - 1)
         if (this.#closed) return
       }
-      this.#gone(new ExchangeError('PEER_BROKEN', 'the peer closed the stream', { retryable: true }))
+      this.#fail(new ExchangeError('PEER_BROKEN', 'the peer closed the stream', { retryable: true }))
     } catch (error) {
-      this.#gone(error)
+      this.#fail(error)
     }
   }
 
-  /** Answers that arrive together are reported together. */
+  /** Buffers the answer to a `have` query, so that answers that arrive together are reported in one call. */
   #receivePresence(reader: ByteReader, presence: Presence): void {
     this.#presences.push(presence)
-    if (reader.buffered > 0 && this.#open[this.#answered]?.question === 'have') return
+    if (reader.buffered > 0 && this.#requests[this.#answered]?.question === 'have') return
     this.#events.onPresence?.(this.#presences.splice(0))
   }
 
@@ -85,23 +86,23 @@ export class BlocksSupplier implements Supplier {
       const bytes = await reader.exact(sizeBytes, { into: memory?.bytes })
       if (!this.#closed) await this.#events.onAnswer(cid, bytes, memory)
     } finally {
-      memory?.letGo()
+      memory?.release()
     }
   }
 
   #forgetAnswered(): void {
-    this.#open = this.#open.slice(this.#answered)
+    this.#requests = this.#requests.slice(this.#answered)
     this.#answered = 0
   }
 
-  #gone(reason: unknown): void {
+  #fail(reason: unknown): void {
     if (this.#closed) return
     this.close()
     this.#events.onGone(reason)
   }
 }
 
-/** Asks over a stream of its own whether the peer has the block. */
+/** Asks whether the peer has a block, and then closes the channel. */
 export async function askHave(channel: Channel, cid: CID, options: Abortable): Promise<boolean> {
   try {
     await channel.write([encodeQuestion('have', [cid])], options)

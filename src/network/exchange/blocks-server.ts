@@ -1,6 +1,6 @@
-// Serves the block protocol on one stream: reads questions, and answers them in order. Blocks are read some way ahead of
-// the socket, as far as there is room for them, and small answers leave together. A peer that does not read its answers stops
-// being read itself, and is dropped by the stream after a while.
+// Serves the block protocol on one stream, answering requests in order. Blocks are read ahead of the socket as far as
+// the memory budget allows, and small answers are sent together. If a peer does not read its answers, its requests are
+// no longer read, and the stream eventually times out.
 
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
@@ -11,38 +11,38 @@ import { limits } from '../../core/limits.ts'
 import type { Share } from '../../core/peer-budget.ts'
 import type { BlockStore, Channel } from '../../core/ports.ts'
 import { decodeQuestion, questionBytesMax } from './blocks-protocol.ts'
-import type { Held } from './memory-budgets.ts'
 import { Incoming } from './incoming.ts'
 import { exchangeLimits } from './limits.ts'
 import { Loans } from './loans.ts'
+import type { MemoryBudgets } from './memory-budgets.ts'
 import type { Throttle } from './throttle.ts'
 
-/** Answers are handed to the stream in pieces of about this size. */
+/** Buffered answers are written to the stream when they reach this size. */
 const pieceBytes = 256 * 1024
-/** And before there are more than these, however small. */
+/** Buffered answers are also written when they reach this many pieces, however small. */
 const piecesMost = 2_048
-/** Blocks read at a time: enough to hide the disk. */
-const together = 8
+/** Concurrent block reads: enough to hide disk latency. */
+const concurrentReads = 8
 
-/** What an answer costs beside its block. */
+/** Memory charged for each answer in addition to its block. */
 const answerBytes = 256
 
 export interface ServingDeps {
   store: BlockStore
-  /** Undefined for a block that this peer is not served. Default: the store's. */
+  /** Returns undefined for a block that the client may not get. Default: the store's `sizeOf`. */
   sizeOf?: BlockStore['sizeOf']
   clock: Clock
-  held: Held
+  held: MemoryBudgets
   upload: Pick<Throttle, 'bytesPerSecond'>
-  /** Hears of every block, with its bytes. */
+  /** Called with the size of every block that is sent. */
   onSent: (bytes: number) => void
 }
 
 /** Serves until the client closes the stream. */
 export async function serveBlocks(channel: Channel, deps: ServingDeps): Promise<void> {
-  const { heard, told } = deps.held
-  const incoming = new Incoming(channel, { clock: deps.clock, budget: heard })
-  using share = told.share(channel.peer)
+  const { inbound, outbound } = deps.held
+  const incoming = new Incoming(channel, { clock: deps.clock, budget: inbound })
+  using share = outbound.share(channel.peer)
   using loans = new Loans(deps.store, channel)
   const answers = new Answers(channel, share, loans)
   const answer = async (frame: Uint8Array) => {
@@ -59,9 +59,9 @@ export async function serveBlocks(channel: Channel, deps: ServingDeps): Promise<
     await answers.end()
     await channel.close()
   } catch (error) {
-    // Its other streams would only wait as long, one after the other.
-    if (codeOf(error) === 'NOT_TAKEN') told.refuse(channel.peer, error)
-    // Nothing more may be sent from memory that is about to be somebody else's.
+    // The peer stopped reading. Fail its other waiting streams too, or each would time out in turn.
+    if (codeOf(error) === 'NOT_TAKEN') outbound.refuse(channel.peer, error)
+    // Stop sending now: the lent buffers are about to be returned and reused.
     channel.abort(error as Error)
     throw error
   }
@@ -72,11 +72,11 @@ async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, answers: Answe
   const ahead: { size: number | undefined; bytes: Promise<Uint8Array | undefined> }[] = []
   let checks = 0
   const read = (cid: CID, size: number | undefined) => {
-    // What cannot be read any more is missing, for whatever reason.
+    // A block that cannot be read, for any reason, is reported as missing.
     const bytes = size === undefined ? Promise.resolve(undefined) : loans.read(cid, size).catch(() => undefined)
     ahead.push({ size, bytes })
     if (size !== undefined && size <= limits.inlineBytesMax && checks++ < exchangeLimits.checkedBlocksMax)
-      void noticeRot(deps, cid, bytes).catch(() => {})
+      void detectCorruption(deps, cid, bytes).catch(() => {})
   }
   const sendFirst = async () => {
     const { size, bytes: reading } = ahead.shift()!
@@ -86,7 +86,7 @@ async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, answers: Answe
   }
   for (const cid of cids) {
     const size = sizeFor(deps, cid)
-    if (ahead.length === together) await sendFirst()
+    if (ahead.length === concurrentReads) await sendFirst()
     let hasRoom = answers.tryReserve(size)
     for (; !hasRoom && ahead.length > 0; hasRoom = answers.tryReserve(size)) await sendFirst()
     if (!hasRoom) await answers.reserve(size)
@@ -98,8 +98,15 @@ async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, answers: Answe
   while (ahead.length > 0) await sendFirst()
 }
 
-/** A verified read sets a rotten block aside. Otherwise its only holder would send it again and again, and count as a copy. */
-async function noticeRot({ store }: ServingDeps, cid: CID, reading: Promise<Uint8Array | undefined>): Promise<void> {
+/**
+ * If a block is corrupt, triggers a verified read, which makes the store set it aside. Otherwise this peer would keep
+ * sending the block, and would still count as having a copy.
+ */
+async function detectCorruption(
+  { store }: ServingDeps,
+  cid: CID,
+  reading: Promise<Uint8Array | undefined>,
+): Promise<void> {
   const bytes = await reading
   if (bytes && !matches(cid, bytes)) await store.get(cid)
 }
@@ -112,7 +119,7 @@ function head(sizeBytes: number | undefined): Uint8Array {
   return varintBytes(sizeBytes === undefined ? 0 : sizeBytes + 1)
 }
 
-/** Answers on their way to the stream, each with the room that was reserved for it. */
+/** Buffers answers for the stream, and releases their reserved memory once they are sent. */
 class Answers {
   readonly #channel: Channel
   readonly #share: Share
@@ -120,7 +127,7 @@ class Answers {
   #pieces: Uint8Array[] = []
   #bytes = 0
   #reserved = 0
-  /** The last write, until the other side has taken it. */
+  /** The last write. It resolves when the client has accepted the data. */
   #writing = Promise.resolve()
 
   constructor(channel: Channel, share: Share, loans: Loans) {
@@ -129,30 +136,30 @@ class Answers {
     this.#share = share
   }
 
-  /** Takes room for an answer with a block of this size, if there is any now. */
+  /** Reserves memory for an answer with a block of this size. Returns false if the budget is used up. */
   tryReserve(blockBytes = 0): boolean {
     return this.#share.tryTake(blockBytes + answerBytes)
   }
 
-  /** Waits for it; what is here goes first, as there may be room for nothing else. */
+  /** Like `tryReserve`, but waits. It sends the buffered answers first, since they may occupy the whole budget. */
   async reserve(blockBytes = 0): Promise<void> {
     if (this.tryReserve(blockBytes)) return
     await this.end()
     await this.#share.take(blockBytes + answerBytes, { signal: this.#channel.gone })
   }
 
-  /** Resolves when the other side has taken all of them. */
+  /** Flushes, and resolves when the client has accepted all answers. */
   async end(): Promise<void> {
     await this.flush()
     await this.#writing
   }
 
-  /** Resolves when the other side has taken those that were handed to the stream. */
+  /** Resolves when the client has accepted the answers already written to the stream. */
   taken(): Promise<void> {
     return this.#writing
   }
 
-  /** An answer for which room of this size was reserved. */
+  /** Buffers an answer. Memory for `blockBytes` must have been reserved. */
   async add(blockBytes: number | undefined, ...pieces: (Uint8Array | undefined)[]): Promise<void> {
     this.#reserved += (blockBytes ?? 0) + answerBytes
     for (const piece of pieces) {
@@ -163,7 +170,7 @@ class Answers {
     if (this.#bytes >= pieceBytes || this.#pieces.length >= piecesMost) await this.flush()
   }
 
-  /** Hands over what is here, and waits for what was handed over before: so the wire is never idle. */
+  /** Writes the buffered answers, but waits only for the previous write, so that the link is never idle. */
   async flush(): Promise<void> {
     if (this.#pieces.length === 0) return
     const pieces = gathered(this.#pieces)
@@ -176,13 +183,13 @@ class Answers {
       this.#share.giveBack(reserved)
       this.#loans.sent(pieces)
     })
-    // Who waits for it hears of a failure; so does the next one.
+    // Avoids an unhandled rejection. The next `flush`, `end` or `taken` reports the failure.
     this.#writing.catch(() => {})
     await before
   }
 }
 
-/** Runs of small pieces become one each: a stream pays for every piece. */
+/** Concatenates consecutive small pieces, because a stream has an overhead per piece. */
 function gathered(pieces: Uint8Array[]): Uint8Array[] {
   const result: Uint8Array[] = []
   let run: Uint8Array[] = []

@@ -1,6 +1,5 @@
-// What a dag-pb node says about the sizes of what it links to (Tsize, of the whole DAG below each link). Claims of whoever
-// made the node: good for a progress bar, never relied on.
-// Format: https://ipld.io/specs/codecs/dag-pb/spec/
+// Reads the sizes that a dag-pb node declares for its links (Tsize, the size of the whole DAG below a link). They are
+// unverified, so they are used only to show progress. Format: https://ipld.io/specs/codecs/dag-pb/spec/
 
 import { fields } from '../../base/protobuf.ts'
 import { type Block, codecs } from '../../core/block.ts'
@@ -8,7 +7,7 @@ import { type Block, codecs } from '../../core/block.ts'
 const linkField = 2
 const tsizeField = 3
 
-/** Bytes of the block and of the whole DAG below it; undefined where that is not said, or cannot be read. */
+/** The size of the block plus the DAG below it; undefined if the block does not declare it or cannot be decoded. */
 export function claimedDagBytes({ cid, bytes }: Block): number | undefined {
   if (cid.code !== codecs.dagPb) return cid.code === codecs.raw ? bytes.byteLength : undefined
   let total = bytes.byteLength

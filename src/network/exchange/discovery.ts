@@ -1,6 +1,6 @@
-// Finds the peers that a fetch may ask. It starts with the hints and the providers of the root, and repeats that search while the
-// fetch needs more. Content may be spread so that these have only part of it: when all suppliers lack a block, that block is
-// looked up too, and every running member becomes a candidate.
+// Finds the peers that a fetch may ask. It starts with the hints (here, peers that the caller suggests) and the
+// providers of the root, and repeats that search while the fetch needs more. These peers may have only part of the
+// content: when all of them lack a block, that block is looked up too, and every running member becomes a candidate.
 import type { CID } from 'multiformats/cid'
 import { linkedController } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
@@ -30,7 +30,7 @@ export interface DiscoveryDeps extends SearchContext {
   onSearched: () => void
   /** True if the search should be repeated. */
   needsMore: () => boolean
-  /** It will be repeated now. Returns the least time until the next repetition, in milliseconds. */
+  /** Called before a repeated search. Returns the minimum time until the next one, in milliseconds. */
   onRepeat: () => number
 }
 
@@ -41,7 +41,7 @@ export class Discovery {
   readonly #deps: DiscoveryDeps
   /** Peers that a hint or a search named, as opposed to members that are asked on the off chance. */
   readonly #named = new Set<PeerId>()
-  /** One that has ended without success keeps its place until the next search for the root, which limits their rate. */
+  /** Block lookups. An unsuccessful one keeps its slot until the next search for the root, which limits their rate. */
   readonly #lookups = new Map<Want, { stop: AbortController; isOver: boolean }>()
   #lookupCount = 0
   readonly #hurry = new AbortController()
@@ -54,7 +54,7 @@ export class Discovery {
     return this.#named.has(peer)
   }
 
-  /** Resolves when the signal has aborted. */
+  /** Searches for the root's providers, and again with backoff whenever more are needed, until the signal aborts. */
   async run(hints: readonly PeerInfo[]): Promise<void> {
     const { root, clock, signal, onSearch, onSearched, needsMore, onRepeat } = this.#deps
     for (const hint of hints) this.#found(hint)
@@ -71,7 +71,7 @@ export class Discovery {
     }
   }
 
-  /** A session that stays open after the hints have brought everything needs no search. */
+  /** Gives the hinted peers a head start, and postpones the search further for as long as no block is wanted. */
   async #waitForHints(): Promise<void> {
     const { clock, wants, signal } = this.#deps
     const ended = AbortSignal.any([signal, this.#hurry.signal])
@@ -79,7 +79,7 @@ export class Discovery {
     while (!ended.aborted && wants.size === 0) await sleep(clock, searchAgainFirstMs, ended).catch(() => {})
   }
 
-  /** A peer has failed, or all lack a block: the search no longer waits for the hints. */
+  /** Ends the hinted peers' head start. Called when a peer fails or all suppliers lack a block. */
   hurry(): void {
     this.#hurry.abort()
   }
@@ -125,7 +125,10 @@ export class Discovery {
   }
 }
 
-/** Multiples of the golden ratio: successive values cover [0, 1) evenly, so that successive lookups hit different groups. */
+/**
+ * The fractional part of `index` times the golden ratio. Successive values cover [0, 1) evenly, so successive lookups
+ * pick blocks of different groups.
+ */
 function spreadFraction(index: number): number {
   return (index * 0.618_033_988_75) % 1
 }

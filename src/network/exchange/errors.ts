@@ -1,4 +1,4 @@
-// What can go wrong while fetching from others. Only NO_PROVIDERS reaches people; the rest ends one peer's part in a fetch.
+// The errors of fetching blocks. Only NO_PROVIDERS is shown to users; the others end one peer's part in a fetch.
 import { CodedError } from '../../base/errors.ts'
 
 export type ExchangeErrorCode = 'NO_PROVIDERS' | 'PEER_BROKEN' | 'CLOSED'

@@ -1,4 +1,5 @@
-// The exchange of blocks with others: serves both protocols, and fetches over whichever a peer speaks, potluck's own first.
+// The block exchange. It serves both potluck's block protocol and Bitswap, and fetches over whichever a peer supports,
+// preferring potluck's own.
 
 import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
@@ -6,7 +7,6 @@ import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { Scope } from '../../base/scope.ts'
 import { isSealed } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
 import { restricted } from '../../core/members-only.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type {
@@ -28,9 +28,10 @@ import { blocksProtocol } from './blocks-protocol.ts'
 import { serveBlocks } from './blocks-server.ts'
 import { ExchangeError } from './errors.ts'
 import { Session } from './fetch-session.ts'
-import { newHeld } from './memory-budgets.ts'
 import { IdleSuppliers } from './idle-suppliers.ts'
 import { LastSupplier } from './last-supplier.ts'
+import { exchangeLimits } from './limits.ts'
+import { newMemoryBudgets } from './memory-budgets.ts'
 import { MovingSupplier } from './moving-supplier.ts'
 import { Pacing } from './pacing.ts'
 import { Siblings } from './siblings.ts'
@@ -46,6 +47,8 @@ export interface ExchangeDeps {
   findProviders: FindProviders
   /** The members that are believed to be running. A fetch asks them for blocks that none of its suppliers has. */
   members?: () => readonly PeerInfo[]
+  /** Returns false while connected peers would not answer this peer. For example, members do not answer a hub. */
+  asksConnected?: () => boolean
   /** True for a storage machine. It is served only encrypted blocks, and asked for no others. */
   isBlind?: (peer: PeerId) => boolean
   clock: Clock
@@ -53,7 +56,7 @@ export interface ExchangeDeps {
 }
 
 export interface ExchangeOptions {
-  /** Bytes per second for all background fetches together; without one they take what there is. */
+  /** Bytes per second for all background fetches together; undefined is no limit. */
   backgroundRate?: number | undefined
   /** Bytes per second for all block traffic in each direction; 0 or undefined is no limit. */
   uploadRate?: number | undefined
@@ -64,24 +67,24 @@ export interface ExchangeStatus {
   /** Bytes of blocks since the start. */
   bytesSent: number
   bytesReceived: number
-  /** Bytes that others make this peer keep in memory now. */
+  /** Bytes currently buffered for other peers' requests and answers. */
   readonly heldBytes: number
 }
 
-/** Registers the protocols. */
+/** Starts serving both protocols, and returns the exchange through which this peer fetches. */
 export async function openExchange(given: ExchangeDeps, options: ExchangeOptions = {}): Promise<Exchange> {
   const throttles = { upload: new Throttle(given), download: new Throttle(given) }
   throttles.upload.limit(options.uploadRate)
   throttles.download.limit(options.downloadRate)
   const network = throttledNetwork(given.network, throttles)
   const deps = { ...given, ...throttles, network }
-  const held = newHeld()
+  const held = newMemoryBudgets()
   await using scope = new Scope()
   const status: ExchangeStatus = {
     bytesSent: 0,
     bytesReceived: 0,
     get heldBytes() {
-      return held.heard.taken + held.told.taken
+      return held.inbound.taken + held.outbound.taken
     },
   }
   const onSent = (bytes: number) => {
@@ -100,10 +103,10 @@ export async function openExchange(given: ExchangeDeps, options: ExchangeOptions
     const sizeOf = (cid: CID) => (isBlind(peer) && !isSealed(cid) ? undefined : deps.store.sizeOf(cid))
     return { ...deps, held, onSent, sizeOf }
   }
-  const handling = { streamsMax: limits.blocksStreamsMax }
+  const handling = { streamsMax: exchangeLimits.blocksStreamsMax }
   scope.defer(await network.handle(blocksProtocol, handling, (channel) => serveBlocks(channel, serving(channel.peer))))
   const pacing = new Pacing(deps, { bytesPerSecond: options.backgroundRate })
-  return new Exchange({ ...deps, network: withStreamSlots(network), pacing }, bitswap, status, scope.move())
+  return new Exchange({ ...deps, pacing }, bitswap, status, scope.move())
 }
 
 type Parts = ExchangeDeps & Throttles & { pacing: Pacing }
@@ -118,18 +121,21 @@ export class Exchange implements Fetcher, AsyncDisposable {
   readonly #idle: IdleSuppliers
 
   constructor(deps: Parts, bitswap: Bitswap, status: ExchangeStatus, scope: Scope) {
-    this.#deps = deps
+    const network = withStreamSlots(deps.network, (peer) => this.#idle.closeOne(peer))
+    this.#deps = { ...deps, network }
     this.#bitswap = bitswap
     this.#status = status
     this.#scope = scope
-    this.#idle = scope.use(new IdleSuppliers(deps.clock))
+    this.#idle = scope.use(new IdleSuppliers(deps.clock, network.isAwaited))
     this.lastSupplier = scope.use(
       new LastSupplier({
         ...deps,
-        // Under a download limit, a session decides how much may be asked for.
-        mayAsk: (peer, cid) => !isSealed(cid) && this.#mayAsk(peer, cid) && !deps.pacing.isDownloadLimited,
+        // Under a download limit, requests must go through a session, which paces them.
+        mayAsk: (peer, cid) => !isSealed(cid) && this.#mayAskConnected(peer, cid) && !deps.pacing.isDownloadLimited,
         connect: (peer, events) => {
-          const asked = deps.network.connected().slice(0, limits.askedPeersMax)
+          // Use only peers that `askConnected` would ask. The oldest connections come first, so a peer stays among them
+          // while its stream is open.
+          const asked = deps.network.connected().slice(0, exchangeLimits.askedPeersMax)
           const found = asked.find((one) => one.peer === peer && one.protocols.includes(blocksProtocol))
           return found && this.#connect(found, events, {})
         },
@@ -137,7 +143,7 @@ export class Exchange implements Fetcher, AsyncDisposable {
     )
   }
 
-  /** Other settings from now on. */
+  /** Applies new rate limits, also to running transfers. */
   change({ backgroundRate, uploadRate, downloadRate }: ExchangeOptions): void {
     this.#deps.upload.limit(uploadRate)
     this.#deps.download.limit(downloadRate)
@@ -146,10 +152,10 @@ export class Exchange implements Fetcher, AsyncDisposable {
 
   session(root: CID, lease: Lease | undefined, options: FetchOptions = {}): Session {
     const { store } = this.#deps
-    return this.sessionInto(lease ? store.writer(lease) : forgetful(store), root, options)
+    return this.sessionInto(lease ? store.writer(lease) : discardingWriter(store), root, options)
   }
 
-  /** A session that gives what it fetches to a writer of the caller's, and disposes of that. */
+  /** A session that passes fetched blocks to the given writer, and disposes of the writer when it ends. */
   sessionInto(writer: BlockWriter, root: CID, options: FetchOptions): Session {
     const { network, store, linksOf, findProviders, members = () => [], pacing, clock, log } = this.#deps
     const deps = {
@@ -172,11 +178,11 @@ export class Exchange implements Fetcher, AsyncDisposable {
     return new Session(deps, root, options)
   }
 
-  /** Connected peers that say they have a block, as they answer. */
+  /** Yields the connected peers that report having a block, in the order of their answers. */
   async *askConnected(cid: CID, { signal }: Abortable = {}): AsyncGenerator<PeerInfo> {
     const { network, clock } = this.#deps
-    const able = network.connected().filter(({ peer }) => this.#mayAsk(peer, cid))
-    const asked = able.slice(0, limits.askedPeersMax)
+    const able = network.connected().filter(({ peer }) => this.#mayAskConnected(peer, cid))
+    const asked = able.slice(0, exchangeLimits.askedPeersMax)
     const answers = new Map<PeerId, Promise<{ peer: Connected; has: boolean }>>()
     for (const peer of asked) {
       const question = withDeadline(clock, times.askMs, `asking ${peer.peer}`, (each) => this.#ask(peer, cid, each), {
@@ -206,15 +212,22 @@ export class Exchange implements Fetcher, AsyncDisposable {
     return this.#scope.close()
   }
 
-  /** A storage machine must not learn a plain CID, and has no use for plain content. */
+  /**
+   * Whether `peer` may be asked for a block. If either side is a storage machine, the block must be encrypted: such a
+   * machine must not learn a plain CID, and has no use for plain content.
+   */
   #mayAsk(peer: PeerId, cid: CID): boolean {
     const { isBlind, network } = this.#deps
     return isSealed(cid) || !(isBlind?.(peer) || isBlind?.(network.self))
   }
 
+  #mayAskConnected(peer: PeerId, cid: CID): boolean {
+    return this.#deps.asksConnected?.() !== false && this.#mayAsk(peer, cid)
+  }
+
   async #ask(peer: Connected, cid: CID, signal: AbortSignal): Promise<boolean> {
     const { network } = this.#deps
-    // Right after connecting nobody has told yet what it speaks.
+    // Just after connecting, a peer's protocols are not known yet.
     if (peer.protocols.includes(blocksProtocol) || peer.protocols.length === 0)
       return await askHave(await network.open(peer.peer, [blocksProtocol], { signal }), cid, { signal })
     if (peer.protocols.includes(bitswapProtocol)) return await this.#bitswap.askHave(peer.peer, cid, { signal })
@@ -244,14 +257,14 @@ export class Exchange implements Fetcher, AsyncDisposable {
     const reopen = (more: Abortable) => open([blocksProtocol], more)
     if (channel.protocol === blocksProtocol)
       return this.#idle.lend(new MovingSupplier({ network, reopen }, channel, counted))
-    // Only to learn what it speaks: Bitswap has a stream of its own for all fetches.
+    // This stream only served to negotiate the protocol. Bitswap uses one shared stream for all fetches.
     channel.abort(new ExchangeError('CLOSED', 'not needed'))
     return this.#bitswap.supplier(provider.peer, counted)
   }
 }
 
-/** A writer that keeps nothing. */
-export function forgetful(store: Pick<BlockStore, 'has'>): BlockWriter {
+/** A writer that discards all blocks. */
+export function discardingWriter(store: Pick<BlockStore, 'has'>): BlockWriter {
   return {
     put: async () => {},
     putReference: async () => {},

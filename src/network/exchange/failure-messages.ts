@@ -1,4 +1,5 @@
-// Why a fetch waits or gives up, as a sentence: who was asked and what became of them, what has come so far, and how to go on.
+// The messages for a fetch that is waiting or gives up: which providers were asked and with what result, how much has
+// been received, and how to continue.
 import type { CID } from 'multiformats/cid'
 import type { PeerId } from '../../core/peer.ts'
 import type { FetchReport } from '../../core/ports.ts'
@@ -6,22 +7,22 @@ import { formatSize, formatTime } from '../../core/units.ts'
 import { ExchangeError } from './errors.ts'
 import type { Want } from './wants.ts'
 
-export interface Hopeless {
-  /** A block that nobody brings. */
+export interface FetchFailure {
+  /** A block that no supplier has delivered. */
   cid: CID
   want: Want | undefined
-  /** The suppliers that are there. */
+  /** The current suppliers: the providers to which the fetch is connected. */
   lines: readonly PeerId[]
-  /** Those of them that do not have the block, or sent something else. */
+  /** The current suppliers that lack the block or sent a corrupt copy. */
   lackers: readonly PeerId[]
-  /** Those that failed since the last search, each with the reason. */
+  /** The providers that failed since the last search, each with the reason. */
   failed: string[]
   /** The last supplier that was lost, with the reason. */
   lost: string | undefined
   report: FetchReport
 }
 
-export function hopeless({ cid, want, lines, lackers, failed, lost, report }: Hopeless): ExchangeError {
+export function noProvidersError({ cid, want, lines, lackers, failed, lost, report }: FetchFailure): ExchangeError {
   const wrong = lines.flatMap((peer) => (want?.wrongAt.has(peer) ? [`${peer}: ${want.wrongAt.get(peer)}`] : []))
   const lacking = lackers.length - wrong.length
   const silent = lines.filter((peer) => !lackers.includes(peer))
@@ -41,7 +42,7 @@ export function hopeless({ cid, want, lines, lackers, failed, lost, report }: Ho
   return new ExchangeError('NO_PROVIDERS', why, { retryable: true })
 }
 
-/** While nothing comes: how many suppliers were found, or which was lost last, and for how long it will wait. */
+/** The progress note of a stalled fetch: the number of suppliers or the last one lost, and the time remaining. */
 export function waiting({ found, lost, leftMs }: { found: number; lost: string | undefined; leftMs: number }): string {
   const left = `giving up in ${formatTime(leftMs)}`
   if (found > 0) return `${found} found, nothing comes, ${left}`

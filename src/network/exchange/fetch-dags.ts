@@ -1,5 +1,5 @@
-// Going through DAGs while their blocks come: what is here is taken from the store, the rest is wanted, as far ahead as the links that
-// are known allow. Whom to ask for it is the session's business.
+// Walks DAGs while their blocks arrive. Local blocks are read from the store, and the rest are requested as far ahead
+// as the known links allow. The session decides which peer to ask.
 import type { CID } from 'multiformats/cid'
 import { type Block, codecs, isSealed, requireKnownHash } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
@@ -7,20 +7,20 @@ import type { BlockStore, BlockWriter, DagOptions, LinksOf } from '../../core/po
 import type { Awaiting, Listener } from './arrivals.ts'
 import { Frontier } from './frontier.ts'
 import { exchangeLimits } from './limits.ts'
-import { blockFromHere } from './local.ts'
-import type { Tally } from './tally.ts'
+import { readLocalBlock } from './local.ts'
+import type { FetchTally } from './tally.ts'
 
 export interface DagsDeps {
   store: BlockStore
   writer: BlockWriter
   linksOf: LinksOf
-  tally: Tally
+  tally: FetchTally
   want(cid: CID, onArrival: Listener, how: Awaiting): void
-  /** The same promise, unless the fetch fails before. */
+  /** Waits for `promise`, but rejects if the fetch fails first. */
   until(promise: Promise<void>): Promise<void>
 }
 
-/** Throws what the store and `until` throw. */
+/** Fetches the missing blocks below `roots`. Errors of the store and of `until` propagate. */
 export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: DagOptions): Promise<void> {
   const { store, writer, tally } = deps
   const { signal, rereads = false, isKept = true, linksOf = deps.linksOf, onLeaf } = options
@@ -43,7 +43,7 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
       if (block) take(cid, block)
       if (open === 0 || cid.code !== codecs.raw || active === limits.fetchFrontierMax / 2) moved.resolve()
     }
-    // A block that nobody has is still waited for, but gives up its place to the rest of the DAG.
+    // An unavailable block is still awaited, but frees its slot so that the rest of the DAG can be fetched.
     const setAside = () => {
       if (state !== 'active' || open - active >= exchangeLimits.unavailableMax) return
       state = 'unavailable'
@@ -55,9 +55,9 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
   }
   const isCopied = (cid: CID) => options.copiesReferences === true && store.isReference?.(cid) === true
   const readHere = async (cid: CID) => {
-    const block = await blockFromHere(deps, cid, signal, { isPassing: true, isKept, isCopied: isCopied(cid) })
+    const block = await readLocalBlock(deps, cid, signal, { isPassing: true, isKept, isCopied: isCopied(cid) })
     if (block) take(cid, block)
-    block?.memory?.letGo()
+    block?.memory?.release()
     return block !== undefined
   }
   for (;;) {
@@ -70,7 +70,7 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
       const needsBytes = cid.code !== codecs.raw || rereads || onLeaf !== undefined
       const isDerived = isListed && rereads && !onLeaf && isSealed(cid) && (await store.canDerive?.(cid)) === true
       if ((isListed && !needsBytes) || isDerived || ((isListed || store.has(cid)) && (await readHere(cid))))
-        tally.wasHere(store.sizeOf(cid) ?? 0)
+        tally.foundLocally(store.sizeOf(cid) ?? 0)
       else want(cid)
     }
     if (open === 0) break

@@ -1,7 +1,8 @@
-// A running fetch. It walks the DAG, takes what is here from the store, and asks suppliers for the rest: several at once, each
-// with a window of bytes that may be on their way, so that a fast one brings more and a slow one holds up nobody. Whatever
-// arrives is verified before it is stored or shown; who sends something else is asked no more. Searching for more
-// providers begins with the first block that is wanted and goes on while there is something that nobody brings.
+// A running fetch. It walks the DAG, reads local blocks from the store, and requests the rest from several peers, its
+// "suppliers", at once. Each supplier has its own window of outstanding bytes, so a fast one delivers more and a slow
+// one does not delay the others. Every block is verified before it is stored or returned, and a supplier that sends a
+// corrupt one is dropped. The search for providers begins with the first missing block, and is repeated while any is
+// unavailable.
 
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable, linkedController } from '../../base/abort.ts'
@@ -17,6 +18,7 @@ import type {
   FetchReport,
   FetchSession,
   LinksOf,
+  Passing,
   Using,
 } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
@@ -24,30 +26,31 @@ import { Arrivals, type Awaiting, type Listener } from './arrivals.ts'
 import type { SearchContext } from './discovery.ts'
 import { ExchangeError } from './errors.ts'
 import { fetchDags } from './fetch-dags.ts'
-import { blockFromHere } from './local.ts'
+import { exchangeLimits } from './limits.ts'
+import { readLocalBlock } from './local.ts'
 import type { Pace, Pacing } from './pacing.ts'
 import { type Kept, type Sibling, type Siblings, Unflushed } from './siblings.ts'
-import { Silence } from './stall-tracker.ts'
+import { StallTracker } from './stall-tracker.ts'
 import type { Presence, Supplier, SupplierEvents } from './supplier.ts'
-import { SupplierLine } from './supplier-window.ts'
+import { SupplierWindow } from './supplier-window.ts'
 import { Suppliers } from './suppliers.ts'
-import { Tally } from './tally.ts'
+import { FetchTally } from './tally.ts'
 import { Wants } from './wants.ts'
 
 export interface SessionDeps extends Omit<SearchContext, 'root' | 'wants' | 'signal'> {
   store: BlockStore
   writer: BlockWriter
   linksOf: LinksOf
-  /** Dials a provider and gives a supplier in whichever protocol it speaks. */
+  /** Dials a provider and returns a supplier for whichever protocol it supports. */
   connect: (provider: PeerInfo, events: SupplierEvents, options: Abortable) => Promise<Supplier>
   pacing: Pacing
   siblings: Siblings
 }
 
 const checkEveryMs = 1_000
-/** Waiting for longer than this is shown. */
+/** After this long without progress, the fetch reports that it is waiting. */
 const quietMs = 2_000
-/** Blocks that an idle supplier takes over from a busy one at a time: more would mostly be fetched twice. */
+/** The most blocks that an idle supplier is asked for while a busy one owes them. More would mostly arrive twice. */
 const stealBlocks = 2
 
 export class Session implements FetchSession {
@@ -63,15 +66,15 @@ export class Session implements FetchSession {
   #searching: Promise<void> | undefined
   #cancelCheck: (() => void) | undefined
   #dispatching = false
-  readonly #silence: Silence
+  readonly #stalls: StallTracker
   readonly #pace: Pace
-  readonly #tally = new Tally()
-  /** One block at a time is in memory. */
+  readonly #tally = new FetchTally()
+  /** Serializes `#takeOver`, so that only one block from another fetch is in memory at a time. */
   readonly #takingOver = new Turns()
   readonly #sibling: Sibling = {
     wants: this.#wants,
     unflushed: new Unflushed({ flush: () => this.#deps.writer.flush() }),
-    isMoving: () => this.#silence.withoutProgressMs <= quietMs,
+    isMoving: () => this.#stalls.withoutProgressMs <= quietMs,
     take: async (block, from) => {
       if (this.#wants.received(block.cid)) await this.#take(block, from)
       this.#dispatch()
@@ -85,39 +88,39 @@ export class Session implements FetchSession {
     const { controller, detach } = linkedController(options.signal)
     this.#stop = controller
     this.#detach = detach
-    this.#silence = new Silence(deps)
+    this.#stalls = new StallTracker(deps)
     this.#suppliers = new Suppliers(
       {
         ...deps,
         root,
         wants: this.#wants,
-        silence: this.#silence,
+        silence: this.#stalls,
         signal: controller.signal,
         connect: (provider) => this.#connect(provider),
-        onClosed: (line) => this.#close(line),
+        onClosed: (window) => this.#close(window),
         onChange: () => this.#dispatch(),
         onUnavailable: (cid) => this.#arrivals.lacking(cid),
       },
       options,
     )
-    this.#pace = deps.pacing.pace({ background: options.background ?? false, wake: () => this.#feedAll() })
+    this.#pace = deps.pacing.pace({ background: options.background ?? false, wake: () => this.#sendAllRequests() })
   }
 
   report(): FetchReport {
     return this.#tally.report()
   }
 
-  async get(cid: CID, { signal }: Abortable = {}): Promise<Block> {
+  async get(cid: CID, { signal, isPassing }: Abortable & Passing = {}): Promise<Block> {
     requireKnownHash(cid)
     signal?.throwIfAborted()
-    return (await blockFromHere(this.#deps, cid, signal)) ?? (await this.#fetch(cid, signal))
+    return (await readLocalBlock(this.#deps, cid, signal)) ?? (await this.#fetch(cid, { signal, isPassing }))
   }
 
   async use(cid: CID, work: (block: Block) => Promise<void>, options: Using = {}): Promise<void> {
     const { signal, isKept, skipsLacking } = options
     requireKnownHash(cid)
     signal?.throwIfAborted()
-    const here = await blockFromHere(this.#deps, cid, signal, { isKept })
+    const here = await readLocalBlock(this.#deps, cid, signal, { isKept })
     if (here) return await work(here)
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     let isSkipped = false
@@ -128,7 +131,7 @@ export class Session implements FetchSession {
     const begin = (block: Block) => {
       if (isSkipped || signal?.aborted) return
       block.memory?.hold()
-      resolve(work(block).finally(() => block.memory?.letGo()))
+      resolve(work(block).finally(() => block.memory?.release()))
     }
     this.want(cid, begin, { urgent: true, isKept, onLacking: skipsLacking ? skip : undefined })
     await this.until(promise, signal)
@@ -147,18 +150,28 @@ export class Session implements FetchSession {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#fail(new ExchangeError('CLOSED', 'the fetch is over'))
     await this.#searching
-    // What came is kept, so that the next fetch of the same need not bring it again.
+    // Store the blocks received so far, so that a retry need not fetch them again.
     await this.#deps.writer.flush().catch(() => {})
     await this.#deps.writer[Symbol.asyncDispose]()
   }
 
-  async #fetch(cid: CID, signal: AbortSignal | undefined): Promise<Block> {
+  async #fetch(cid: CID, { signal, isPassing }: Abortable & Passing): Promise<Block> {
     const { promise, resolve } = Promise.withResolvers<Block>()
-    this.want(cid, (block) => resolve(block.lasting()), { urgent: true })
-    return await this.until(promise, signal)
+    const take = (block: Block): void => {
+      if (isPassing) block.memory?.hold()
+      resolve(isPassing ? block : block.lasting())
+    }
+    this.want(cid, take, { urgent: true })
+    try {
+      return await this.until(promise, signal)
+    } catch (error) {
+      void promise.then(({ memory }) => memory?.release())
+      throw error
+    }
   }
 
-  // Not a race with one promise of failure: on Node.js 24 that keeps every block that was waited for until the session ends.
+  // Waits for a promise, but rejects if the session fails first. It avoids `Promise.race` with a shared failure
+  // promise, which on Node.js 24 retains every awaited block until the session ends.
   async until<T>(awaited: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     awaited.then(resolve, reject)
@@ -171,7 +184,7 @@ export class Session implements FetchSession {
     }
   }
 
-  /** Asks for a block that is not here. */
+  /** Requests a block that is not stored locally. */
   want(cid: CID, onArrival: Listener, how: Awaiting & { urgent?: boolean }): void {
     this.#arrivals.add(cid, onArrival, how)
     const kept = this.#deps.siblings.keeperOf(cid, this.#sibling)
@@ -179,6 +192,7 @@ export class Session implements FetchSession {
     else this.#ask(cid, how)
   }
 
+  /** Reads a block that another fetch has just stored, or requests it if that fails. */
   async #takeOver(cid: CID, { keeper, from }: Kept, how: { urgent?: boolean }): Promise<void> {
     const [{ store }, { signal }] = [this.#deps, this.#stop]
     const read = async (): Promise<Block> => {
@@ -192,7 +206,7 @@ export class Session implements FetchSession {
   #ask(cid: CID, how: { urgent?: boolean }): void {
     this.#wants.add(cid, how)
     if (!this.#searching) {
-      this.#silence.end()
+      this.#stalls.reset()
       if (!this.#stop.signal.aborted) this.#deps.siblings.join(this.#sibling)
       this.#searching = this.#suppliers.search()
       this.#watch()
@@ -200,87 +214,90 @@ export class Session implements FetchSession {
     this.#dispatch()
   }
 
-  // Wants come in bursts; they are handed out once per turn, in one request for each supplier.
+  // Schedules requests for the queued wants. They arrive in bursts, so a microtask sends one request per supplier.
   #dispatch(): void {
     if (this.#dispatching) return
     this.#dispatching = true
     queueMicrotask(() => {
       this.#dispatching = false
-      this.#feedAll()
+      this.#sendAllRequests()
     })
   }
 
-  #feedAll(): void {
-    for (const line of this.#suppliers.lines) this.#feed(line)
+  #sendAllRequests(): void {
+    for (const window of this.#suppliers.lines) this.#sendRequests(window)
   }
 
-  #feed(line: SupplierLine): void {
-    if (this.#wants.size === 0 || this.#stop.signal.aborted || !this.#suppliers.has(line)) return
-    if (this.#suppliers.isSilent(line)) return
-    const { peer } = line.supplier
-    if (this.#wants.owedBy(peer) === 0) line.lastAnswerMs = this.#deps.clock.monotonicMs()
-    // A guess of the sizes can be wrong by a factor of a thousand, and whatever is asked for arrives at the speed of the link.
+  #sendRequests(window: SupplierWindow): void {
+    if (this.#wants.size === 0 || this.#stop.signal.aborted || !this.#suppliers.has(window)) return
+    if (this.#suppliers.isSilent(window)) return
+    const { peer } = window.supplier
+    if (this.#wants.owedBy(peer) === 0) window.lastAnswerMs = this.#deps.clock.monotonicMs()
+    // A download limit needs exact sizes: an estimate can be off by a factor of 1,000, and requested blocks arrive at
+    // the full speed of the link.
     const { isDownloadLimited } = this.#deps.pacing
     this.#wants.needsSizes = isDownloadLimited
-    if (isDownloadLimited) this.#suppliers.track(line)
-    // Queries go first: answers come in order, and theirs would wait behind the blocks.
+    if (isDownloadLimited) this.#suppliers.track(window)
+    // Ask which blocks the supplier has before requesting any. It answers in order, so blocks would delay the replies.
     const queries = this.#wants.queries(peer)
-    if (queries.length > 0) line.supplier.query?.(queries)
+    if (queries.length > 0) window.supplier.query?.(queries)
     const out = this.#wants.outWith(peer)
     if (!this.#wants.mayHaveAny(peer)) return
-    const room = line.room(out, this.#wants.busySuppliers + (out === 0 ? 1 : 0))
-    const most = room === 0 ? 0 : this.#pace.most(room, line.guessBytes)
+    const room = window.room(out, this.#wants.busySuppliers + (out === 0 ? 1 : 0))
+    const most = room === 0 ? 0 : this.#pace.most(room, window.guessBytes)
     if (most === 0) return
     const assigned =
-      isDownloadLimited && line.supplier.query
-        ? this.#wants.assign(peer, room, most * line.guessBytes)
+      isDownloadLimited && window.supplier.query
+        ? this.#wants.assign(peer, room, most * window.guessBytes)
         : this.#wants.assign(peer, most)
     const { coming = [], own = [] } = Object.groupBy(assigned, (cid) =>
       this.#deps.siblings.isComing(cid, this.#sibling) ? 'coming' : 'own',
     )
     for (const cid of coming) this.#wants.await(peer, cid)
     if (coming.length > 0) this.#dispatch()
-    const cids = assigned.length === 0 && out === 0 && !line.isDoubtful ? this.#steal(peer, most) : own
+    const cids = assigned.length === 0 && out === 0 && !window.isDoubtful ? this.#steal(peer, most) : own
     const sizeOf = isDownloadLimited ? (cid: CID) => this.#wants.get(cid)?.sizeBytes : undefined
-    if (cids.length > 0) this.#pace.spend(line.ask(cids, sizeOf))
+    if (cids.length > 0) this.#pace.spend(window.ask(cids, sizeOf))
   }
 
+  /** Picks blocks to request from an idle supplier although they are already outstanding at others. */
   #steal(peer: PeerId, most: number): CID[] {
-    const { isTotal, moreAskers, withoutBlockMs } = this.#silence
-    // What only those have who are silent while others bring something is as good as not asked for.
-    const lines = isTotal ? [] : this.#suppliers.lines.filter((line) => this.#suppliers.isSilent(line))
-    const silent = new Set(lines.map(({ supplier }) => supplier.peer))
+    const { isTotal, moreAskers, withoutBlockMs } = this.#stalls
+    // While other suppliers deliver, a block requested only from silent ones counts as not requested.
+    const windows = isTotal ? [] : this.#suppliers.lines.filter((window) => this.#suppliers.isSilent(window))
+    const silent = new Set(windows.map(({ supplier }) => supplier.peer))
     // Under a download limit, a second copy of a block that is arriving would only take its bandwidth.
     const isLimited = this.#deps.pacing.isDownloadLimited && !isTotal
-    // A repair consists of many short fetches, and would receive the end of each twice.
-    const mayWait = this.#options.background && withoutBlockMs < times.askMoreMs
+    // Background fetches wait before they steal. A repair consists of many short fetches, and would otherwise receive
+    // the last blocks of each twice.
+    const mayWait = this.#options.background && withoutBlockMs < exchangeLimits.askMoreMs
     const few = isLimited || mayWait ? 0 : Math.min(stealBlocks, most)
     return this.#wants.steal(peer, { most, few, moreAskers, silent })
   }
 
-  #progressed(line: SupplierLine, bytes: number): void {
-    if (this.#wants.outWith(line.supplier.peer) > 0) this.#pace.came(bytes)
-    const isGood = this.#silence.hear(bytes, this.#suppliers.size)
+  #progressed(window: SupplierWindow, bytes: number): void {
+    if (this.#wants.outWith(window.supplier.peer) > 0) this.#pace.received(bytes)
+    const isGood = this.#stalls.countBytes(bytes, this.#suppliers.size)
     if (isGood && bytes > 0) this.#options.onMoving?.()
-    if (!line.progressed(bytes) || !isGood) return
-    this.#silence.endForNow(line.supplier.peer)
-    line.lastAnswerMs = this.#deps.clock.monotonicMs()
+    if (!window.progressed(bytes) || !isGood) return
+    this.#stalls.notePartialBlock(window.supplier.peer)
+    window.lastAnswerMs = this.#deps.clock.monotonicMs()
   }
 
-  async #answer(
-    line: SupplierLine,
+  async #onAnswer(
+    window: SupplierWindow,
     cid: CID,
     bytes: Uint8Array | undefined,
     memory: LentMemory | undefined,
   ): Promise<void> {
-    const { peer } = line.supplier
-    if (this.#stop.signal.aborted || !this.#suppliers.has(line)) return
-    this.#pace.correct((bytes?.byteLength ?? 0) - line.answered())
-    line.lastAnswerMs = this.#deps.clock.monotonicMs()
+    const { peer } = window.supplier
+    if (this.#stop.signal.aborted || !this.#suppliers.has(window)) return
+    this.#pace.correct((bytes?.byteLength ?? 0) - window.answered())
+    window.lastAnswerMs = this.#deps.clock.monotonicMs()
     if (!bytes) {
-      this.#silence.wasNoise(peer)
+      this.#stalls.discardPartialBlock(peer)
       this.#wants.missing(peer, cid)
-      this.#suppliers.missed(line, cid)
+      this.#suppliers.missed(window, cid)
       this.#deps.siblings.missed(cid)
       this.#dispatch()
       return
@@ -289,39 +306,39 @@ export class Session implements FetchSession {
     try {
       block = Block.verify(cid, bytes, memory)
     } catch (error) {
-      this.#silence.wasNoise(peer)
+      this.#stalls.discardPartialBlock(peer)
       this.#wants.wrong(peer, cid, sentenceOf(error))
       if (this.#wants.isLacked(cid)) this.#arrivals.lacking(cid)
-      this.#suppliers.drop(line, sentenceOf(error))
+      this.#suppliers.drop(window, sentenceOf(error))
       return
     }
-    line.received(bytes.byteLength)
+    window.received(bytes.byteLength)
     if (this.#wants.received(cid))
       await Promise.all([...this.#deps.siblings.share(block, peer), this.#take(block, peer)])
-    this.#feed(line)
+    this.#sendRequests(window)
   }
 
-  #presence(line: SupplierLine, answers: Presence[]): void {
-    if (!this.#suppliers.has(line)) return
-    line.lastAnswerMs = this.#deps.clock.monotonicMs()
-    this.#silence.wasNoise(line.supplier.peer)
+  #onPresence(window: SupplierWindow, answers: Presence[]): void {
+    if (!this.#suppliers.has(window)) return
+    window.lastAnswerMs = this.#deps.clock.monotonicMs()
+    this.#stalls.discardPartialBlock(window.supplier.peer)
     for (const { cid, sizeBytes } of answers) {
-      this.#wants.presence(line.supplier.peer, sizeBytes)
-      if (sizeBytes === undefined) this.#suppliers.missed(line, cid)
+      this.#wants.presence(window.supplier.peer, sizeBytes)
+      if (sizeBytes === undefined) this.#suppliers.missed(window, cid)
     }
     this.#dispatch()
   }
 
   async #take(block: Block, from: PeerId): Promise<void> {
-    this.#silence.end()
+    this.#stalls.reset()
     this.#options.onMoving?.()
-    this.#tally.came(block.bytes.byteLength, from)
+    this.#tally.received(block.bytes.byteLength, from)
     try {
       if (this.#arrivals.isKept(block.cid)) {
         this.#sibling.unflushed.add(block.cid, from)
         await this.#deps.writer.put(block, { signal: this.#stop.signal })
       }
-      this.#arrivals.tell(block)
+      this.#arrivals.deliver(block)
     } catch (error) {
       this.#fail(error)
     }
@@ -330,45 +347,45 @@ export class Session implements FetchSession {
 
   async #connect(provider: PeerInfo): Promise<void> {
     const { signal } = this.#stop
-    let line: SupplierLine | undefined
+    let window: SupplierWindow | undefined
     const events: SupplierEvents = {
-      onAnswer: (cid, bytes, memory) => (line ? this.#answer(line, cid, bytes, memory) : undefined),
-      onPresence: (answers) => line && this.#presence(line, answers),
-      // Links of other blocks are read where they lie.
+      onAnswer: (cid, bytes, memory) => (window ? this.#onAnswer(window, cid, bytes, memory) : undefined),
+      onPresence: (answers) => window && this.#onPresence(window, answers),
+      // Only raw blocks use reusable buffers, because the links decoded from other blocks point into their bytes.
       lend: (cid, sizeBytes) => (cid.code === codecs.raw ? this.#deps.writer.lend?.(sizeBytes) : undefined),
-      onBytes: (bytes) => line && this.#progressed(line, bytes),
-      onNoise: () => this.#silence.wasNoise(provider.peer),
-      onGone: (reason) => line && this.#suppliers.drop(line, sentenceOf(reason)),
+      onBytes: (bytes) => window && this.#progressed(window, bytes),
+      onNoise: () => this.#stalls.discardPartialBlock(provider.peer),
+      onGone: (reason) => window && this.#suppliers.drop(window, sentenceOf(reason)),
     }
     const supplier = await this.#deps.connect(provider, events, { signal })
     if (signal.aborted) return supplier.close()
-    line = new SupplierLine(supplier, this.#deps.clock.monotonicMs())
-    this.#suppliers.add(line)
-    this.#feed(line)
+    window = new SupplierWindow(supplier, this.#deps.clock.monotonicMs())
+    this.#suppliers.add(window)
+    this.#sendRequests(window)
   }
 
-  // Once a second: who has been silent for too long, and is there any hope left.
+  // Once a second, drops stalled suppliers and fails the fetch if it has made no progress for too long.
   #watch(): void {
     this.#cancelCheck = this.#deps.clock.timer(checkEveryMs, () => {
       this.#suppliers.tick()
       this.#deps.siblings.review(this.#sibling)
-      if (this.#wants.size === 0 || this.#isHeld() || this.#suppliers.hasUntriedMembers) this.#silence.end()
+      if (this.#wants.size === 0 || this.#isHeld() || this.#suppliers.hasUntriedMembers) this.#stalls.reset()
       if (this.#isHeld()) this.#options.onMoving?.()
-      const silentMs = this.#silence.withoutProgressMs
+      const silentMs = this.#stalls.withoutProgressMs
       if (silentMs > this.#options.patienceMs) this.#fail(this.#suppliers.failure(this.#tally.report()))
-      else if (silentMs > quietMs) this.#tellWaiting(silentMs)
-      // However slow the line, a crash costs a second's worth.
+      else if (silentMs > quietMs) this.#reportWaiting(silentMs)
+      // Flush on every tick, so that a crash loses only a second of transfer, however slow the link.
       void this.#sibling.unflushed.advance()
       if (!this.#stop.signal.aborted) this.#watch()
     })
   }
 
-  /** True while nothing comes because we ask for nothing. */
+  /** True while no block is requested because the fetch waits for its rate limit or for another fetch. */
   #isHeld(): boolean {
     return (this.#pace.isHeld || this.#wants.awaited().length > 0) && this.#wants.busySuppliers === 0
   }
 
-  #tellWaiting(silentMs: number): void {
+  #reportWaiting(silentMs: number): void {
     const note = this.#suppliers.waitingNote(this.#options.patienceMs - silentMs)
     this.#options.onProgress?.({ phase: 'looking up', done: 0, unit: 'peers', note })
   }
@@ -384,8 +401,8 @@ export class Session implements FetchSession {
     this.#suppliers.close()
   }
 
-  #close(line: SupplierLine): void {
-    this.#pace.withdraw(line.askedBytes)
-    line.supplier.close()
+  #close(window: SupplierWindow): void {
+    this.#pace.withdraw(window.askedBytes)
+    window.supplier.close()
   }
 }

@@ -1,5 +1,5 @@
-// The links of a DAG that a fetch has found and not followed yet. Depth first, so that it stays short; a node is given once
-// however often it is linked, a leaf each time. It knows nothing of what is here or elsewhere.
+// The links of a DAG that a fetch has found but not yet followed. The walk is depth first, which keeps the frontier
+// small. An inner node is returned once however often it is linked, a raw leaf every time. It does no I/O.
 import type { CID } from 'multiformats/cid'
 import { type Block, codecs } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
@@ -9,7 +9,9 @@ import { ExchangeError } from './errors.ts'
 export class Frontier {
   readonly #linksOf: LinksOf
   readonly #seen = new Set<string>()
-  /** The deepest level last, each in reverse so that the next is at the end. */
+  /**
+   * The remaining links of each expanded node, the latest node last. Each list is reversed, so `pop` gives the next.
+   */
   readonly #levels: CID[][]
   #waiting: number
 
@@ -19,21 +21,21 @@ export class Frontier {
     this.#waiting = roots.length
   }
 
-  /** A node is here: what it links to is to be followed next. */
+  /** Adds a node's links, to be followed next. */
   expand(node: Block): void {
     const links = this.#linksOf(node)
     this.#waiting += links.length
     this.#levels.push(links.reverse())
   }
 
-  /** The next to follow; undefined if there is none until another node is here. Throws PEER_BROKEN for a DAG without end. */
+  /** The next link, or undefined until another node is expanded. Throws PEER_BROKEN if the frontier grows too large. */
   next(): CID | undefined {
     for (;;) {
       while (this.#levels.at(-1)?.length === 0) this.#levels.pop()
       const cid = this.#levels.at(-1)?.pop()
       if (cid) this.#waiting--
       if (!cid || cid.code === codecs.raw) return cid
-      // Nodes that come side by side are a level each too, so many levels alone are no reason.
+      // Nodes that are fetched concurrently each add a level too, so the number of levels alone is not an error.
       if (this.#levels.length > limits.dagDepthMax && this.#waiting > limits.walkItemsMax)
         throw new ExchangeError(
           'PEER_BROKEN',

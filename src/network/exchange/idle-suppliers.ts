@@ -1,6 +1,6 @@
-// Keeps the streams of finished fetches for a moment, for the next fetch from the same peer. When many small DAGs are fetched
-// one by one, opening, negotiating and resetting a stream costs both sides more than the block. A fetch that is not one of
-// a series leaves nothing open.
+// Keeps the streams of finished fetches open for a while, for the next fetch from the same peer. When many small DAGs
+// are fetched one by one, opening, negotiating and resetting a stream costs both sides more than the transfer. A stream
+// is kept only after a series of fetches from that peer in quick succession.
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -10,14 +10,22 @@ import type { Supplier, SupplierEvents } from './supplier.ts'
 
 export class IdleSuppliers implements Disposable {
   readonly #clock: Clock
-  /** Each with the function that cancels its timer. */
+  readonly #isAwaited: (peer: PeerId) => boolean
+  /** The idle suppliers, each with the function that cancels its timeout. */
   readonly #idle = new Map<MovingSupplier, () => void>()
   /** How many fetches from a peer have ended shortly after each other, and when the last one did. */
   readonly #series = new Lru<PeerId, { length: number; atMs: number }>(exchangeLimits.idleStreamsMax)
   #isClosed = false
 
-  constructor(clock: Clock) {
+  /** `isAwaited` returns true while another stream to the peer waits for a slot. No stream is kept idle then. */
+  constructor(clock: Clock, isAwaited: (peer: PeerId) => boolean) {
     this.#clock = clock
+    this.#isAwaited = isAwaited
+  }
+
+  closeOne(peer: PeerId): void {
+    const supplier = this.#idle.keys().find((idle) => idle.peer === peer)
+    if (supplier) this.#close(supplier)
   }
 
   take(peer: PeerId, events: SupplierEvents): Supplier | undefined {
@@ -28,7 +36,7 @@ export class IdleSuppliers implements Disposable {
     return this.lend(supplier)
   }
 
-  /** The supplier as one fetch sees it. After `close`, that fetch can no longer reach the stream. */
+  /** Wraps a supplier for one fetch. Its `close` detaches that fetch and may keep the stream for reuse. */
   lend(supplier: MovingSupplier): Supplier {
     let lent: MovingSupplier | undefined = supplier
     return {
@@ -50,7 +58,8 @@ export class IdleSuppliers implements Disposable {
   #keep(supplier: MovingSupplier): void {
     const close = (): void => this.#close(supplier)
     const isWorthIt = supplier.isIdle && this.#extendSeries(supplier.peer) >= exchangeLimits.seriesFetchesMin
-    if (this.#isClosed || !isWorthIt || this.#idle.size >= exchangeLimits.idleStreamsMax) close()
+    const hasRoom = this.#idle.size < exchangeLimits.idleStreamsMax && !this.#isAwaited(supplier.peer)
+    if (this.#isClosed || !isWorthIt || !hasRoom) close()
     else {
       supplier.handTo({ onAnswer: close, onGone: close })
       this.#idle.set(supplier, this.#clock.timer(exchangeLimits.idleStreamMs, close))

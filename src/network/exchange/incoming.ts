@@ -1,6 +1,5 @@
-// The messages on one stream of another peer, read one after the other, each within what that peer may make us keep: while
-// there is no room for the next one nothing more is read, and the other side is held back. Who begins a message and does not
-// go on with it is dropped.
+// Reads the messages of an incoming stream one at a time, within the sender's memory budget. While the next message
+// does not fit, reading pauses, which applies backpressure. A peer that stalls in the middle of a message is dropped.
 import { type Clock, sleep } from '../../base/clock.ts'
 import { ByteReader } from '../../base/frames.ts'
 import { limits } from '../../core/limits.ts'
@@ -9,7 +8,7 @@ import type { Channel } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { ExchangeError } from './errors.ts'
 
-/** After so many messages everything else has its turn: a few bytes make one, and thousands may be here already. */
+/** Messages read before yielding to the event loop. A message can be a few bytes, so thousands may be buffered. */
 const messagesAtATime = 1_000
 
 export class Incoming {
@@ -17,7 +16,7 @@ export class Incoming {
   readonly #clock: Clock
   readonly #budget: PeerBudget
   readonly #reader: ByteReader
-  #cameBytes = 0
+  #receivedBytes = 0
   #messages = 0
 
   constructor(
@@ -30,19 +29,22 @@ export class Incoming {
     this.#reader = new ByteReader(async (options) => {
       const pieces = await channel.read(options)
       const bytes = pieces?.reduce((sum, { byteLength }) => sum + byteLength, 0) ?? 0
-      this.#cameBytes += bytes
+      this.#receivedBytes += bytes
       if (bytes > 0) onBytes?.(bytes)
       return pieces
     })
   }
 
-  /** Whether something has come that was not looked at. */
+  /** True if received bytes are waiting to be read. */
   get hasMore(): boolean {
     return this.#reader.buffered > 0
   }
 
-  /** Has the next message dealt with, a varint length and so many bytes; false at the end. Throws FRAME_TOO_LARGE. */
-  async next(bytesMax: number, deal: (message: Uint8Array) => Promise<void>): Promise<boolean> {
+  /**
+   * Passes the next length-prefixed message to `handle`. Returns false at the end of the stream. Throws PEER_BROKEN if
+   * the message exceeds `bytesMax`.
+   */
+  async next(bytesMax: number, handle: (message: Uint8Array) => Promise<void>): Promise<boolean> {
     if (++this.#messages % messagesAtATime === 0) await sleep(this.#clock, 0, this.#channel.gone)
     if (await this.#reader.atEnd()) return false
     const length = await this.#reader.varint()
@@ -50,18 +52,18 @@ export class Incoming {
       throw new ExchangeError('PEER_BROKEN', `the peer sent a message of ${length} bytes; the limit is ${bytesMax}`)
     using share = this.#budget.share(this.#channel.peer)
     await share.take(length, { signal: this.#channel.gone })
-    await deal(await this.#whole(length))
+    await handle(await this.#readBody(length))
     return true
   }
 
-  async #whole(length: number): Promise<Uint8Array> {
+  async #readBody(length: number): Promise<Uint8Array> {
     if (this.#reader.buffered >= length) return await this.#reader.exact(length)
-    let before = this.#cameBytes
+    let before = this.#receivedBytes
     let cancel = () => {}
     const watch = () => {
       cancel = this.#clock.timer(times.stallMs, () => {
-        if (this.#cameBytes - before < limits.stallBytes) return this.#giveUp()
-        before = this.#cameBytes
+        if (this.#receivedBytes - before < limits.stallBytes) return this.#giveUp()
+        before = this.#receivedBytes
         watch()
       })
     }
@@ -76,7 +78,7 @@ export class Incoming {
   #giveUp(): void {
     const reason = new ExchangeError('PEER_BROKEN', 'the peer stopped in the middle of a message', { retryable: true })
     this.#channel.abort(reason)
-    // Its other streams would only wait as long, one after the other.
+    // Fail the peer's other waiting streams too, or each would time out in turn.
     this.#budget.refuse(this.#channel.peer, reason)
   }
 }

@@ -1,5 +1,6 @@
-// A shortcut for a series of small reads. Once one peer has supplied several in a row, the next block is asked of it at once, over one
-// stream that all reads share. If it lacks the block, is slow or fails, the series is over and the reads search as usual.
+// A shortcut for a series of small reads. Once one peer has supplied several in a row, further blocks are requested
+// from that peer without a search for providers, over one stream that all reads share. If the peer lacks a block, is
+// slow or fails, the series is over and the reads search as usual.
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -12,7 +13,7 @@ import type { Supplier, SupplierEvents } from './supplier.ts'
 interface LastSupplierDeps {
   store: BlockStore
   clock: Clock
-  /** Undefined for a peer that a search would not ask. */
+  /** Opens a stream to a peer. Returns undefined for a peer that a search would not ask. */
   connect: (peer: PeerId, events: SupplierEvents) => Promise<Supplier> | undefined
   mayAsk: (peer: PeerId, cid: CID) => boolean
 }
@@ -21,7 +22,7 @@ export class LastSupplier implements AsyncDisposable {
   readonly #deps: LastSupplierDeps
   #series: { peer: PeerId; length: number; atMs: number } | undefined
   #stream: SharedStream | undefined
-  /** Received, and not in the cache yet. A read does not wait for that commit. */
+  /** Blocks that were received but not yet committed to the cache. Reads do not wait for that commit. */
   readonly #uncached = new Map<string, Block>()
   #uncachedBytes = 0
   #caching: Promise<void> | undefined
@@ -31,7 +32,10 @@ export class LastSupplier implements AsyncDisposable {
     this.#deps = deps
   }
 
-  /** Takes note of a read that has searched. A large block is left to a session, which paces it and waits while bytes arrive. */
+  /**
+   * Records a read that needed a search. Only small single-block reads extend a series: a large block needs a session,
+   * which paces it and keeps waiting while bytes arrive.
+   */
   searched({ blocks, bytes, sources }: FetchReport): void {
     const [peer] = Object.keys(sources) as PeerId[]
     if (!peer || blocks !== 1 || bytes > exchangeLimits.smallReadBytesMax) return
@@ -46,7 +50,7 @@ export class LastSupplier implements AsyncDisposable {
     stream.open(this.#deps.connect)
   }
 
-  /** Undefined if the caller has to search. */
+  /** Gets a block from the last supplier. Returns undefined if the caller has to search. */
   async get(cid: CID, { signal }: Abortable): Promise<Block | undefined> {
     const [key, stream] = [keyOfBlock(cid), this.#stream]
     const known = this.#uncached.get(key)
@@ -70,7 +74,7 @@ export class LastSupplier implements AsyncDisposable {
   async #cacheAll(): Promise<void> {
     while (this.#uncached.size > 0) {
       const blocks = new Map(this.#uncached)
-      // A block that is not cached is fetched again.
+      // A failure is harmless: the next read fetches the block again.
       await this.#cache(blocks.values()).catch(() => {})
       for (const [key, { bytes }] of blocks) {
         this.#uncached.delete(key)
@@ -89,7 +93,7 @@ export class LastSupplier implements AsyncDisposable {
   }
 }
 
-/** Answers come in the order of the questions. */
+/** The stream that the reads of a series share. It relies on answers arriving in request order. */
 class SharedStream {
   readonly peer: PeerId
   readonly #clock: Clock
@@ -111,7 +115,7 @@ class SharedStream {
     const events: SupplierEvents = { onAnswer: (cid, bytes) => this.#answered(cid, bytes), onGone: end }
     Promise.resolve(connect(this.peer, events)).then((supplier) => {
       this.#supplier = supplier
-      // Bitswap, which has no queries, answers in any order.
+      // A supplier without `query` uses Bitswap, whose answers are unordered.
       if (this.#hasEnded || !supplier?.query) return end()
       this.#setTimer()
       this.#send()

@@ -1,51 +1,122 @@
-// Limits and times of the exchange alone, each with its reason. Those that other components share are in src/core/limits.ts and
-// src/core/times.ts.
+// The limits and durations that only the block exchange uses. Shared ones are in src/core/limits.ts and
+// src/core/times.ts. A "supplier" is a peer from which a fetch gets blocks, and a "want" is a request for one block.
+
+const KiB = 1024
+const MiB = 1024 ** 2
 
 export const exchangeLimits = {
-  /** Suppliers of one fetch, including those that have only part of the content. Beyond this, idle ones are replaced. */
+  /**
+   * Suppliers of one fetch, including those that have only part of the content. Beyond this, idle ones are replaced.
+   */
   suppliersMax: 64,
-  /** Fetches that share their blocks. Each block costs a lookup in each of them. */
+  /** Concurrent fetches that share received blocks with each other. Each block costs a lookup in every such fetch. */
   siblingsMax: 64,
   /** Streams that are kept for the next fetch: half of what one peer accepts. */
   idleStreamsMax: 32,
-  /** For this long: more than the pause between a program's automatic saves. */
+  /** How long an idle stream is kept: longer than the pause between a program's automatic saves. */
   idleStreamMs: 30_000,
-  /** Only after so many fetches from one peer at shorter intervals. */
+  /** Fetches from one peer, less than `idleStreamMs` apart, after which its stream is kept for reuse. */
   seriesFetchesMin: 8,
-  /** After so many small reads from one peer in a row, it is asked without a search. */
+  /** Consecutive small reads from one peer after which it is asked directly, without a search. */
   guessAfterReads: 4,
   smallReadBytesMax: 64 * 1024,
-  /** Blocks of such reads that wait for the cache's commit. Beyond this the reads wait too. */
+  /** Bytes of small reads that may await their commit to the cache. Beyond this, the reads wait too. */
   uncachedBytesMax: 8 * 1024 * 1024,
-  /** Consecutive wants that are assumed to have the same holders. One sample per run costs each supplier a byte per block. */
+  /**
+   * The length of a "run": consecutive wanted blocks that are assumed to have the same holders. Querying a supplier
+   * about one CID per run costs about a byte per block.
+   */
   runBlocks: 32,
-  /** Unanswered presence queries with one supplier: 36 KiB, enough to sample half of the largest frontier. */
+  /**
+   * Unanswered "do you have this block" queries to one supplier. That is 36 KiB, and at one query per run it covers
+   * half of `limits.fetchFrontierMax`.
+   */
   queriesMax: 1_024,
   /** Blocks that one fetch looks up at a time, in addition to its root. */
   blockLookupsMax: 4,
   /** Unavailable blocks that a fetch keeps waiting for while it continues with the rest: about 150 MB. */
   unavailableMax: 250_000,
-  /** A fetch with hints searches only after this long, or when they do not suffice. The search costs more than a small fetch. */
+  /**
+   * A fetch whose caller has suggested peers searches for providers only after this long, or when those peers do not
+   * suffice. The search costs more than a small fetch.
+   */
   hintHeadStartMs: 500,
   /** Delay before a fetch reacts to an unavailable block, so that it handles a batch of answers together. */
   reviewMs: 25,
   /** Presence queries per second that a fetch may spend on asking again for unavailable blocks: 144 kB/s. */
   repeatedQueriesPerSecond: 4_000,
 
-  /** A throttled stream passes this much link time in one turn, */
+  /** In each turn, a throttled stream passes as many bytes as the rate limit allows in this time. */
   sliceMs: 50,
-  /** but no more than this, so that streams interleave at high rates too. */
+  /** The most bytes that a throttled stream passes per turn, so that streams interleave at high rates too. */
   sliceBytesMax: 256 * 1024,
   /** Unused link time that a throttle saves up. It makes up for late timers and for the gaps between blocks. */
   burstMs: 100,
-  /** The least share of one upload. Receivers drop a supplier below `stallBytes` per `stallMs`, which is 1,093 bytes per second. */
+  /** The minimum rate of one upload. Receivers drop a supplier below `stallBytes` per `stallMs`, or 1,093 bytes/s. */
   shareBytesPerSecondMin: 1_500,
   /** Under a download limit, requests run ahead of the throttle by at most this much link time plus one block. */
   requestAheadMs: 250,
-  /** Under a download limit, background fetches get one part in this many while a foreground fetch runs. */
+  /** While a foreground fetch runs, the rate guaranteed to background fetches is at most 1/n of the download limit. */
   backgroundPartOfLimit: 5,
-  /** Below this upload limit a stream holds one block at a time. Reading ahead would use up the memory budget of its peer for long. */
+  /**
+   * Below this upload limit, a stream reads one block at a time from the store. Blocks read ahead would occupy the
+   * requesting peer's memory budget for too long.
+   */
   readAheadBytesPerSecondMin: 8 * 1024 * 1024,
-  /** Small blocks of one request that the sender verifies too. A fetch that is repeated asks for the rotten ones first. */
+  /**
+   * How many of a request's first small blocks the sender verifies too. That suffices to detect its corrupt blocks,
+   * since a retried fetch asks for them first.
+   */
   checkedBlocksMax: 4,
+  /** The longest CID accepted in a Bitswap message: an identity CID's data plus its prefix. */
+  cidBytesMax: 160,
+
+  /** Size of a Bitswap message in either direction: the limit of go-bitswap and Helia. */
+  bitswapMessageBytesMax: 4 * MiB,
+  /** Queued answers per Bitswap peer, and also its unmet wants. The same limit as in go-bitswap and Helia. */
+  bitswapWantsMax: 1_024,
+  /** Unmet wants kept for all Bitswap peers, about 600 bytes each. The rest are dropped; peers resend their wants. */
+  bitswapUnmetMax: 32_768,
+  /** Memory for all peers' unhandled messages, and the same again for answers that they have not read. */
+  heldBytesMax: 128 * MiB,
+  /** One peer's share of `heldBytesMax`: two fetches at full speed, each with eight blocks read ahead. */
+  heldBytesPerPeer: 16 * MiB,
+  /** Wants in one request frame of the block protocol. */
+  blocksRequestWantsMax: 1_024,
+  /** Bytes that a fetch has asked of one peer and not received: covers 1 Gbit/s at 60 ms. */
+  fetchWindowBytes: 8 * MiB,
+  /** Outstanding block requests of a fetch to one peer, however small the blocks. */
+  fetchWindowBlocks: 1_024,
+  /** Outstanding bytes of a fetch over all its suppliers. It may have to hold that much in memory. */
+  fetchBytesMax: 24 * MiB,
+  /**
+   * Incoming Bitswap streams per connection. High, because other implementations open one per message; the memory
+   * budget slows them down first.
+   */
+  bitswapStreamsMax: 1_000,
+  /** Streams of our block protocol that one connection may have open: one for each fetch of that peer. */
+  blocksStreamsMax: 64,
+  /** Connected peers that are asked whether they have a block. */
+  askedPeersMax: 32,
+  /**
+   * Peers that one fetch uses or dials at a time, including silent ones but not those that have lacked a block. As many
+   * as one search returns.
+   */
+  fetchPeersTriedMax: 20,
+  /** Background fetches get 1/n of the rate of running foreground fetches, which slows those by about a tenth. */
+  backgroundPart: 10,
+  /** The rate left to background fetches while foreground fetches run: a fifth of a 10 Mbit/s link. */
+  backgroundBytesPerSecond: 256 * KiB,
+  /** If a dial or a supplier's first answer takes longer than this, further providers are tried. */
+  firstAnswerMs: 1_000,
+  /** Like `firstAnswerMs`, for a supplier that has delivered. Longer, because our own link may just be busy. */
+  nextAnswerMs: 5_000,
+  /**
+   * While no supplier sends any bytes, the number of extra suppliers asked for a block about doubles at this interval.
+   */
+  askMoreMs: 500,
+  /** While no complete block arrives, the number of suppliers that may be asked for one grows by 1 at this interval. */
+  takeOverMs: 2_500,
+  /** Foreground fetches that have received nothing for this long no longer slow down background fetches. */
+  foregroundQuietMs: 1_000,
 } as const

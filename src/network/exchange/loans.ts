@@ -1,5 +1,5 @@
-// Large blocks that are served on one stream, in memory that the store lends until they are sent. Memory that is new for each block
-// has to be mapped, and piles up until the garbage collector comes.
+// Reads the large blocks served on one stream into buffers that the store lends until they are sent. Allocating a
+// buffer per block would map new memory each time, which accumulates until the garbage collector runs.
 import type { CID } from 'multiformats/cid'
 import type { LentMemory } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
@@ -20,15 +20,15 @@ export class Loans implements Disposable {
     return this.#mayBorrow && sizeBytes > limits.inlineBytesMax ? this.#borrow(cid) : this.#store.unverified(cid)
   }
 
-  /** The stream has taken these. */
+  /** Gives the buffers of sent pieces back to the store. */
   sent(pieces: Iterable<Uint8Array>): void {
     for (const piece of pieces) {
-      this.#lent.get(piece)?.letGo()
+      this.#lent.get(piece)?.release()
       this.#lent.delete(piece)
     }
   }
 
-  /** The stream sends nothing any more. */
+  /** Gives all buffers back to the store. The stream must have stopped sending. */
   [Symbol.dispose](): void {
     this.#mayBorrow = false
     this.sent(this.#lent.keys())
@@ -38,7 +38,7 @@ export class Loans implements Disposable {
     const memory = await this.#store.lendUnverified?.(cid)
     if (!memory) return await this.#store.unverified(cid)
     if (this.#mayBorrow) this.#lent.set(memory.bytes, memory)
-    else memory.letGo()
+    else memory.release()
     return memory.bytes
   }
 }

@@ -1,19 +1,19 @@
-// What a fetch wants and this peer has already, perhaps only on its way to the disk: nobody need be asked for it, unless it has
-// rotted.
+// Reads a block that a fetch needs from the local store, even if it is not flushed yet. A stored block is requested
+// from other peers only if it is corrupt or unreadable.
 import type { CID } from 'multiformats/cid'
 import { codeOf } from '../../base/errors.ts'
 import type { Block } from '../../core/block.ts'
 import type { BlockStore, BlockWriter, Passing, Using } from '../../core/ports.ts'
 
-/** The block if it is here and whole, which the writer then keeps here; undefined if it is to be fetched. */
-export async function blockFromHere(
+/** Returns an intact local block and protects it with the writer's lease, or undefined if it must be fetched. */
+export async function readLocalBlock(
   { store, writer }: { store: Pick<BlockStore, 'has' | 'get'>; writer: BlockWriter },
   cid: CID,
   signal: AbortSignal | undefined,
   { isPassing, isKept = true, isCopied = false }: Passing & Using & { isCopied?: boolean } = {},
 ): Promise<Block | undefined> {
   if (isCopied || !writer.touch(cid)) {
-    // It may lie in a file of the user, where it is safe from nothing.
+    // The block may exist only in a user's file, which can change at any time, so keeping it means copying it.
     const block = store.has(cid) ? await store.get(cid, { signal }).catch(() => undefined) : undefined
     signal?.throwIfAborted()
     if (block && isKept) await writer.put(block, { signal })
@@ -23,7 +23,7 @@ export async function blockFromHere(
     return await store.get(cid, { signal, isPassing })
   } catch (error) {
     signal?.throwIfAborted()
-    // On its way to the disk: there once it has been flushed. Rotted or gone: to be fetched.
+    // NOT_FOUND may mean that the block is not flushed yet, so flush and retry. A corrupt or lost block is fetched.
     if (codeOf(error) !== 'NOT_FOUND') return undefined
     await writer.flush({ signal })
     return await store.get(cid, { signal }).catch(() => undefined)

@@ -1,8 +1,9 @@
 // Which supplier has which block, for a fetch whose suppliers each hold only part of the content. It does no I/O.
 //
-// Content is spread in groups of consecutive blocks, so consecutive wants form a run that is assumed to have the same holders.
-// Each supplier is queried about one block per run, and is then asked for the runs whose sample it has. When the assumption
-// fails, or nobody has the sample, the run becomes "mixed": every supplier is queried about each of its remaining blocks.
+// Content is spread in groups of consecutive blocks, so consecutive wants form a run that is assumed to have the same
+// holders. Each supplier is queried about one block per run, and is then asked for the runs whose sample it has. When
+// the assumption fails, or nobody has the sample, the run becomes "mixed": every supplier is queried about each of its
+// remaining blocks.
 import type { CID } from 'multiformats/cid'
 import { exchangeLimits } from './limits.ts'
 
@@ -17,12 +18,12 @@ export interface Locatable {
   /** Suppliers that reported having it. */
   heldAt: PeerSet
   queriedAt: PeerSet
-  /** As a supplier reported it. */
+  /** The block's size, once a supplier has reported it. */
   sizeBytes: number | undefined
 }
 
 export class Run<W> {
-  /** Those that have not been received. */
+  /** The run's wants that have not been received. */
   readonly wants = new Set<W>()
   added = 0
   isUrgent = false
@@ -43,7 +44,10 @@ class RunQueue<W extends Locatable> {
     ;(run.isUrgent ? this.#urgent : this.#others).add(run)
   }
 
-  /** Up to `most` wants that `take` accepts, ending with the one that reaches `mostBytes`. Runs that have nothing more to take leave the queue. */
+  /**
+   * Returns up to `most` wants that the `take` callback accepts, and stops once their known sizes reach `mostBytes`.
+   * Runs that have been fully examined leave the queue.
+   */
   take(most: number, take: (want: W) => boolean, mostBytes = Number.POSITIVE_INFINITY): W[] {
     const taken: W[] = []
     let bytes = 0
@@ -65,13 +69,13 @@ class RunQueue<W extends Locatable> {
 interface Tracked<W extends Locatable> {
   toQuery: RunQueue<W>
   offered: RunQueue<W>
-  /** Runs of which it has a block. Finished ones are removed lazily. */
+  /** Runs of which the supplier has a block. Finished ones are removed lazily. */
   holding: Set<Run<W>>
   /** Unanswered queries, in order. */
   pending: W[]
 }
 
-export class Locations<W extends Locatable> {
+export class SupplierLocations<W extends Locatable> {
   readonly #runs = new Set<Run<W>>()
   #needsSizes = false
   #last = new Run<W>()
@@ -103,7 +107,10 @@ export class Locations<W extends Locatable> {
     return false
   }
 
-  /** The run for the next want. A reader that waits for each block continues with the holders of the previous run. */
+  /**
+   * The run for the next want. If a reader is waiting for the block (`isUrgent`), a new run inherits the likely holders
+   * of the previous one, which saves a query.
+   */
   nextRun(isUrgent: boolean): Run<W> {
     const previous = this.#last
     if (previous.added < exchangeLimits.runBlocks) return previous
@@ -137,7 +144,7 @@ export class Locations<W extends Locatable> {
     for (const run of this.#runs) this.#enqueue(run, peer, tracked)
   }
 
-  /** The supplier has gone. If it returns, its unanswered queries are repeated. */
+  /** Removes a supplier. If it returns, its unanswered queries are repeated. */
   untrack(peer: PeerSet): void {
     for (const want of this.#tracked.get(peer)?.pending ?? []) {
       want.queriedAt &= ~peer
@@ -182,7 +189,7 @@ export class Locations<W extends Locatable> {
     if (tracked) this.#enqueue(run, peer, tracked)
   }
 
-  /** `suppliers`: all that the fetch has now. */
+  /** Records that `peer` lacks a block. `suppliers` are all current suppliers of the fetch. */
   missing(peer: PeerSet, want: W, suppliers: PeerSet): void {
     const { run } = want
     want.missingAt |= peer
@@ -190,13 +197,13 @@ export class Locations<W extends Locatable> {
     if (run.likely & peer || (suppliers & ~run.unlikely) === 0n) this.#mix(run)
   }
 
-  /** Mixes the runs that none of these suppliers can have in full. */
+  /** Marks as mixed the runs that none of these suppliers can have in full. */
   mixStranded(suppliers: PeerSet): void {
     if (suppliers === 0n) return
     for (const run of this.#runs) if ((suppliers & ~run.unlikely) === 0n) this.#mix(run)
   }
 
-  /** Forgets who lacks a want, except for `stillMissing`. */
+  /** Forgets which suppliers have or lack a block, except that `stillMissing` lack it. */
   reset(want: W, stillMissing: PeerSet): void {
     const { run } = want
     Object.assign(want, { missingAt: stillMissing, heldAt: 0n, queriedAt: 0n })
@@ -221,7 +228,7 @@ export class Locations<W extends Locatable> {
   }
 }
 
-/** Those of the peers that are likely to have it. */
+/** The subset of `peers` that is likely to have the block. */
 export function holders({ run, heldAt, missingAt }: Locatable, peers: PeerSet): PeerSet {
   return (run.isMixed ? heldAt : run.likely) & ~missingAt & peers
 }

@@ -1,16 +1,17 @@
-// What this peer keeps in memory for those that it exchanges blocks with, over either protocol: two budgets, so that messages
-// that wait to be answered never take the room that their answers need.
-import { limits } from '../../core/limits.ts'
-import { PeerBudget } from '../../core/peer-budget.ts'
+// The memory budgets for peers that exchange blocks with this one, over either protocol. There are two, so that pending
+// requests never use up the memory needed to answer them.
 
-export interface Held {
-  /** Bytes of messages that came and are not dealt with. */
-  readonly heard: PeerBudget
-  /** Bytes of answers that the other side has not taken. */
-  readonly told: PeerBudget
+import { PeerBudget } from '../../core/peer-budget.ts'
+import { exchangeLimits } from './limits.ts'
+
+export interface MemoryBudgets {
+  /** Bytes of received messages that have not been handled yet. */
+  readonly inbound: PeerBudget
+  /** Bytes of answers that the remote peer has not accepted yet. */
+  readonly outbound: PeerBudget
 }
 
-export function newHeld(): Held {
-  const budget = () => new PeerBudget({ most: limits.heldBytesMax, each: limits.heldBytesPerPeer })
-  return { heard: budget(), told: budget() }
+export function newMemoryBudgets(): MemoryBudgets {
+  const budget = () => new PeerBudget({ most: exchangeLimits.heldBytesMax, each: exchangeLimits.heldBytesPerPeer })
+  return { inbound: budget(), outbound: budget() }
 }

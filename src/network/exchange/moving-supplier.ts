@@ -1,6 +1,6 @@
-// A supplier that changes to a better line while it supplies: what it was asked for and has not brought is asked for again
-// on the new stream, and the old one is dropped. A fetch that began through a relay so goes on over the direct connection
-// as soon as there is one; whoever uses it sees one supplier all the time. If the new stream fails, the old one stays.
+// A supplier that migrates to a better connection during a fetch: outstanding requests are repeated on the new stream,
+// and the old one is closed. A fetch that began through a relay thus continues over a direct connection as soon as
+// there is one, without the session noticing. If the new stream cannot be opened, the old one stays in use.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -22,8 +22,8 @@ export class MovingSupplier implements Supplier {
   readonly #stop = new AbortController()
   readonly #stopListening: () => void
   #current: BlocksSupplier
-  /** Asked and not answered, in order. */
-  #open: Asked[] = []
+  /** The outstanding requests, in order. */
+  #outstanding: Asked[] = []
   #moving = false
 
   constructor(deps: MovingDeps, channel: Channel, events: SupplierEvents) {
@@ -36,18 +36,18 @@ export class MovingSupplier implements Supplier {
     })
   }
 
-  /** True while its stream is open and every question has been answered. */
+  /** True while its stream is open and every request has been answered. */
   get isIdle(): boolean {
-    return this.#open.length === 0 && !this.#stop.signal.aborted
+    return this.#outstanding.length === 0 && !this.#stop.signal.aborted
   }
 
-  /** Only while it is idle. */
+  /** Sends future events to another listener. The supplier must be idle. */
   handTo(events: SupplierEvents): void {
     this.#events = events
   }
 
   ask(cids: CID[], question: Question = 'want'): void {
-    for (const cid of cids) this.#open.push({ question, cid })
+    for (const cid of cids) this.#outstanding.push({ question, cid })
     this.#current.ask(cids, question)
   }
 
@@ -70,13 +70,13 @@ export class MovingSupplier implements Supplier {
       const before = this.#current
       this.#current = this.#supplierOn(channel)
       before.close()
-      const open = this.#open.splice(0)
+      const open = this.#outstanding.splice(0)
       for (const question of ['have', 'want'] as const) {
         const cids = open.filter((asked) => asked.question === question).map(({ cid }) => cid)
         this.ask(cids, question)
       }
     } catch {
-      // The line that there is goes on.
+      // Keep using the current stream.
     } finally {
       this.#moving = false
     }
@@ -87,12 +87,12 @@ export class MovingSupplier implements Supplier {
     const supplier: BlocksSupplier = new BlocksSupplier(channel, {
       onAnswer: async (cid, bytes, memory) => {
         if (!isCurrent()) return
-        this.#open.shift()
+        this.#outstanding.shift()
         await this.#events.onAnswer(cid, bytes, memory)
       },
       onPresence: (answers) => {
         if (!isCurrent()) return
-        this.#open.splice(0, answers.length)
+        this.#outstanding.splice(0, answers.length)
         this.#events.onPresence?.(answers)
       },
       lend: (cid, sizeBytes) => this.#events.lend?.(cid, sizeBytes),

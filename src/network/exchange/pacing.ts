@@ -1,33 +1,31 @@
-// How fast background fetches may ask. All of one exchange share a token bucket: each block is paid for when it is asked
-// for, by a guess of its size that is put right when it comes, and the bucket may go into debt by what was asked last, so
-// that any rate carries blocks of any size. Whoever finds it empty waits in line and does not ask; nobody sits on answers,
-// and no supplier is thought slow because we are. While fetches of people make progress, the background gets a small
-// part of what they get. Foreground fetches only tell what came, unless there is a download limit.
+// Paces the requests of background fetches, which share one token bucket. A block is charged at its estimated size when
+// it is requested, and the charge is corrected when it arrives. The last request may overdraw the bucket, so that any
+// rate allows blocks of any size. A fetch that finds the bucket empty queues before requesting. Answers are never
+// delayed, so no supplier appears slow because of our pacing. While foreground fetches make progress, the background
+// gets a small fraction of their rate. Foreground fetches are only measured, unless there is a download limit.
 //
-// A download limit adds a second bucket for all fetches, which keeps them from asking at the same moment. The throttle enforces
-// the rate itself, so nobody asks while it has a backlog.
+// A download limit adds a second bucket for all fetches, which keeps them from sending requests at the same moment. The
+// throttle enforces the rate itself, so no fetch sends requests while it has a backlog.
 import type { Clock } from '../../base/clock.ts'
-import { limits } from '../../core/limits.ts'
-import { times } from '../../core/times.ts'
 import { exchangeLimits } from './limits.ts'
 import type { Throttle } from './throttle.ts'
 
-/** Blocks are asked for by the handful: the bucket fills for at least so long between two of them. */
+/** The minimum wait for the bucket to refill, so that blocks are requested in batches. */
 const paceEveryMs = 50
-/** What an idle bucket saves up. */
+/** The bucket's capacity, as time at its rate. */
 const saveMs = 1_000
-/** How often a wait is looked at anew while it depends on what the foreground does. */
+/** How often a wait is recomputed while the rate depends on foreground fetches. */
 const reviewMs = 250
-/** The memory of the foreground's speed. */
+/** The time constant of the moving average of the foreground rate. */
 const meterMs = 1_000
 
-/** Bytes that may be asked for; less than zero is a debt. */
+/** A token bucket: the bytes that may be requested as of `atMs`. Negative if it is overdrawn. */
 export interface Bucket {
   bytes: number
   atMs: number
 }
 
-/** The bucket at a later time. With no bound on the rate there is nothing to save and no debt. Pure. */
+/** The bucket refilled up to `nowMs`. At an unlimited rate it has neither credit nor debt. Pure. */
 export function filled({ bytes, atMs }: Bucket, nowMs: number, bytesPerSecond: number, savedMs = saveMs): Bucket {
   if (bytesPerSecond === Number.POSITIVE_INFINITY) return { bytes: 0, atMs: nowMs }
   const gained = (bytesPerSecond * (nowMs - atMs)) / 1_000
@@ -36,17 +34,17 @@ export function filled({ bytes, atMs }: Bucket, nowMs: number, bytesPerSecond: n
 
 type Download = Pick<Throttle, 'bytesPerSecond' | 'backlogBytes' | 'isLimited'>
 
-/** What all sessions of one exchange have in common. */
+/** The token buckets and the queue that all sessions of one exchange share. */
 export class Pacing {
   readonly #clock: Clock
-  #budget: number
+  #backgroundRate: number
   #bucket: Bucket
   readonly #download: Download
   #downloadBucket: Bucket = { bytes: 0, atMs: Number.NEGATIVE_INFINITY }
-  /** Bytes that came to foreground sessions, older ones counting less and less. */
+  /** Bytes received by foreground sessions, with exponential decay. */
   #foreground: Bucket
   readonly #waiting = new Set<Pace>()
-  /** The one whose turn it is, while others wait. */
+  /** The session that is being woken. It may send requests although others are queued. */
   #turn: Pace | undefined
   #timer: { dueMs: number; cancel: () => void } | undefined
 
@@ -56,18 +54,18 @@ export class Pacing {
   ) {
     this.#clock = clock
     this.#download = download
-    this.#budget = bytesPerSecond ?? Number.POSITIVE_INFINITY
+    this.#backgroundRate = bytesPerSecond ?? Number.POSITIVE_INFINITY
     this.#bucket = { bytes: 0, atMs: clock.monotonicMs() }
     this.#foreground = { bytes: 0, atMs: Number.NEGATIVE_INFINITY }
   }
 
-  /** Bytes per second for all of the background; undefined: as many as there are. */
+  /** Bytes per second for all background fetches together; undefined is no limit. */
   set bytesPerSecond(bytesPerSecond: number | undefined) {
-    this.#budget = bytesPerSecond ?? Number.POSITIVE_INFINITY
-    if (this.#waiting.size > 0) this.#wait()
+    this.#backgroundRate = bytesPerSecond ?? Number.POSITIVE_INFINITY
+    if (this.#waiting.size > 0) this.#scheduleWake()
   }
 
-  /** `wake` is called when a session that was held may ask again. */
+  /** Creates a session's handle. `wake` is called when the session may send requests again after a wait. */
   pace({ background, wake }: { background: boolean; wake: () => void }): Pace {
     return new Pace(this, background, wake)
   }
@@ -76,19 +74,19 @@ export class Pacing {
     return this.#download.isLimited
   }
 
-  foregroundCame(bytes: number): void {
+  foregroundReceived(bytes: number): void {
     const atMs = this.#clock.monotonicMs()
     this.#foreground = { bytes: this.#recentBytes(atMs) + bytes, atMs }
   }
 
-  /** How many of these blocks it may ask for now; if none, it is in line. */
+  /** How many of these blocks a session may request now. If none, the session is queued. */
   most(pace: Pace, blocks: number, guessBytes: number): number {
     const bytes = this.#allowance(pace)
     if (bytes === Number.POSITIVE_INFINITY) return blocks
     const isTurn = this.#waiting.size === 0 || this.#turn === pace
     if (isTurn && bytes > 0) return Math.min(blocks, Math.ceil(bytes / guessBytes))
     this.#waiting.add(pace)
-    this.#wait()
+    this.#scheduleWake()
     return 0
   }
 
@@ -96,14 +94,14 @@ export class Pacing {
     return this.#waiting.has(pace)
   }
 
-  /** Takes from the background's bucket; less than nothing gives back. */
+  /** Charges the background bucket. A negative amount is a refund. */
   spendBackground(bytes: number): void {
-    if (this.#fill() === Number.POSITIVE_INFINITY) return
+    if (this.#fillBackground() === Number.POSITIVE_INFINITY) return
     this.#bucket.bytes -= bytes
-    if (bytes < 0 && this.#waiting.size > 0) this.#wait()
+    if (bytes < 0 && this.#waiting.size > 0) this.#scheduleWake()
   }
 
-  /** The same for the bucket of the download limit. */
+  /** Charges the bucket of the download limit. A negative amount is a refund. */
   spendDownload(bytes: number): void {
     if (this.#download.isLimited) this.#fillDownload().bytes -= bytes
   }
@@ -115,7 +113,7 @@ export class Pacing {
 
   /** The bytes that a session may ask for now; Infinity if no limit applies to it. */
   #allowance({ isBackground }: Pace): number {
-    const isBudgeted = isBackground && this.#fill() !== Number.POSITIVE_INFINITY
+    const isBudgeted = isBackground && this.#fillBackground() !== Number.POSITIVE_INFINITY
     const budgetBytes = isBudgeted ? this.#bucket.bytes : Number.POSITIVE_INFINITY
     const { isLimited, bytesPerSecond, backlogBytes } = this.#download
     if (!isLimited) return budgetBytes
@@ -130,20 +128,20 @@ export class Pacing {
     return this.#downloadBucket
   }
 
-  #fill(): number {
+  #fillBackground(): number {
     const nowMs = this.#clock.monotonicMs()
-    const bytesPerSecond = Math.min(this.#budget, this.#share(nowMs))
+    const bytesPerSecond = Math.min(this.#backgroundRate, this.#rateBesideForeground(nowMs))
     this.#bucket = filled(this.#bucket, nowMs, bytesPerSecond)
     return bytesPerSecond
   }
 
-  #share(nowMs: number): number {
-    if (nowMs - this.#foreground.atMs > times.foregroundQuietMs) return Number.POSITIVE_INFINITY
+  #rateBesideForeground(nowMs: number): number {
+    if (nowMs - this.#foreground.atMs > exchangeLimits.foregroundQuietMs) return Number.POSITIVE_INFINITY
     const foregroundBytesPerSecond = (this.#recentBytes(nowMs) * 1_000) / meterMs
     const ofLimit = this.#download.bytesPerSecond / exchangeLimits.backgroundPartOfLimit
     return Math.max(
-      Math.min(limits.backgroundBytesPerSecond, ofLimit),
-      foregroundBytesPerSecond / limits.backgroundPart,
+      Math.min(exchangeLimits.backgroundBytesPerSecond, ofLimit),
+      foregroundBytesPerSecond / exchangeLimits.backgroundPart,
     )
   }
 
@@ -152,12 +150,12 @@ export class Pacing {
     return bytes * Math.exp((atMs - nowMs) / meterMs)
   }
 
-  #wait(): void {
-    const bytesPerSecond = this.#fill()
+  #scheduleWake(): void {
+    const bytesPerSecond = this.#fillBackground()
     const nowMs = this.#clock.monotonicMs()
     const untilPaidMs = Math.max(0, (-this.#bucket.bytes / bytesPerSecond) * 1_000) + paceEveryMs
-    // With a foreground the rate may change at any moment; a budget alone does not.
-    const waitMs = bytesPerSecond === this.#budget ? untilPaidMs : Math.min(untilPaidMs, reviewMs)
+    // A rate derived from foreground fetches can change at any moment; the configured rate does not.
+    const waitMs = bytesPerSecond === this.#backgroundRate ? untilPaidMs : Math.min(untilPaidMs, reviewMs)
     const dueMs = nowMs + (this.#download.isLimited ? paceEveryMs : waitMs)
     if (this.#timer && this.#timer.dueMs <= dueMs) return
     this.#stopTimer()
@@ -168,18 +166,18 @@ export class Pacing {
     this.#timer = { dueMs, cancel }
   }
 
-  // First come, first served; who has had its turn and wants more goes to the end of the line.
+  // Wakes the queued sessions in order. A session that wants more after its turn rejoins at the end of the queue.
   #giveTurns(): void {
     for (const pace of [...this.#waiting]) {
-      // A foreground fetch that the download limit holds back is not quiet.
-      if (!pace.isBackground) this.foregroundCame(0)
+      // A foreground fetch that waits for the download limit still counts as active.
+      if (!pace.isBackground) this.foregroundReceived(0)
       if (this.#allowance(pace) <= 0) continue
       this.#waiting.delete(pace)
       this.#turn = pace
       pace.wake()
       this.#turn = undefined
     }
-    if (this.#waiting.size > 0) this.#wait()
+    if (this.#waiting.size > 0) this.#scheduleWake()
   }
 
   #stopTimer(): void {
@@ -188,7 +186,7 @@ export class Pacing {
   }
 }
 
-/** The pace of one session. */
+/** One session's handle on the shared `Pacing`. */
 export class Pace {
   readonly #pacing: Pacing
   readonly isBackground: boolean
@@ -200,7 +198,7 @@ export class Pace {
     this.wake = wake
   }
 
-  /** True while it may not ask. */
+  /** True while the session is queued and may not send requests. */
   get isHeld(): boolean {
     return this.#pacing.isWaiting(this)
   }
@@ -210,29 +208,34 @@ export class Pace {
     return this.#pacing.most(this, blocks, guessBytes)
   }
 
-  /** These bytes, more or less, have been asked for. */
+  /** Charges the estimated size of the blocks just requested. */
   spend(bytes: number): void {
     if (this.isBackground) this.#pacing.spendBackground(bytes)
     this.#pacing.spendDownload(bytes)
   }
 
-  /** An answer had this many bytes more than was guessed. An excess has already cost its time in the download throttle. */
+  /**
+   * Corrects a charge by an answer's actual minus estimated size. The download bucket gets only refunds, because excess
+   * bytes have already been delayed by the throttle.
+   */
   correct(bytes: number): void {
     if (this.isBackground) this.#pacing.spendBackground(bytes)
     if (bytes < 0) this.#pacing.spendDownload(bytes)
   }
 
-  /** Requests for these bytes are withdrawn. They may be on the wire already, so they still count towards the download limit. */
+  /**
+   * Refunds canceled requests. Their bytes may be on the wire already, so they still count toward the download limit.
+   */
   withdraw(bytes: number): void {
     if (this.isBackground) this.#pacing.spendBackground(-bytes)
   }
 
-  /** Bytes have come. */
-  came(bytes: number): void {
-    if (!this.isBackground) this.#pacing.foregroundCame(bytes)
+  /** Records received bytes, to measure the foreground rate. */
+  received(bytes: number): void {
+    if (!this.isBackground) this.#pacing.foregroundReceived(bytes)
   }
 
-  /** Leaves the line. */
+  /** Removes the session from the queue. */
   close(): void {
     this.#pacing.leave(this)
   }

@@ -1,20 +1,19 @@
-// Whom a fetch turns to next. Providers that were not tried yet wait in the order in which they were found, and are dialed as
-// soon as too few of those that are there bring anything; who failed may be found again, and then comes after them. So,
-// however many useless ones come first, a good one is tried a moment later.
+// Decides which providers a fetch dials next. Untried providers queue in the order in which they were found, and are
+// dialed as soon as too few suppliers are delivering. A failed provider that is found again joins the end of the queue.
+// So a good provider is tried soon, however many useless ones precede it.
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
-import { times } from '../../core/times.ts'
 import { exchangeLimits } from './limits.ts'
 
 export interface ProvidersDeps {
   clock: Clock
   log: Log
-  /** Makes a supplier of a provider. */
+  /** Dials a provider and adds it to the suppliers. */
   connect: (provider: PeerInfo) => Promise<void>
-  /** The current suppliers. One that has lacked a block or is silent does not keep others from being dialed. */
+  /** The connected providers. A supplier that has lacked a block or is silent does not count toward `fetchPeersMax`. */
   suppliers: () => { lacks: boolean; isSilent: boolean }[]
   /** A dial has ended, with or without success. */
   onDialed: () => void
@@ -23,10 +22,10 @@ export interface ProvidersDeps {
 export class Providers {
   readonly #deps: ProvidersDeps
   readonly #waiting = new Map<PeerId, PeerInfo>()
-  /** Being dialed, since when. */
+  /** The start time of each dial in progress. */
   readonly #dialing = new Map<PeerId, number>()
-  /** Why a provider is of no use to this fetch. */
-  readonly #refused = new Map<PeerId, string>()
+  /** The providers that have failed, each with the reason. */
+  readonly #failed = new Map<PeerId, string>()
   #isClosed = false
 
   constructor(deps: ProvidersDeps) {
@@ -42,15 +41,15 @@ export class Providers {
     return this.#waiting.size === 0 && this.#recentDials() === 0
   }
 
-  /** How many suppliers must go before the waiting providers can be dialed. */
+  /** How many suppliers must be dropped before the waiting providers can be dialed. */
   get excess(): number {
     const wanted = Math.min(this.#waiting.size, limits.fetchPeersMax)
     return Math.max(0, this.#deps.suppliers().length + this.#dialing.size + wanted - exchangeLimits.suppliersMax)
   }
 
-  /** Who has failed, each with the reason. */
+  /** The providers that have failed, each with the reason. */
   get failed(): ReadonlyMap<PeerId, string> {
-    return this.#refused
+    return this.#failed
   }
 
   isWaiting(peer: PeerId): boolean {
@@ -59,22 +58,22 @@ export class Providers {
 
   found(provider: PeerInfo): void {
     const { peer } = provider
-    if (this.#dialing.has(peer) || this.#refused.has(peer) || this.#waiting.has(peer)) return
+    if (this.#dialing.has(peer) || this.#failed.has(peer) || this.#waiting.has(peer)) return
     if (this.#waiting.size < limits.membersMax) this.#waiting.set(peer, provider)
     this.dialMore()
   }
 
   refuse(peer: PeerId, reason: string): void {
-    this.#refused.set(peer, reason)
+    this.#failed.set(peer, reason)
     this.dialMore()
   }
 
-  /** Who failed may be found again. */
-  forgive(): void {
-    this.#refused.clear()
+  /** Allows failed providers to be queued again. */
+  clearFailures(): void {
+    this.#failed.clear()
   }
 
-  /** Dials those that wait as long as there are too few suppliers. A dial that takes long keeps nobody waiting. */
+  /** Dials queued providers while there are too few suppliers. A slow dial does not count as a supplier. */
   dialMore(): void {
     if (this.#waiting.size === 0) return
     const suppliers = this.#deps.suppliers()
@@ -83,7 +82,7 @@ export class Providers {
     for (const provider of this.#waiting.values()) {
       const isEnough =
         useful + this.#recentDials() >= limits.fetchPeersMax ||
-        complete.length + this.#dialing.size >= limits.fetchPeersTriedMax ||
+        complete.length + this.#dialing.size >= exchangeLimits.fetchPeersTriedMax ||
         suppliers.length + this.#dialing.size >= exchangeLimits.suppliersMax
       if (isEnough || this.#isClosed) return
       this.#waiting.delete(provider.peer)
@@ -112,6 +111,6 @@ export class Providers {
 
   #recentDials(): number {
     const nowMs = this.#deps.clock.monotonicMs()
-    return [...this.#dialing.values()].filter((sinceMs) => nowMs - sinceMs < times.firstAnswerMs).length
+    return [...this.#dialing.values()].filter((sinceMs) => nowMs - sinceMs < exchangeLimits.firstAnswerMs).length
   }
 }

@@ -1,5 +1,6 @@
-// The fetches that run on this machine at the same time. They often want the same blocks, as when a folder writes a new file while
-// the machine makes its copy of it. A block that one has asked for is not asked for by another, and all get it when it arrives.
+// Shares blocks between the fetches that run on this machine at the same time, here called siblings. They often want
+// the same blocks, as when a folder writes a new file while the machine replicates it. Normally only one fetch requests
+// a block, and all that want it receive it.
 import type { CID } from 'multiformats/cid'
 import { type Block, keyOfBlock } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -12,13 +13,13 @@ export interface Sibling {
   /** False while nothing arrives, so that a fetch with a stalled supplier holds up no other. */
   isMoving(): boolean
   readonly unflushed: Unflushed
-  /** Never rejects. */
+  /** Accepts a block that another fetch has received. Never rejects. */
   take(block: Block, from: PeerId): Promise<void>
-  /** Wants of it are waiting for a supplier again. */
+  /** Called when some of this fetch's wants have returned to its queue. */
   wake(): void
 }
 
-/** The blocks that a fetch has given to its writer lately, and who sent them. Other fetches may not see them in the store yet. */
+/** The blocks that a fetch has recently written, with their senders. They may not be visible in the store yet. */
 export class Unflushed {
   readonly #writer: Pick<BlockWriter, 'flush'>
   #now = new Map<string, PeerId>()
@@ -37,12 +38,12 @@ export class Unflushed {
     return this.#now.get(key) ?? this.#before.get(key)
   }
 
-  /** Never rejects: the next put reports a failure. */
+  /** Flushes the writer. Never rejects, since the writer's next `put` reports a failure. */
   flush(): Promise<void> {
     return this.#writer.flush().catch(() => {})
   }
 
-  /** Flushes, and forgets what the last call has flushed. */
+  /** Flushes, and forgets the blocks that the previous call flushed. */
   async advance(): Promise<void> {
     if (this.#isFlushing) return await this.flush()
     this.#before = this.#now
@@ -61,7 +62,7 @@ export interface Kept {
 export class Siblings {
   readonly #all = new Set<Sibling>()
 
-  /** Beyond the limit a fetch offers nothing to others, and waits for none. */
+  /** Registers a fetch. Beyond `siblingsMax` it is left out, and requests all its blocks itself. */
   join(one: Sibling): void {
     if (this.#all.size < exchangeLimits.siblingsMax) this.#all.add(one)
   }
@@ -89,7 +90,7 @@ export class Siblings {
     return undefined
   }
 
-  /** Passes a verified block to the others that want it. */
+  /** Passes a verified block to every fetch that still wants it. */
   share(block: Block, from: PeerId): Promise<void>[] {
     const key = this.#all.size > 0 ? keyOfBlock(block.cid) : ''
     const takers = [...this.#all].filter(({ wants }) => wants.has(key))
@@ -97,12 +98,12 @@ export class Siblings {
     return takers.map((other) => other.take(lasting, from))
   }
 
-  /** A supplier has not sent this block. */
+  /** Called when a supplier lacks a block. Fetches that were waiting for it now request it themselves. */
   missed(cid: CID): void {
     if (this.#all.size > 1) for (const other of this.#all) if (other.wants.resume(cid)) other.wake()
   }
 
-  /** Lets a fetch ask for those blocks itself that no other is bringing any more. */
+  /** Requeues the blocks that a fetch awaits from other fetches, if none is expected to receive them any more. */
   review(one: Sibling): void {
     const stranded = one.wants.awaited().filter((cid) => !this.isComing(cid, one))
     for (const cid of stranded) one.wants.resume(cid)

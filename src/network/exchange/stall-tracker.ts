@@ -1,14 +1,14 @@
-// How long a fetch has gone without a block, without any good part of one, and without a byte. Whom it is held against
-// is for the fetch to say.
+// Measures how long a fetch has gone without receiving a block, a substantial part of a block, or any byte. The session
+// decides which suppliers to blame.
 import type { Clock } from '../../base/clock.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { times } from '../../core/times.ts'
+import { exchangeLimits } from './limits.ts'
 
-export class Silence {
+export class StallTracker {
   readonly #clock: Clock
   #lastBlockMs: number
-  /** When each supplier sent a good part of a block that has not come yet. */
+  /** When each supplier last sent a substantial part of a block that is still incomplete. */
   readonly #parts = new Map<PeerId, number>()
   #lastByteMs: number
   #bytesSinceBlock = 0
@@ -19,28 +19,31 @@ export class Silence {
     this.#lastByteMs = this.#lastBlockMs
   }
 
-  /** A block has come, or none is waited for. */
-  end(): void {
+  /** Resets all timers. Called when a block arrives or none is awaited. */
+  reset(): void {
     this.#lastBlockMs = this.#clock.monotonicMs()
     this.#lastByteMs = this.#lastBlockMs
     this.#parts.clear()
     this.#bytesSinceBlock = 0
   }
 
-  /** Counts bytes. False if more have come than can be on their way, and still no block: that is noise. */
-  hear(bytes: number, suppliers: number): boolean {
+  /**
+   * Counts received bytes. Returns false if more have arrived since the last block than can be outstanding, in which
+   * case they do not count as progress.
+   */
+  countBytes(bytes: number, suppliers: number): boolean {
     this.#lastByteMs = this.#clock.monotonicMs()
     this.#bytesSinceBlock += bytes
-    return this.#bytesSinceBlock <= Math.max(limits.fetchBytesMax, suppliers * limits.blockBytesMax)
+    return this.#bytesSinceBlock <= Math.max(exchangeLimits.fetchBytesMax, suppliers * limits.blockBytesMax)
   }
 
-  /** A good part of a block has come. */
-  endForNow(from: PeerId): void {
+  /** Records that a supplier has sent a substantial part of a block. */
+  notePartialBlock(from: PeerId): void {
     this.#parts.set(from, this.#clock.monotonicMs())
   }
 
-  /** What seemed to be part of a block was none. */
-  wasNoise(from: PeerId): void {
+  /** Discards a supplier's partial progress, because its bytes turned out not to be a valid block. */
+  discardPartialBlock(from: PeerId): void {
     this.#parts.delete(from)
   }
 
@@ -48,18 +51,18 @@ export class Silence {
     return this.#clock.monotonicMs() - this.#lastBlockMs
   }
 
-  /** Nobody sends anything. */
+  /** True if no supplier has sent a byte for `askMoreMs`. */
   get isTotal(): boolean {
-    return this.#clock.monotonicMs() - this.#lastByteMs >= times.askMoreMs
+    return this.#clock.monotonicMs() - this.#lastByteMs >= exchangeLimits.askMoreMs
   }
 
   /**
-   * How many more suppliers than usual may be asked for one block: those that were asked first may all stall or crawl. While
-   * bytes come our own line may just be slow, and must not be filled with one block from many.
+   * How many more suppliers than usual may be asked for one block, since the first ones may all be stalled or slow. It
+   * grows only slowly while bytes arrive: our own link may be the bottleneck, and must not be filled with duplicates.
    */
   get moreAskers(): number {
-    const doublings = Math.floor((this.#clock.monotonicMs() - this.#lastByteMs) / times.askMoreMs)
-    return Math.max(2 ** doublings - 1, Math.floor(this.withoutBlockMs / times.takeOverMs))
+    const doublings = Math.floor((this.#clock.monotonicMs() - this.#lastByteMs) / exchangeLimits.askMoreMs)
+    return Math.max(2 ** doublings - 1, Math.floor(this.withoutBlockMs / exchangeLimits.takeOverMs))
   }
 
   get withoutProgressMs(): number {

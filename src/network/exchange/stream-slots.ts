@@ -1,24 +1,35 @@
-// Keeps this peer's streams of the block protocol within what another peer accepts. One more would be reset, and its fetch would back off
-// for seconds; here it waits for the next free place.
+// Limits this peer's block protocol streams to the number that another peer accepts. An extra stream would be reset,
+// and its fetch would back off for seconds; here it waits for the next free slot instead.
 import { abortable } from '../../base/abort.ts'
 import { Slots } from '../../base/slots.ts'
-import { limits } from '../../core/limits.ts'
 import { delegating } from '../../core/members-only.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Network } from '../../core/ports.ts'
+import { exchangeLimits } from './limits.ts'
 
-/** Every stream that is opened through the result must be aborted in the end. */
-export function withStreamSlots(network: Network): Network {
+export interface SlottedNetwork extends Network {
+  /** True while a stream to this peer waits for a slot. */
+  isAwaited(peer: PeerId): boolean
+}
+
+/**
+ * Wraps a network so that `open` waits for a slot. Only an abort frees the slot, so every stream must eventually be
+ * aborted. `onWait` is called when a stream has to wait, so that the caller can close an idle one.
+ */
+export function withStreamSlots(network: Network, onWait: (peer: PeerId) => void): SlottedNetwork {
   const byPeer = new Map<PeerId, { slots: Slots; users: number }>()
+  const isAwaited = (peer: PeerId): boolean => (byPeer.get(peer)?.users ?? 0) > exchangeLimits.blocksStreamsMax
   return {
     ...delegating(network),
+    isAwaited,
     handle: (...given) => network.handle(...given),
     async open(target, protocols, options) {
       const peer = typeof target === 'string' ? target : target.peer
-      const entry = byPeer.get(peer) ?? { slots: new Slots(limits.blocksStreamsMax), users: 0 }
+      const entry = byPeer.get(peer) ?? { slots: new Slots(exchangeLimits.blocksStreamsMax), users: 0 }
       byPeer.set(peer, entry)
       entry.users++
       const taking = entry.slots.take(1)
+      if (isAwaited(peer)) onWait(peer)
       const release = async (): Promise<void> => {
         const giveBack = await taking
         giveBack()

@@ -1,23 +1,23 @@
-// How much to ask of one supplier ahead: a window of bytes that opens while it delivers, shared out so that all suppliers
-// together stay within what the fetch may hold in memory. Sizes are not known before blocks come, so they are guessed
-// from those that came.
+// The request window of one supplier: how many bytes a fetch may have outstanding at that peer. It grows while the
+// supplier delivers, and is capped so that all suppliers together stay within the fetch's memory limit. Block sizes are
+// not known in advance, so they are estimated from the blocks received so far.
 import type { CID } from 'multiformats/cid'
 import { limits } from '../../core/limits.ts'
-import { times } from '../../core/times.ts'
+import { exchangeLimits } from './limits.ts'
 import type { Supplier } from './supplier.ts'
 
 const firstWindowBytes = 2 * 1024 * 1024
 const firstGuessBytes = 256 * 1024
 
-export class SupplierLine {
+export class SupplierWindow {
   readonly supplier: Supplier
-  /** Monotonic time of the last answer or good part of one, or of the first question after a pause. */
+  /** Monotonic time of the last answer or substantial part of one, or of the first request after a pause. */
   lastAnswerMs: number
-  /** It has lacked a block, so it does not replace other suppliers. */
+  /** True once the supplier has lacked a block. It then does not keep other providers from being dialed. */
   lacks = false
   #partBytes = 0
-  /** It has brought a block or a good part of one. */
-  #hasBrought = false
+  /** True once the supplier has delivered a block or a substantial part of one. */
+  #hasDelivered = false
   #windowBytes = firstWindowBytes
   #guessBytes = firstGuessBytes
   #receivedBytes = 0
@@ -29,39 +29,42 @@ export class SupplierLine {
     this.lastAnswerMs = nowMs
   }
 
-  /** How many more blocks to ask for when `out` are on their way; 0 until a good part of the window is free. */
+  /** How many more blocks to request when `out` are outstanding; 0 until a quarter of the window is free. */
   room(out: number, suppliers: number): number {
-    const windowBytes = Math.min(this.#windowBytes, limits.fetchBytesMax / suppliers)
-    const most = Math.max(1, Math.min(limits.fetchWindowBlocks, Math.floor(windowBytes / this.#guessBytes)))
+    const windowBytes = Math.min(this.#windowBytes, exchangeLimits.fetchBytesMax / suppliers)
+    const most = Math.max(1, Math.min(exchangeLimits.fetchWindowBlocks, Math.floor(windowBytes / this.#guessBytes)))
     const free = most - out
-    // Questions are asked by the handful, not one for each answer.
+    // Request in batches, instead of one block per answer.
     return free >= Math.ceil(most / 4) ? free : 0
   }
 
-  get hasBrought(): boolean {
-    return this.#hasBrought
+  get hasDelivered(): boolean {
+    return this.#hasDelivered
   }
 
-  /** It has brought nothing, and has not answered for blocks that others have brought meanwhile. */
+  /** True if the supplier has delivered nothing and has unanswered requests, even for blocks that others have sent. */
   get isDoubtful(): boolean {
-    return !this.#hasBrought && this.#unanswered > 0
+    return !this.#hasDelivered && this.#unanswered > 0
   }
 
   get guessBytes(): number {
     return this.#guessBytes
   }
 
-  /** True while it owes answers, `out` of them, and is later with the next one than a good line would be. */
+  /** True if the supplier has outstanding requests (`out`) and its next answer is overdue. */
   isSilent(out: number, nowMs: number): boolean {
-    return out > 0 && nowMs - this.lastAnswerMs >= (this.#hasBrought ? times.nextAnswerMs : times.firstAnswerMs)
+    return (
+      out > 0 &&
+      nowMs - this.lastAnswerMs >= (this.#hasDelivered ? exchangeLimits.nextAnswerMs : exchangeLimits.firstAnswerMs)
+    )
   }
 
-  /** What has been asked for and not answered, by the guesses of then. */
+  /** The size of the outstanding requests, as estimated when they were sent. */
   get askedBytes(): number {
     return this.#askedBytes
   }
 
-  /** Asks for blocks; gives how many bytes that may be. */
+  /** Requests blocks, and returns their estimated size. */
   ask(cids: CID[], sizeOf?: (cid: CID) => number | undefined): number {
     const guessedBytes = cids.reduce((sum, cid) => sum + (sizeOf?.(cid) ?? this.#guessBytes), 0)
     this.#unanswered += cids.length
@@ -70,7 +73,7 @@ export class SupplierLine {
     return guessedBytes
   }
 
-  /** One answer has come; gives the bytes that it was guessed to have. */
+  /** Records one answer, and returns its estimated size: the mean of the outstanding requests. */
   answered(): number {
     const guessedBytes = this.#askedBytes / Math.max(1, this.#unanswered)
     this.#unanswered--
@@ -78,21 +81,21 @@ export class SupplierLine {
     return guessedBytes
   }
 
-  /** True when enough more bytes have come that it cannot be said to stall: a slow line is not a dead one. */
+  /** Counts received bytes. Returns true once per `stallBytes`, so that a slow link is not mistaken for a stall. */
   progressed(bytes: number): boolean {
     this.#partBytes += bytes
     if (this.#partBytes < limits.stallBytes) return false
     this.#partBytes = 0
-    this.#hasBrought = true
+    this.#hasDelivered = true
     return true
   }
 
   received(sizeBytes: number): void {
-    this.#hasBrought = true
+    this.#hasDelivered = true
     this.#guessBytes += (Math.max(sizeBytes, 512) - this.#guessBytes) / 8
     this.#receivedBytes += sizeBytes
     if (this.#receivedBytes < this.#windowBytes) return
     this.#receivedBytes = 0
-    this.#windowBytes = Math.min(this.#windowBytes * 2, limits.fetchWindowBytes)
+    this.#windowBytes = Math.min(this.#windowBytes * 2, exchangeLimits.fetchWindowBytes)
   }
 }

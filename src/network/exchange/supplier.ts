@@ -1,4 +1,4 @@
-// A supplier: one peer that a fetch takes blocks from, whichever protocol it speaks. Bytes come unverified.
+// A supplier is one peer from which a fetch gets blocks, over either protocol. It does not verify the bytes.
 import type { CID } from 'multiformats/cid'
 import type { LentMemory } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -9,27 +9,30 @@ export interface Presence {
   sizeBytes: number | undefined
 }
 
-/** What a supplier reports. `bytes` undefined: the peer says that it does not have the block. */
+/** The events of a supplier. In `onAnswer`, `bytes` is undefined if the peer lacks the block. */
 export interface SupplierEvents {
   onAnswer(cid: CID, bytes: Uint8Array | undefined, memory?: LentMemory): Promise<void> | void
   /** Answers to queries, in order. */
   onPresence?(answers: Presence[]): void
-  /** Where the bytes of a block are to go, if not into memory of their own. */
+  /** Provides a reusable buffer for an incoming block. Without one, a new buffer is allocated. */
   lend?(cid: CID, sizeBytes: number): LentMemory | undefined
-  /** Part of an answer has come. */
+  /** Part of an answer has arrived. */
   onBytes?(bytes: number): void
-  /** What has come was no answer: a block that nobody asked for, or one that is not what it should be. */
+  /** The received bytes were not an answer, but an unrequested or corrupt block. */
   onNoise?(): void
-  /** It will answer no more; wants that it left open are to be asked of others. */
+  /** The supplier has failed. Its outstanding wants must be requested from others. */
   onGone(reason: unknown): void
 }
 
 export interface Supplier {
   readonly peer: PeerId
-  /** Asks for blocks; each is answered once, or the supplier goes. */
+  /** Requests blocks. Each is answered once, unless `onGone` is called first. */
   ask(cids: CID[]): void
-  /** Asks whether it has blocks; each query is answered once, in order. Absent if the protocol does not promise that. */
+  /**
+   * Asks which of these blocks the peer has. `onPresence` gets one answer for each, in order. Absent for Bitswap, which
+   * does not guarantee such answers.
+   */
   query?(cids: CID[]): void
-  /** Withdraws everything and lets go of the stream. */
+  /** Cancels all requests and releases the stream. */
   close(): void
 }

@@ -1,5 +1,6 @@
-// The suppliers of one fetch: dials the peers that discovery finds, replaces suppliers that have nothing more to give, and
-// widens the search when a block is unavailable. What is asked of them and what becomes of their answers is up to the session.
+// Manages the suppliers of one fetch, the peers that it gets blocks from. Dials the peers that discovery.ts finds,
+// replaces suppliers that have no more wanted blocks, and widens the search when a block is unavailable. The session
+// sends the requests and handles the answers.
 import type { CID } from 'multiformats/cid'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { FetchOptions, FetchReport } from '../../core/ports.ts'
@@ -7,34 +8,34 @@ import { times } from '../../core/times.ts'
 import { formatTime } from '../../core/units.ts'
 import { Discovery, type SearchContext, searchAgainMostMs } from './discovery.ts'
 import type { ExchangeError } from './errors.ts'
-import { hopeless, waiting } from './failure-messages.ts'
+import { noProvidersError, waiting } from './failure-messages.ts'
 import { exchangeLimits } from './limits.ts'
 import { Providers } from './providers.ts'
-import type { Silence } from './stall-tracker.ts'
-import type { SupplierLine } from './supplier-window.ts'
+import type { StallTracker } from './stall-tracker.ts'
+import type { SupplierWindow } from './supplier-window.ts'
 
 export interface SuppliersDeps extends SearchContext {
-  silence: Silence
+  silence: StallTracker
   /** Dials a peer and passes the result to `add`. */
   connect: (provider: PeerInfo) => Promise<void>
-  onClosed: (line: SupplierLine) => void
+  onClosed: (window: SupplierWindow) => void
   /** There may be something new to ask for. */
   onChange: () => void
-  /** No supplier has this block, and no other peer is about to become one. */
+  /** Called when no supplier has this block, and no dial is expected to add a supplier soon. */
   onUnavailable: (cid: CID) => void
 }
 
 export class Suppliers {
   readonly #deps: SuppliersDeps
   readonly #options: FetchOptions
-  readonly #lines = new Map<PeerId, SupplierLine>()
+  readonly #windows = new Map<PeerId, SupplierWindow>()
   readonly #providers: Providers
   readonly #discovery: Discovery
-  /** The supplier that went last, and why. */
+  /** The supplier that was dropped last, with the reason. */
   #lost: string | undefined
-  /** Some supplier has lacked a block, so the content may be spread. */
+  /** Some supplier has lacked a block, so the content may be spread over several peers. */
   #hasMissed = false
-  /** The first search for the root has ended, or has had a second. */
+  /** True once the first search for the root has ended, or was running at a `tick`. */
   #hasSearched = false
   #isSearching = false
   readonly #tried = new Set<PeerId>()
@@ -46,7 +47,7 @@ export class Suppliers {
     this.#providers = new Providers({
       ...deps,
       connect: (provider) => this.#connect(provider),
-      suppliers: () => this.lines.map((line) => ({ lacks: line.lacks, isSilent: this.isSilent(line) })),
+      suppliers: () => this.lines.map((window) => ({ lacks: window.lacks, isSilent: this.isSilent(window) })),
       onDialed: () => {
         if (this.#providers.failed.size > 0) this.#discovery.hurry()
         this.#reviewSoon()
@@ -55,7 +56,7 @@ export class Suppliers {
     this.#discovery = new Discovery({
       ...deps,
       onFound: (provider) => {
-        if (!this.#lines.has(provider.peer)) this.#providers.found(provider)
+        if (!this.#windows.has(provider.peer)) this.#providers.found(provider)
       },
       onSearch: () => {
         this.#isSearching = true
@@ -71,11 +72,11 @@ export class Suppliers {
   }
 
   get size(): number {
-    return this.#lines.size
+    return this.#windows.size
   }
 
-  get lines(): SupplierLine[] {
-    return [...this.#lines.values()]
+  get lines(): SupplierWindow[] {
+    return [...this.#windows.values()]
   }
 
   /** True while a member waits for its first dial. The fetch does not give up before it has asked them all. */
@@ -84,12 +85,12 @@ export class Suppliers {
     return !this.#providers.isSettled && this.#deps.members().some(isUntried)
   }
 
-  has(line: SupplierLine): boolean {
-    return this.#lines.get(line.supplier.peer) === line
+  has(window: SupplierWindow): boolean {
+    return this.#windows.get(window.supplier.peer) === window
   }
 
-  isSilent(line: SupplierLine): boolean {
-    return line.isSilent(this.#deps.wants.owedBy(line.supplier.peer), this.#deps.clock.monotonicMs())
+  isSilent(window: SupplierWindow): boolean {
+    return window.isSilent(this.#deps.wants.owedBy(window.supplier.peer), this.#deps.clock.monotonicMs())
   }
 
   /** Searches until the signal aborts. */
@@ -97,76 +98,77 @@ export class Suppliers {
     return this.#discovery.run(this.#options.hints ?? [])
   }
 
-  add(line: SupplierLine): void {
-    const { peer } = line.supplier
-    this.#lines.set(peer, line)
+  add(window: SupplierWindow): void {
+    const { peer } = window.supplier
+    this.#windows.set(peer, window)
     this.#deps.wants.join(peer)
-    if (this.#hasMissed || !this.#discovery.isProvider(peer)) this.track(line)
+    if (this.#hasMissed || !this.#discovery.isProvider(peer)) this.track(window)
   }
 
-  /** From now on the supplier is queried before it is asked for blocks, if its protocol allows that. */
-  track({ supplier }: SupplierLine): void {
+  /** From now on, asks the supplier which blocks it has before requesting them, if its protocol allows that. */
+  track({ supplier }: SupplierWindow): void {
     if (supplier.query) this.#deps.wants.track(supplier.peer)
   }
 
   /** A supplier has answered that it lacks a block. */
-  missed(line: SupplierLine, cid: CID): void {
-    // Asking unproven suppliers for blocks one after the other would cost a round trip for each.
-    if (!this.#hasMissed) for (const other of this.lines) if (!other.hasBrought) this.track(other)
+  missed(window: SupplierWindow, cid: CID): void {
+    // Query all suppliers that have not delivered yet. Trying a block on one after another would cost a round trip
+    // each.
+    if (!this.#hasMissed) for (const other of this.lines) if (!other.hasDelivered) this.track(other)
     this.#hasMissed = true
-    if (!line.lacks) {
-      line.lacks = true
-      this.track(line)
+    if (!window.lacks) {
+      window.lacks = true
+      this.track(window)
       this.#providers.dialMore()
       this.#reviewSoon()
     }
     if (!this.#cancelReview && this.#deps.wants.isLacked(cid)) this.#reviewSoon()
   }
 
-  drop(line: SupplierLine, reason: string): void {
-    const { peer } = line.supplier
-    if (!this.has(line)) return
+  drop(window: SupplierWindow, reason: string): void {
+    const { peer } = window.supplier
+    if (!this.has(window)) return
     this.#deps.log.debug(`${peer} no longer supplies: ${reason}`)
-    if (this.#isProvider(line)) this.#lost = `${peer}: ${reason}`
-    this.#remove(line)
+    if (this.#isProvider(window)) this.#lost = `${peer}: ${reason}`
+    this.#remove(window)
     this.#providers.refuse(peer, reason)
     this.#discovery.hurry()
     this.#reviewSoon()
     this.#deps.onChange()
   }
 
-  /** Called once a second. Drops suppliers that have stalled, and finds others for what silent ones hold up. */
+  /** Called once a second. Drops stalled suppliers, and looks for other sources of the blocks that silent ones owe. */
   tick(): void {
     const { wants, clock } = this.#deps
     this.#hasSearched ||= this.#isSearching
-    for (const line of this.lines) {
-      const silentMs = clock.monotonicMs() - line.lastAnswerMs
-      if (wants.owedBy(line.supplier.peer) > 0 && silentMs > times.stallMs)
-        this.drop(line, `it sent nothing for ${formatTime(silentMs)}`)
+    for (const window of this.lines) {
+      const silentMs = clock.monotonicMs() - window.lastAnswerMs
+      if (wants.owedBy(window.supplier.peer) > 0 && silentMs > times.stallMs)
+        this.drop(window, `it sent nothing for ${formatTime(silentMs)}`)
     }
     this.#review()
   }
 
   waitingNote(leftMs: number): string {
-    return waiting({ found: this.lines.filter((line) => this.#isProvider(line)).length, lost: this.#lost, leftMs })
+    return waiting({ found: this.lines.filter((window) => this.#isProvider(window)).length, lost: this.#lost, leftMs })
   }
 
   failure(report: FetchReport): ExchangeError {
     const { wants, root } = this.#deps
-    const lines = peersOf(this.lines.filter((line) => this.#isProvider(line)))
-    const want = wants.lackedBy(this.#lines.keys())[0] ?? wants.lackedBy(lines)[0] ?? wants.get(root)
+    const lines = peersOf(this.lines.filter((window) => this.#isProvider(window)))
+    const want = wants.lackedBy(this.#windows.keys())[0] ?? wants.lackedBy(lines)[0] ?? wants.get(root)
     const lackers = want ? lines.filter(wants.lacksAll([want])) : []
     const failed = [...this.#providers.failed]
       .filter(([peer]) => this.#discovery.isProvider(peer))
       .map(([peer, reason]) => `${peer}: ${reason}`)
-    return hopeless({ cid: want?.cid ?? root, want, lines, lackers, failed, lost: this.#lost, report })
+    return noProvidersError({ cid: want?.cid ?? root, want, lines, lackers, failed, lost: this.#lost, report })
   }
 
   close(): void {
     this.#cancelReview?.()
     this.#providers.close()
-    for (const line of this.lines) this.#deps.onClosed(line)
-    this.#lines.clear()
+    for (const window of this.lines) this.#deps.onClosed(window)
+    this.#windows.clear()
   }
 
   async #connect(provider: PeerInfo): Promise<void> {
@@ -177,14 +179,14 @@ export class Suppliers {
     await this.#deps.connect(provider)
   }
 
-  #isProvider(line: SupplierLine): boolean {
-    return line.hasBrought || this.#discovery.isProvider(line.supplier.peer)
+  #isProvider(window: SupplierWindow): boolean {
+    return window.hasDelivered || this.#discovery.isProvider(window.supplier.peer)
   }
 
-  #remove(line: SupplierLine): void {
-    this.#lines.delete(line.supplier.peer)
-    this.#deps.wants.drop(line.supplier.peer)
-    this.#deps.onClosed(line)
+  #remove(window: SupplierWindow): void {
+    this.#windows.delete(window.supplier.peer)
+    this.#deps.wants.drop(window.supplier.peer)
+    this.#deps.onClosed(window)
   }
 
   #reviewSoon(): void {
@@ -198,10 +200,11 @@ export class Suppliers {
   #review(): void {
     const { wants, onUnavailable, onChange } = this.#deps
     if (wants.size === 0) return
-    const responsive = this.lines.filter((line) => !this.isSilent(line))
+    const responsive = this.lines.filter((window) => !this.isSilent(window))
     wants.relyOn(peersOf(responsive))
-    // A busy supplier answers queries only after its blocks. If it has only part of the content, the search does not wait.
-    const prompt = responsive.filter((line) => !line.lacks || wants.outWith(line.supplier.peer) === 0)
+    // A busy supplier answers queries only after it has sent the requested blocks. If it is known to have only part of
+    // the content, widen the search without waiting for its answers.
+    const prompt = responsive.filter((window) => !window.lacks || wants.outWith(window.supplier.peer) === 0)
     const isHeldBySome = wants.heldBy(peersOf(responsive))
     const lacked = wants.lackedBy(peersOf(prompt)).filter((want) => !isHeldBySome(want))
     if (lacked.length > 0) this.#retireIdle()
@@ -215,31 +218,32 @@ export class Suppliers {
     onChange()
   }
 
-  /** Makes room for waiting providers. Suppliers that never delivered go first; any of them can be found again later. */
+  /** Makes room for waiting providers, dropping first the suppliers that never delivered. All can be found again. */
   #retireIdle(): void {
-    const idle = this.lines.filter((line) => line.lacks && this.#deps.wants.owedBy(line.supplier.peer) === 0)
-    idle.sort((a, b) => Number(a.hasBrought) - Number(b.hasBrought))
-    for (const line of idle.slice(0, this.#providers.excess)) this.#remove(line)
+    const idle = this.lines.filter((window) => window.lacks && this.#deps.wants.owedBy(window.supplier.peer) === 0)
+    idle.sort((a, b) => Number(a.hasDelivered) - Number(b.hasDelivered))
+    for (const window of idle.slice(0, this.#providers.excess)) this.#remove(window)
   }
 
   #needsMore(): boolean {
     const { wants, silence } = this.#deps
     if (wants.size === 0) return false
     if (this.size === 0) return !this.#providers.isDialing
-    // Those that are here may all be about to stall, and somebody better may have come.
+    // The current suppliers may all be stalling, and a better provider may have appeared.
     if (silence.withoutBlockMs > searchAgainMostMs) return true
-    return wants.lackedBy(this.#lines.keys()).length > 0
+    return wants.lackedBy(this.#windows.keys()).length > 0
   }
 
-  // Who lacked a block may have got it meanwhile, and who could not be reached may be back.
+  // Retries all peers: a supplier may have received a block since, and an unreachable provider may be back. Returns the
+  // minimum delay before the next retry.
   #askAgain(): number {
     const queries = this.#deps.wants.askAgain() * this.size
-    this.#providers.forgive()
+    this.#providers.clearFailures()
     this.#deps.onChange()
     return Math.min((queries / exchangeLimits.repeatedQueriesPerSecond) * 1_000, times.lookUpMs / 2)
   }
 }
 
-function peersOf(lines: SupplierLine[]): PeerId[] {
+function peersOf(lines: SupplierWindow[]): PeerId[] {
   return lines.map(({ supplier }) => supplier.peer)
 }

@@ -1,14 +1,14 @@
-// What a fetch has done so far: what came and from whom, and how much of the whole DAG is here.
+// The progress of a fetch: the blocks and bytes received, their sources, and how much of the DAG is stored locally.
 import type { Block } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { FetchReport } from '../../core/ports.ts'
 import type { Progress } from '../../core/progress.ts'
 import { claimedDagBytes } from './claimed-sizes.ts'
 
-export class Tally {
+export class FetchTally {
   readonly #report: FetchReport = { blocks: 0, bytes: 0, sources: {} }
   #doneBytes = 0
-  /** Of the DAG being fetched, as its root claims; undefined while it is not known. */
+  /** The size of the DAG as its root declares it; undefined while unknown. */
   #totalBytes: number | undefined
 
   report(): FetchReport {
@@ -19,20 +19,20 @@ export class Tally {
     this.#totalBytes = claimedDagBytes(root)
   }
 
-  came(sizeBytes: number, from: PeerId): void {
+  received(sizeBytes: number, from: PeerId): void {
     this.#report.blocks++
     this.#report.bytes += sizeBytes
     this.#report.sources[from] = (this.#report.sources[from] ?? 0) + sizeBytes
     this.#doneBytes += sizeBytes
   }
 
-  wasHere(sizeBytes: number): void {
+  foundLocally(sizeBytes: number): void {
     this.#doneBytes += sizeBytes
   }
 
   progress(peers: number): Progress {
     const done = this.#doneBytes
-    // Blocks that are in the DAG several times come once, and whoever made it may have lied.
+    // The declared size is inexact: repeated blocks are fetched only once, and the DAG's author may have lied.
     const total = this.#totalBytes === undefined ? undefined : Math.max(this.#totalBytes, done)
     return { phase: 'fetching', done, total, unit: 'bytes', note: `from ${peers} ${peers === 1 ? 'peer' : 'peers'}` }
   }

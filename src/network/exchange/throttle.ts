@@ -1,5 +1,6 @@
-// Limits the bytes per second of one direction of block traffic, for all streams together. Streams pass their bytes in small
-// slices, in the order of their requests, so each gets an equal share and makes steady progress even if one block takes minutes.
+// Limits the bytes per second of one direction of block traffic, for all streams together. Streams pass their bytes in
+// small slices, in the order of their requests, so each gets an equal share and makes steady progress even if one block
+// takes minutes.
 import { abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { exchangeLimits } from './limits.ts'
@@ -14,7 +15,7 @@ export class Throttle {
   backlogBytes = 0
   readonly #clock: Clock
   #bytesPerSecond = Number.POSITIVE_INFINITY
-  /** Monotonic time up to which the bytes that have passed use the link. */
+  /** Monotonic time at which the bytes granted so far will have been transferred at the limit. */
   #busyUntilMs = Number.NEGATIVE_INFINITY
   readonly #requests = new Set<Request>()
   #cancelTimer: (() => void) | undefined
@@ -39,7 +40,7 @@ export class Throttle {
     return Math.min(bytes, exchangeLimits.sliceBytesMax)
   }
 
-  /** Applies at once, also to waiting streams. 0 or undefined removes the limit. */
+  /** Sets the rate limit, also for streams that are already waiting. 0 or undefined removes it. */
   limit(bytesPerSecond: number | undefined): void {
     this.#bytesPerSecond = bytesPerSecond || Number.POSITIVE_INFINITY
     this.#startTransfers()
@@ -62,8 +63,8 @@ export class Throttle {
   }
 
   /**
-   * Runs a long transfer once it can have a share that its receiver does not take for a stall. Without this, enough transfers at
-   * a low rate would all be dropped half-way, again and again.
+   * Delays a long transfer until its share of the rate is high enough that its receiver will not treat it as stalled.
+   * Otherwise many concurrent transfers at a low rate would all be dropped halfway, again and again.
    */
   async transfer(run: () => Promise<void>, signal: AbortSignal): Promise<void> {
     const { promise, resolve: start } = Promise.withResolvers<void>()

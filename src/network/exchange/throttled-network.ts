@@ -1,8 +1,8 @@
-// A network whose streams keep to the upload and download limits. The exchange opens and serves all its streams through it, so
-// the limits cover both block protocols. Without a limit, reads and writes pass straight through.
+// A network whose streams keep to the upload and download limits. The exchange opens and serves all its streams through
+// it, so the limits cover both block protocols. Without a limit, reads and writes pass straight through.
 //
-// A receiver cannot slow down bytes that are already on the wire. Here they only wait for their turn; pacing.ts sees that backlog
-// and holds back further requests.
+// A receiver cannot slow down bytes that are already on the wire. Here they only wait for their turn; pacing.ts sees
+// that backlog and holds back further requests.
 import { type Abortable, abortable, linkedController } from '../../base/abort.ts'
 import { inParts } from '../../base/frames.ts'
 import { limits } from '../../core/limits.ts'
@@ -118,7 +118,7 @@ class ThrottledChannel implements Channel {
     }
   }
 
-  // Nobody may read a broken stream to its end, so its backlog must not hold back requests.
+  // Updates the throttle's backlog. A broken stream may never be read to its end, so it must not hold back requests.
   readonly #report = (): void => {
     const bytes = this.gone.aborted ? 0 : (this.#backlog?.bytes ?? 0)
     this.#throttles.download.backlogBytes += bytes - this.#reportedBytes

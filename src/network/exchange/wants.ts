@@ -1,19 +1,20 @@
-// Which block to ask of whom: the books of one fetch, without any input or output of their own. A want waits in line until a
-// supplier has room for it; one that is out with a slow supplier may be asked of a second one when that has nothing else
-// to do, so that the slowest never decides when a fetch ends. Each want is out with at most two suppliers at a time while
-// blocks come, which bounds what is fetched twice, and with more only when nobody brings anything. Suppliers that are silent
-// do not count. A supplier that may have only part of the content is asked for what locations.ts expects it to have.
+// Decides which block of a fetch to request from which peer ("supplier"). It does no I/O. A want is queued until a
+// supplier has room for it. An idle supplier may also be assigned ("steal") a want that is outstanding at another, so
+// that the slowest supplier does not determine when the fetch ends. While blocks arrive, a want is outstanding at two
+// suppliers at most, not counting silent ones, which bounds duplicate traffic; more are asked only when none delivers.
+// A supplier that may have only part of the content is "tracked": it is asked only for the blocks that locations.ts
+// expects it to have.
 
 import type { CID } from 'multiformats/cid'
 import { keyOfBlock } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { holders, type Locatable, Locations, type PeerSet } from './locations.ts'
+import { holders, type Locatable, type PeerSet, SupplierLocations } from './locations.ts'
 
-/** There are thousands, and nearly none is ever wrong: they share what is empty. */
+/** A block that the fetch needs. There are thousands and few are ever corrupt, so they share one empty `wrongAt`. */
 export interface Want extends Locatable {
   /** Suppliers that have been asked and have not answered. */
   askedOf: readonly PeerId[]
-  /** Suppliers that sent something else for it, with what was wrong. They are not asked for it again. */
+  /** Suppliers that sent a corrupt copy, each with the error. They are not asked for this block again. */
   wrongAt: ReadonlyMap<PeerId, string>
 }
 
@@ -30,16 +31,16 @@ const noReasons: ReadonlyMap<PeerId, string> = new Map()
 
 export class Wants {
   readonly #wants = new Map<string, Want>()
-  /** Wants that are out with nobody, first come first served; `#urgent` goes before. */
+  /** Wants that are not assigned to a supplier, in FIFO order. `#urgent` is served first. */
   readonly #queue = new Set<Want>()
   readonly #urgent = new Set<Want>()
-  readonly #out = new Map<PeerId, Set<Want>>()
+  readonly #outstanding = new Map<PeerId, Set<Want>>()
   /** Wants that another fetch of this machine has asked for. */
   readonly #awaited = new Set<Want>()
-  readonly #locations = new Locations<Want>()
+  readonly #locations = new SupplierLocations<Want>()
   readonly #bits = new Map<PeerId, PeerSet>()
   #suppliers: PeerSet = 0n
-  /** Peers that have been asked for a block in vain. */
+  /** Peers that have failed to supply a requested block. */
   #lackers: PeerSet = 0n
 
   get size(): number {
@@ -49,7 +50,7 @@ export class Wants {
   /** How many suppliers have been asked for blocks and have not answered. */
   get busySuppliers(): number {
     let count = 0
-    for (const wants of this.#out.values()) if (wants.size > 0) count++
+    for (const wants of this.#outstanding.values()) if (wants.size > 0) count++
     return count
   }
 
@@ -62,7 +63,7 @@ export class Wants {
     return this.#wants.get(keyOfBlock(cid))
   }
 
-  /** Takes a `keyOfBlock`. */
+  /** True if the block with this `keyOfBlock` is wanted. */
   has(key: string): boolean {
     return this.#wants.has(key)
   }
@@ -73,10 +74,10 @@ export class Wants {
     return want !== undefined && want.askedOf.length > 0 && !this.#awaited.has(want)
   }
 
-  /** Takes back a want that has just been assigned. Nobody is asked for it until `resume`. */
+  /** Suspends a want that was just assigned, because another fetch has requested it. `resume` queues it again. */
   await(peer: PeerId, cid: CID): void {
     const want = this.get(cid)!
-    this.#out.get(peer)?.delete(want)
+    this.#outstanding.get(peer)?.delete(want)
     this.#awaited.add(want)
   }
 
@@ -84,7 +85,7 @@ export class Wants {
     return Array.from(this.#awaited, ({ cid }) => cid)
   }
 
-  /** False if it was not awaited. */
+  /** Requeues a want that `await` has suspended. Returns false if it was not suspended. */
   resume(cid: CID): boolean {
     const want = this.#awaited.size > 0 ? this.get(cid) : undefined
     if (!want || !this.#awaited.delete(want)) return false
@@ -92,12 +93,12 @@ export class Wants {
     return true
   }
 
-  /** How many a supplier has been asked for and not answered. */
+  /** The number of outstanding block requests to a supplier. */
   outWith(peer: PeerId): number {
-    return this.#out.get(peer)?.size ?? 0
+    return this.#outstanding.get(peer)?.size ?? 0
   }
 
-  /** The same, including presence queries. */
+  /** The number of outstanding block requests and presence queries to a supplier. */
   owedBy(peer: PeerId): number {
     return this.outWith(peer) + this.#locations.pendingWith(this.#bit(peer))
   }
@@ -109,17 +110,17 @@ export class Wants {
     return !(this.#lackers & bit) || this.#wants.values().some(({ missingAt }) => !(missingAt & bit))
   }
 
-  /** A new supplier. Until `track` is called, it is assumed to have everything. */
+  /** Adds a supplier. Until `track` is called, it is assumed to have everything. */
   join(peer: PeerId): void {
     this.#suppliers |= this.#bit(peer)
   }
 
-  /** From now on the supplier is queried before it is asked for blocks. */
+  /** From now on, the supplier is asked which blocks it has before any are requested from it. */
   track(peer: PeerId): void {
     this.#locations.track(this.#bit(peer))
   }
 
-  /** False if it is wanted already; being urgent, it moves to the front all the same. */
+  /** Adds a want. Returns false if it already exists; `urgent` then still moves it to the urgent queue. */
   add(cid: CID, { urgent = false }: { urgent?: boolean } = {}): boolean {
     const name = keyOfBlock(cid)
     const known = this.#wants.get(name)
@@ -131,16 +132,18 @@ export class Wants {
     return !known
   }
 
-  /** Up to `most` wants for a supplier, which count as asked from now on. `mostBytes` applies to those of known size. */
+  /**
+   * Up to `most` wants for a supplier, which count as asked from now on. `mostBytes` applies to those of known size.
+   */
   assign(peer: PeerId, most: number, mostBytes = Number.POSITIVE_INFINITY): CID[] {
     const bit = this.#bit(peer)
     if (this.#locations.isTracked(bit))
-      return this.#locations.offers(bit, most, mostBytes, isWaiting).map((want) => this.#hand(want, peer))
+      return this.#locations.offers(bit, most, mostBytes, isWaiting).map((want) => this.#assignTo(want, peer))
     const assigned: CID[] = []
     for (const queue of [this.#urgent, this.#queue])
       for (const want of queue) {
         if (assigned.length >= most) return assigned
-        if (!(want.missingAt & bit)) assigned.push(this.#hand(want, peer))
+        if (!(want.missingAt & bit)) assigned.push(this.#assignTo(want, peer))
       }
     return assigned
   }
@@ -160,14 +163,15 @@ export class Wants {
   }
 
   /**
-   * Wants that are out with others, the latest asked first, for a supplier that has nothing else to do: at most `few` that are
-   * with one other, or with as many more as `moreAskers` says, and `most` with those that only silent ones have.
+   * Assigns to an idle supplier up to `most` wants that are outstanding at others, the latest first. At most `few` of
+   * them may be outstanding at a supplier that is not `silent`. `moreAskers` raises the limit of two suppliers per
+   * want.
    */
   steal(peer: PeerId, { most, few = most, moreAskers = 0, silent = nobody }: StealOptions): CID[] {
     const stolen: CID[] = []
     const bit = this.#bit(peer)
     const isTracked = this.#locations.isTracked(bit)
-    for (const [other, wants] of this.#out) {
+    for (const [other, wants] of this.#outstanding) {
       if (other === peer) continue
       for (const want of [...wants].reverse()) {
         if (stolen.length >= most) return stolen
@@ -175,13 +179,13 @@ export class Wants {
         if (want.askedOf.includes(peer)) continue
         const askers = want.askedOf.filter((asked) => !silent.has(asked)).length
         if (askers >= askersMax + moreAskers || (askers > 0 && stolen.length >= few)) continue
-        stolen.push(this.#hand(want, peer))
+        stolen.push(this.#assignTo(want, peer))
       }
     }
     return stolen
   }
 
-  /** The block has come and is good: nobody need bring it any more. False if it was not wanted (any longer). */
+  /** Removes the want for a verified block. Returns false if there was none. */
   received(cid: CID): boolean {
     const name = keyOfBlock(cid)
     const want = this.#wants.get(name)
@@ -190,38 +194,40 @@ export class Wants {
     this.#dequeue(want)
     this.#awaited.delete(want)
     this.#locations.remove(want)
-    for (const peer of want.askedOf) this.#out.get(peer)?.delete(want)
+    for (const peer of want.askedOf) this.#outstanding.get(peer)?.delete(want)
     return true
   }
 
-  /** This supplier does not have it. */
+  /** Records that a supplier lacks a block, and requeues the want. */
   missing(peer: PeerId, cid: CID): void {
     const want = this.get(cid)
     if (!want) return
     this.resume(cid)
-    this.#out.get(peer)?.delete(want)
+    this.#outstanding.get(peer)?.delete(want)
     this.#lackers |= this.#bit(peer)
     this.#locations.missing(this.#bit(peer), want, this.#suppliers)
     this.#requeue(want, peer)
   }
 
-  /** This supplier sent something else: its copy may have rotted, and what else it has may be good. */
+  /** Records that a supplier sent a corrupt block. Only this block is affected, since its others may be intact. */
   wrong(peer: PeerId, cid: CID, reason: string): void {
     const want = this.get(cid)
     if (want) want.wrongAt = new Map(want.wrongAt).set(peer, reason)
     this.missing(peer, cid)
   }
 
-  /** The supplier has gone: what was out with it goes back to the front of the line. */
+  /** Removes a supplier, and moves its outstanding wants to the urgent queue. */
   drop(peer: PeerId): void {
-    const wants = this.#out.get(peer) ?? []
-    this.#out.delete(peer)
+    const wants = this.#outstanding.get(peer) ?? []
+    this.#outstanding.delete(peer)
     this.#suppliers &= ~this.#bit(peer)
     this.#locations.untrack(this.#bit(peer))
     for (const want of wants) this.#requeue(want, peer)
   }
 
-  /** Forgets who lacks the wants without a known holder, so that everybody may be asked again. Returns how many there are. */
+  /**
+   * Resets the wants without a known holder, so that suppliers that lacked them are asked again. Returns their count.
+   */
   askAgain(): number {
     const wants = [...this.#wants.values()].filter((want) => want.missingAt !== 0n && !this.isLocated(want))
     for (const want of wants) this.#locations.reset(want, this.#setOf(want.wrongAt.keys()))
@@ -229,7 +235,7 @@ export class Wants {
     return wants.length
   }
 
-  /** True if it has been received, or a current supplier is likely to have it. */
+  /** True if the block has been received, or a current supplier is likely to have it. */
   isLocated(want: Want): boolean {
     return !want.run.wants.has(want) || holders(want, this.#suppliers) !== 0n
   }
@@ -240,12 +246,14 @@ export class Wants {
     return [...this.#wants.values().filter(({ missingAt }) => (missingAt & all) === all)]
   }
 
-  /** Has every block queried whose run can be complete only at suppliers other than these. */
+  /**
+   * Switches to per-block queries for each run of wants (see locations.ts) that none of these suppliers has in full.
+   */
   relyOn(peers: Iterable<PeerId>): void {
     this.#locations.mixStranded(this.#setOf(peers))
   }
 
-  /** True if it is wanted and every current supplier lacks it. */
+  /** True if the block is wanted and every current supplier lacks it. */
   isLacked(cid: CID): boolean {
     const want = this.get(cid)
     return want !== undefined && (this.#suppliers & ~want.missingAt) === 0n
@@ -280,10 +288,10 @@ export class Wants {
     return want
   }
 
-  #hand(want: Want, peer: PeerId): CID {
+  #assignTo(want: Want, peer: PeerId): CID {
     this.#dequeue(want)
     want.askedOf = want.askedOf.concat(peer)
-    this.#out.set(peer, (this.#out.get(peer) ?? new Set<Want>()).add(want))
+    this.#outstanding.set(peer, (this.#outstanding.get(peer) ?? new Set<Want>()).add(want))
     return want.cid
   }
 

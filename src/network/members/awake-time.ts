@@ -1,12 +1,13 @@
-// Time as a busy or sleeping process has to see it: the monotonic clock, less the time in which its timers stood still. A
-// pause of this process then shortens nobody's time to answer. It tells a late timer from a punctual one, and sleep from
-// both; the wall clock is asked because some monotonic clocks stop while a machine sleeps. It reads no clock itself.
+// Awake time is the monotonic clock minus the time in which this process was paused, so that a local pause does not
+// shorten another member's time to answer. Each tick is classified as punctual, late or following a sleep. That needs
+// the wall clock too, since some monotonic clocks stop during sleep. The caller supplies all clock readings.
 import { gapBetween, type Reading } from '../../base/sleep.ts'
 import { times } from '../../core/times.ts'
+import { memberTimes } from './limits.ts'
 
 /**
- * How a tick came. `behind` is late for the first time: what came meanwhile lies unread behind this timer, so let it be read
- * before anything is concluded; never twice in a row, or a busy peer would conclude nothing.
+ * `behind` is a first late tick: answers may be queued behind the timer, and must be read before any deadline expires.
+ * It never occurs twice in a row, or a busy peer would never detect a failure.
  */
 export type Punctuality = 'punctual' | 'late' | 'behind' | 'slept'
 
@@ -17,7 +18,7 @@ export class AwakeTime {
   #isBehind = false
   #last: Reading | undefined
 
-  /** `clockMs` is of the monotonic clock, here and below; all other times are on this axis. */
+  /** Throughout this class `clockMs` is a monotonic clock reading, and `nowMs` is awake time. */
   constructor(clockMs: number) {
     this.#nowMs = clockMs
     this.#dueMs = clockMs
@@ -36,12 +37,12 @@ export class AwakeTime {
     this.#nowMs = Math.max(this.#nowMs, clockMs - this.#missedMs)
   }
 
-  /** The timer for `dueMs` has fired, or an earlier one. */
+  /** Classifies a tick, and deducts a pause from awake time. Call this when the timer fires, even before `dueMs`. */
   tick(clockMs: number, wallMs: number): Punctuality {
     const now = { nowMs: wallMs, monotonicMs: clockMs }
     const { jumpMs, lateMs } = gapBetween(this.#last, now, this.#dueMs)
     this.#last = now
-    const isLate = lateMs > times.timerLateMs
+    const isLate = lateMs > memberTimes.timerLateMs
     const slept = Math.max(lateMs, jumpMs) >= times.sleptMs
     const isBehind = isLate && !this.#isBehind && !slept
     this.#isBehind = isBehind
@@ -49,12 +50,12 @@ export class AwakeTime {
       this.#missedMs += lateMs
       this.#nowMs -= lateMs
     }
-    if (isBehind) this.#dueMs = clockMs + times.timerLateMs
+    if (isBehind) this.#dueMs = clockMs + memberTimes.timerLateMs
     if (slept) return 'slept'
     return isBehind ? 'behind' : isLate ? 'late' : 'punctual'
   }
 
-  /** Says when the next tick shall come, on this axis. */
+  /** Sets the time of the next tick, given in awake time. */
   schedule(dueMs: number): void {
     if (!this.#isBehind) this.#dueMs = dueMs + this.#missedMs
   }

@@ -1,8 +1,8 @@
-// What members sign and pass on: claims, which a member makes of itself, and notices that one was forgotten, which any
-// member makes of another and which are final. Both are entries: a body in canonical DAG-CBOR and the author's signature
-// over it, under a prefix of their own so that no other signature of a peer can be taken for one.
+// The signed entries of the member list: claims, in which a member describes itself, and notices, in which one member
+// declares another permanently forgotten. An entry is a body in canonical DAG-CBOR and the author's signature. A domain
+// prefix keeps anything else that the peer signs from being mistaken for an entry.
 //
-// That an entry is genuine says who made it, not that he is a member: entries are taken from proven members only.
+// A valid signature proves authorship but not membership, so entries are accepted only from proven members.
 import { sameBytes } from '../../base/bytes.ts'
 import { sha256 } from '../../core/block.ts'
 import { decodeCbor, encodeCbor } from '../../core/cbor.ts'
@@ -12,15 +12,16 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Signer } from '../../core/ports.ts'
 import { bytes, count, list, message, peerId, rows, text, tuple, word } from '../../core/shapes.ts'
 import { MembersError } from './errors.ts'
+import { memberLimits } from './limits.ts'
 
 interface Signed {
-  /** Whom it is about. */
+  /** The peer that the entry describes. */
   peer: PeerId
-  /** Who signed it. */
+  /** The peer that signed it. */
   author: PeerId
-  /** As it travels and is kept. */
+  /** The encoded entry, as it is sent and stored. */
   bytes: Uint8Array
-  /** 16 hex digits of the hash of the bytes: what is compared to see whether two members know the same. */
+  /** 16 hex digits of the hash of `bytes`. Members compare their lists by these IDs. */
   id: string
 }
 
@@ -37,7 +38,7 @@ export type Entry = ClaimEntry | NoticeEntry
 
 const domain = new TextEncoder().encode('potluck member entry 1\n')
 
-const bounds = { bytesMax: limits.claimBytesMax, refuse }
+const bounds = { bytesMax: memberLimits.claimBytesMax, refuse }
 const bodies = message(
   rows('form', 'kind', {
     claim: {
@@ -46,22 +47,27 @@ const bodies = message(
       state: word('state', ['joined', 'leaving', 'left']),
       zone: text('zone', limits.zoneBytesMax),
       capacity: count('capacity'),
-      addresses: list('list of addresses', text('address', limits.addressCharactersMax), limits.claimAddressesMax),
+      addresses: list(
+        'list of addresses',
+        text('address', limits.addressCharactersMax),
+        memberLimits.claimAddressesMax,
+      ),
     },
     forgotten: { peer: peerId, author: peerId },
   }),
   bounds,
 )
-const sealed = message(
+const signedEntries = message(
   tuple<readonly [body: Uint8Array, signature: Uint8Array]>(
     'form',
-    bytes('body', limits.claimBytesMax),
+    bytes('body', memberLimits.claimBytesMax),
     bytes('signature', 64),
   ),
   bounds,
 )
 
-// Releases up to 0.3.0 refuse a claim with another field. They pass on an address that they cannot dial, so presence travels as one.
+// The `presence` setting is encoded as a fake address. potluck 0.3.0 and earlier refuse a claim with an extra field,
+// but forward an address that they cannot dial.
 const presenceMark = '/unix/potluck-presence-'
 const presences: readonly Presence[] = ['always', 'sometimes']
 
@@ -79,24 +85,24 @@ function unmarked(addresses: readonly string[]): Pick<Claim, 'addresses' | 'pres
 /** Signs a claim of this peer. */
 export function signClaim(signer: Signer, claim: Claim): ClaimEntry {
   if (!isZone(claim.zone)) throw refuse('a bad zone')
-  const bytes = seal(signer, bodies.encode({ kind: 'claim', ...claim, addresses: markedAddresses(claim) }))
+  const bytes = signBody(signer, bodies.encode({ kind: 'claim', ...claim, addresses: markedAddresses(claim) }))
   return { kind: 'claim', peer: claim.peer, author: claim.peer, claim, bytes, id: idOf(bytes) }
 }
 
-/** Signs that a peer is forgotten. */
+/** Signs a notice that a peer is forgotten. */
 export function signNotice(signer: Signer, peer: PeerId): NoticeEntry {
   const author = signer.self
-  const bytes = seal(signer, bodies.encode({ kind: 'forgotten', peer, author }))
+  const bytes = signBody(signer, bodies.encode({ kind: 'forgotten', peer, author }))
   return { kind: 'forgotten', peer, author, bytes, id: idOf(bytes) }
 }
 
-/** Reads an entry, every field checked but not yet the signature. Throws CLAIM_INVALID. */
+/** Decodes an entry and validates its fields, but not its signature. Throws CLAIM_INVALID. */
 export function decodeEntry(encoded: Uint8Array): Entry {
-  const [signed] = sealed.decode(encoded)
+  const [signed] = signedEntries.decode(encoded)
   const body = bodies.decode(signed)
-  // One entry has one encoding, or a stranger could make others of it that all look genuine.
+  // Require the canonical encoding, or an attacker could derive many different entries that all appear genuine.
   if (!isCanonical(signed, bodies.encode(body), { mayGrow: body.kind === 'claim' })) throw refuse('a bad form')
-  // A view would keep the message alive that it came in.
+  // Copy the bytes, since a view would keep the whole message in memory.
   const bytes = new Uint8Array(encoded)
   const id = idOf(bytes)
   if (body.kind === 'forgotten') return { ...body, bytes, id }
@@ -106,7 +112,10 @@ export function decodeEntry(encoded: Uint8Array): Entry {
   return { kind, peer: claim.peer, author: claim.peer, claim, bytes, id }
 }
 
-/** `known` encodes the fields that this release reads. `mayGrow`: a later release may have appended others, which are ignored. */
+/**
+ * True if `signed` is in canonical form. `known` is the re-encoding of the fields that this code reads. With `mayGrow`,
+ * further fields that a newer potluck has appended are allowed.
+ */
 function isCanonical(signed: Uint8Array, known: Uint8Array, { mayGrow }: { mayGrow: boolean }): boolean {
   if (sameBytes(known, signed)) return true
   if (!mayGrow) return false
@@ -114,9 +123,9 @@ function isCanonical(signed: Uint8Array, known: Uint8Array, { mayGrow }: { mayGr
   return sameBytes(encodeCbor([...knownFields, ...fields.slice(knownFields.length)]), signed)
 }
 
-/** True if the author of a decoded entry signed exactly this. */
+/** True if a decoded entry has its author's valid signature. */
 export function isGenuine(signer: Signer, { author, bytes }: Entry): boolean {
-  const [body, signature] = sealed.decode(bytes)
+  const [body, signature] = signedEntries.decode(bytes)
   return signer.verify(author, Buffer.concat([domain, body]), signature)
 }
 
@@ -126,12 +135,12 @@ export function isZone(zone: string): boolean {
   return bytes > 0 && bytes <= limits.zoneBytesMax && zone === zone.trim() && /^[^\p{C}\p{Zl}\p{Zp}]+$/u.test(zone)
 }
 
-function seal(signer: Signer, body: Uint8Array): Uint8Array {
-  // Copied, since what encoders give may be a piece of a pool of theirs.
-  return new Uint8Array(sealed.encode([body, signer.sign(Buffer.concat([domain, body]))]))
+function signBody(signer: Signer, body: Uint8Array): Uint8Array {
+  // Copy the result, since the encoder may return a slice of a shared buffer.
+  return new Uint8Array(signedEntries.encode([body, signer.sign(Buffer.concat([domain, body]))]))
 }
 
-/** What two entries have in common only if they are the same, byte for byte. */
+/** The ID of an encoded entry: a truncated hash of its bytes. */
 export function idOf(bytes: Uint8Array): string {
   return Buffer.from(sha256(bytes).subarray(0, 8)).toString('hex')
 }

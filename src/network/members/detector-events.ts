@@ -1,39 +1,39 @@
-// What a detector is told and what it asks for. It has no other way to the world: whoever carries this out tells it what came
-// of it.
+// The inputs (events) and outputs (actions) of the failure detector, which does no I/O. probing.ts executes the actions
+// and reports their results as events.
 import type { Liveness } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Opinion } from './messages.ts'
 
-/** `probe` is the number in the action that asked for it; what comes too late is ignored. */
+/** `probe` is the number from the action that started the probe. Results of finished probes are ignored. */
 export type DetectorEvent =
-  /** Who shall be watched, with the incarnation that is known of each, and the own one. */
+  /** Sets the members to monitor, each with its incarnation (the counter in its latest claim), and this peer's own. */
   | { kind: 'roster'; peers: ReadonlyMap<PeerId, number>; incarnation: number }
-  /** The same for one of them; undefined when it shall not be watched any more. */
+  /** Updates one member. An undefined incarnation stops monitoring it. */
   | { kind: 'member'; peer: PeerId; incarnation: number | undefined }
-  /** The time that `dueMs` said has come, or will soon. An idle peer probes rarely. */
+  /** The timer fired, at or before `dueMs`. An idle peer probes rarely. */
   | { kind: 'tick'; wallMs: number; isIdle?: boolean }
   /** There is no connection yet: the probe needs longer. */
   | { kind: 'dialing'; probe: number }
   | { kind: 'answered'; probe: number }
   /** It is certain that no answer will come. */
   | { kind: 'unreachable'; probe: number }
-  /** What a helper found; undefined when the helper did not answer itself. */
+  /** The result of an indirect probe; `reached` is undefined if the helper itself did not answer. */
   | { kind: 'helped'; probe: number; reached: boolean | undefined }
-  /** Anything came from this peer itself. */
+  /** A message arrived directly from `peer`. */
   | { kind: 'heard'; peer: PeerId }
-  /** The connection is gone, which proves nothing. */
+  /** The connection closed, which does not prove that the member has failed. */
   | { kind: 'lost'; peer: PeerId }
   | { kind: 'opinion'; opinion: Opinion }
-  /** What `redial` asked for is done. */
+  /** The `redial` action has finished. */
   | { kind: 'redialed' }
 
 export type DetectorAction =
   | { kind: 'ping'; probe: number; peer: PeerId; withinMs: number }
   | { kind: 'ask'; probe: number; peer: PeerId; helpers: PeerId[]; withinMs: number }
   | { kind: 'liveness'; peer: PeerId; liveness: Liveness }
-  /** Pass this on; to all at once if it is `urgent`. */
+  /** Piggyback this opinion on probes, and also broadcast it if it is `urgent`. */
   | { kind: 'spread'; opinion: Opinion; urgent: boolean }
-  /** Others doubt us: claim a higher incarnation than this. */
+  /** Other members suspect this peer: sign a claim whose incarnation exceeds `incarnation`. */
   | { kind: 'refute'; incarnation: number }
-  /** We have slept: see who is there before anybody is suspected. */
+  /** This machine has slept: reconnect to the members before suspecting any. */
   | { kind: 'redial' }

@@ -1,20 +1,21 @@
-// Who is alive: a state machine that is told what happened and says what to do. It reads no clock, sends nothing and waits
-// for nothing, so that a test can take it through any hour. SWIM (Das, Gupta, Motivala 2002): each period a few members are
-// probed, in a shuffled order that reaches everyone; a silent one is tried through others, then suspected, and dead when it
-// does not object in time. Lifeguard's corrections: a peer that finds itself ill (late timers, failed probes, no word even
-// from its helpers) probes more slowly, doubts last longer the fewer share them, and a suspect is told so first.
+// The failure detector: a state machine that takes events and returns actions. It has no clock or I/O, so tests can
+// simulate any schedule. It follows SWIM (Das, Gupta, Motivala 2002): each period a few members are probed, in a
+// shuffled order that covers all. A silent member is probed through helpers, then suspected, then declared dead unless
+// it refutes that in time. Lifeguard's extensions apply: a peer that appears unhealthy itself (late timers, failed
+// probes, silent helpers) probes more slowly, a suspicion lasts longer if few members confirm it, and the suspect is
+// notified first.
 //
-// Only members near to this one are probed, which is all in a small cluster (see mesh.ts). As many probe each as it probes,
-// so nobody is forgotten; of the others it hears from those near to them.
+// A peer probes only its neighbours, which in a small cluster are all members (see mesh.ts). The relation is symmetric,
+// so every member is probed. The state of other members arrives by gossip.
 //
-// What it concludes is this peer's own opinion. A peer's own ears count more than hearsay: whoever was heard is alive.
+// Liveness is this peer's own opinion. A direct message from a member marks it alive, whatever others report.
 import type { Random } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
 import type { Liveness } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { times } from '../../core/times.ts'
 import { AwakeTime } from './awake-time.ts'
 import type { DetectorAction, DetectorEvent } from './detector-events.ts'
+import { memberLimits, memberTimes } from './limits.ts'
 import { neighboursOf } from './mesh.ts'
 import type { Opinion } from './messages.ts'
 import { ProbeOrder } from './probe-order.ts'
@@ -23,7 +24,9 @@ import { confirmationsWanted, type Suspicion, suspicionMs } from './suspicion.ts
 interface Watched {
   incarnation: number
   liveness: Liveness
-  /** The highest incarnation that somebody doubted; below `incarnation` when that was refuted. */
+  /**
+   * The highest incarnation (the counter in a member's claims) that was suspected. Below `incarnation` once refuted.
+   */
   doubted: number
   accusers: Set<PeerId>
   suspicion: Suspicion | undefined
@@ -37,7 +40,7 @@ interface Probe {
   isDialing: boolean
   isUnreachable: boolean
   helpers: number
-  /** Helpers that said that they could not reach it either, and those that said nothing. */
+  /** `nacks` counts helpers that could not reach the member either, and `silences` helpers that did not answer. */
   nacks: number
   silences: number
 }
@@ -49,27 +52,27 @@ export class Detector {
   readonly #watched = new Map<PeerId, Watched>()
   readonly #suspects = new Set<PeerId>()
   readonly #dead = new Set<PeerId>()
-  /** Undefined when it may have changed. */
+  /** A cache; undefined when it must be recomputed. */
   #neighbours: ReadonlySet<PeerId> | undefined
   readonly #probes = new Map<number, Probe>()
   #incarnation = 0
-  /** Of our own, the highest that was doubted. */
+  /** The highest incarnation of this peer that was suspected. */
   #doubted = -1
   #nextProbe = 1
-  /** Lifeguard's local health multiplier: 0 is well. */
+  /** Lifeguard's local health multiplier: 0 is healthy. */
   #health = 0
   #nextRoundMs: number
   #isIdle = false
-  #restUntilMs = Number.NEGATIVE_INFINITY
+  #graceUntilMs = Number.NEGATIVE_INFINITY
   #actions: DetectorAction[] = []
 
-  /** `nowMs` is of the monotonic clock, here and everywhere below. */
+  /** Every `nowMs` argument is a monotonic clock reading. */
   constructor(deps: { random: Random }, { self, nowMs }: { self: PeerId; nowMs: number }) {
     this.#self = self
     this.#rounds = new ProbeOrder(deps.random)
     this.#time = new AwakeTime(nowMs)
-    // Members that start together shall not probe in step.
-    this.#nextRoundMs = nowMs + deps.random.unit() * times.probeEveryMs
+    // A random offset keeps members that start together from probing in step.
+    this.#nextRoundMs = nowMs + deps.random.unit() * memberTimes.probeEveryMs
     this.#time.schedule(this.#nextRoundMs)
   }
 
@@ -91,20 +94,20 @@ export class Detector {
     return this.#watched.get(peer)?.liveness
   }
 
-  /** Whom to probe and stay connected to. */
+  /** The members to probe and stay connected to. */
   get neighbours(): ReadonlySet<PeerId> {
     this.#neighbours ??= neighboursOf(this.#self, [...this.#watched.keys()], this.#dead)
     return this.#neighbours
   }
 
-  /** What a member should be told of itself: that it was doubted, until it has objected. */
+  /** The unrefuted suspicion about a member, if any, to be sent to that member so that it can refute it. */
   doubtAbout(peer: PeerId): Opinion | undefined {
     const watched = this.#watched.get(peer)
     if (!watched || watched.doubted < watched.incarnation) return undefined
     return { peer, incarnation: watched.doubted, liveness: 'suspect', from: this.#self }
   }
 
-  /** Takes an event in and gives what is to be done about it. */
+  /** Processes an event and returns the actions to execute. */
   on(event: DetectorEvent, nowMs: number): DetectorAction[] {
     this.#time.advance(nowMs)
     if (event.kind === 'tick') this.#onTick(nowMs, event)
@@ -124,23 +127,23 @@ export class Detector {
     else if (event.kind === 'opinion') this.#onOpinion(event.opinion)
     else if (event.kind === 'heard') this.#onHeard(event.peer)
     else if (event.kind === 'lost') this.#onLost(event.peer)
-    else this.#rested()
+    else this.#endGrace()
   }
 
   #takeResult(event: Extract<DetectorEvent, { probe: number }>, probe: Probe): void {
     if (event.kind === 'dialing') {
-      if (!probe.isDialing) probe.deadlineMs += times.probeDialMs
+      if (!probe.isDialing) probe.deadlineMs += memberTimes.probeDialMs
       probe.isDialing = true
     } else if (event.kind === 'answered' || (event.kind === 'helped' && event.reached)) {
       this.#succeed(event.probe, probe)
     } else if (event.kind === 'unreachable') {
       probe.isUnreachable = true
       if (probe.phase === 'direct') this.#askHelpers(event.probe, probe)
-      else this.#concludeIfHelped(event.probe, probe)
+      else this.#failIfAllReported(event.probe, probe)
     } else {
       if (event.reached === false) probe.nacks++
       else probe.silences++
-      this.#concludeIfHelped(event.probe, probe)
+      this.#failIfAllReported(event.probe, probe)
     }
   }
 
@@ -155,54 +158,55 @@ export class Detector {
       return
     }
     if (punctuality !== 'punctual') this.#worsen(1)
-    if (punctuality === 'behind' || this.#isResting) return
-    if (this.#restUntilMs > Number.NEGATIVE_INFINITY) this.#rested()
+    if (punctuality === 'behind' || this.#isInGrace) return
+    if (this.#graceUntilMs > Number.NEGATIVE_INFINITY) this.#endGrace()
     this.#expire()
     if (this.#nowMs >= this.#nextRoundMs) this.#round()
   }
 
   #soonestMs(): number {
-    if (this.#isResting) return this.#restUntilMs
+    if (this.#isInGrace) return this.#graceUntilMs
     let soonestMs = this.#nextRoundMs
     for (const { deadlineMs } of this.#probes.values()) soonestMs = Math.min(soonestMs, deadlineMs)
     for (const peer of this.#suspects) soonestMs = Math.min(soonestMs, this.#endOfSuspicion(this.#watched.get(peer)))
     return soonestMs
   }
 
-  get #isResting(): boolean {
-    return this.#nowMs < this.#restUntilMs
+  get #isInGrace(): boolean {
+    return this.#nowMs < this.#graceUntilMs
   }
 
   #wake(): void {
     this.#probes.clear()
-    this.#restUntilMs = this.#nowMs + times.suspicionAfterSleepMs
+    this.#graceUntilMs = this.#nowMs + memberTimes.suspicionAfterSleepMs
     this.#actions.push({ kind: 'redial' })
   }
 
-  /** Doubts from before the sleep begin anew. */
-  #rested(): void {
-    this.#restUntilMs = Number.NEGATIVE_INFINITY
+  /** Ends the grace period after a sleep, and restarts the timeouts of earlier suspicions. */
+  #endGrace(): void {
+    this.#graceUntilMs = Number.NEGATIVE_INFINITY
     this.#nextRoundMs = Math.max(this.#nextRoundMs, this.#nowMs)
     for (const { suspicion } of this.#watched.values()) if (suspicion) suspicion.startMs = this.#nowMs
   }
 
   #worsen(by: number): void {
-    this.#health = Math.min(Math.max(this.#health + by, 0), limits.healthWorst)
+    this.#health = Math.min(Math.max(this.#health + by, 0), memberLimits.healthWorst)
   }
 
   // --- Probes.
 
   #round(): void {
-    this.#nextRoundMs = this.#nowMs + (this.#isIdle ? times.idleProbeMs : times.probeEveryMs * (this.#health + 1))
+    this.#nextRoundMs =
+      this.#nowMs + (this.#isIdle ? memberTimes.idleProbeMs : memberTimes.probeEveryMs * (this.#health + 1))
     const busy = new Set([...this.#probes.values()].map(({ peer }) => peer))
     const isDue = (peer: PeerId) => this.neighbours.has(peer) && !busy.has(peer) && !this.#dead.has(peer)
-    for (const peer of this.#rounds.next(limits.probesPerPeriod, isDue)) this.#probe(peer)
+    for (const peer of this.#rounds.next(memberLimits.probesPerPeriod, isDue)) this.#probe(peer)
   }
 
   #probe(peer: PeerId): void {
-    if (this.#probes.size >= limits.probesInFlightMax) return
+    if (this.#probes.size >= memberLimits.probesInFlightMax) return
     const number = this.#nextProbe++
-    const withinMs = times.probeDirectMs * (this.#health + 1)
+    const withinMs = memberTimes.probeDirectMs * (this.#health + 1)
     this.#probes.set(number, {
       peer,
       phase: 'direct',
@@ -219,16 +223,16 @@ export class Detector {
   #askHelpers(number: number, probe: Probe): void {
     const isFit = (peer: PeerId) =>
       peer !== probe.peer && this.neighbours.has(peer) && this.#watched.get(peer)?.liveness === 'alive'
-    const helpers = this.#rounds.sample(limits.probeHelpers, isFit)
-    const withinMs = times.probeIndirectMs * (this.#health + 1)
+    const helpers = this.#rounds.sample(memberLimits.probeHelpers, isFit)
+    const withinMs = memberTimes.probeIndirectMs * (this.#health + 1)
     Object.assign(probe, { phase: 'indirect', helpers: helpers.length, deadlineMs: this.#nowMs + withinMs })
     if (helpers.length > 0) this.#actions.push({ kind: 'ask', probe: number, peer: probe.peer, helpers, withinMs })
-    else this.#concludeIfHelped(number, probe)
+    else this.#failIfAllReported(number, probe)
   }
 
-  #concludeIfHelped(number: number, probe: Probe): void {
-    const isSilent = probe.nacks + probe.silences >= probe.helpers
-    if (probe.phase === 'indirect' && probe.isUnreachable && isSilent) this.#fail(number, probe)
+  #failIfAllReported(number: number, probe: Probe): void {
+    const haveAllReported = probe.nacks + probe.silences >= probe.helpers
+    if (probe.phase === 'indirect' && probe.isUnreachable && haveAllReported) this.#fail(number, probe)
   }
 
   #succeed(number: number, { peer }: Probe): void {
@@ -239,7 +243,7 @@ export class Detector {
 
   #fail(number: number, { peer, helpers, nacks }: Probe): void {
     this.#probes.delete(number)
-    // Helpers that do not even say no: it is rather we who hear nothing.
+    // If the helpers did not answer either, the fault is probably with this peer.
     this.#worsen(helpers === 0 ? 1 : helpers - nacks)
     this.#suspect({
       peer,
@@ -259,7 +263,7 @@ export class Detector {
       const watched = this.#watched.get(peer)!
       if (this.#endOfSuspicion(watched) > this.#nowMs) continue
       const urgent = watched.accusers.has(this.#self)
-      this.#set(peer, watched, 'dead')
+      this.#setLiveness(peer, watched, 'dead')
       const opinion: Opinion = { peer, incarnation: watched.doubted, liveness: 'dead', from: this.#self }
       this.#actions.push({ kind: 'spread', opinion, urgent })
     }
@@ -270,7 +274,7 @@ export class Detector {
     return suspicion ? suspicion.startMs + suspicionMs(suspicion, this.living) : Number.POSITIVE_INFINITY
   }
 
-  // --- What is said and heard.
+  // --- Membership changes and opinions.
 
   #onRoster(peers: ReadonlyMap<PeerId, number>, incarnation: number): void {
     this.#incarnation = incarnation
@@ -302,23 +306,23 @@ export class Detector {
     this.#watched.set(peer, { incarnation, liveness: 'alive', doubted: -1, accusers, suspicion: undefined, heardMs })
   }
 
-  /** A new claim answers all doubts of older ones. */
+  /** Records a member's new incarnation, which refutes all suspicions about earlier ones. */
   #renew(peer: PeerId, watched: Watched, incarnation: number): void {
     watched.incarnation = incarnation
     if (incarnation <= watched.doubted) return
     watched.accusers.clear()
-    this.#set(peer, watched, 'alive')
+    this.#setLiveness(peer, watched, 'alive')
   }
 
   #onHeard(peer: PeerId): void {
     const watched = this.#watched.get(peer)
     if (!watched) return
     watched.heardMs = this.#nowMs
-    this.#set(peer, watched, 'alive')
+    this.#setLiveness(peer, watched, 'alive')
   }
 
   #onLost(peer: PeerId): void {
-    if (!this.neighbours.has(peer) || this.#dead.has(peer) || this.#isResting) return
+    if (!this.neighbours.has(peer) || this.#dead.has(peer) || this.#isInGrace) return
     for (const probe of this.#probes.values()) if (probe.peer === peer) return
     this.#probe(peer)
   }
@@ -326,25 +330,26 @@ export class Detector {
   #onOpinion(opinion: Opinion): void {
     const { peer, incarnation, liveness, from } = opinion
     if (peer === this.#self) {
-      // Nobody can have met an incarnation that we never claimed; of one from before our disk was lost, our signed claim tells.
+      // Only a suspicion of our current incarnation needs refuting. A higher incarnation is either forged, or dates
+      // from before our disk was lost, which member-list.ts handles when the signed claim arrives.
       if (incarnation !== this.#incarnation) return
-      // A doubt about us may be right: but many voices are one doubt.
+      // The suspicion may be justified, so it lowers local health, but only once per incarnation.
       if (incarnation > this.#doubted) this.#worsen(1)
       this.#doubted = Math.max(this.#doubted, incarnation)
       this.#actions.push({ kind: 'refute', incarnation })
       return
     }
     const watched = this.#watched.get(peer)
-    // Doubts carry no signature: one of an incarnation that nobody claimed could never be answered.
+    // Opinions are unsigned, and one about an incarnation that the member never claimed could not be refuted.
     if (!watched || incarnation !== watched.incarnation || watched.liveness === 'dead') return
-    if (from === this.#self || this.#isResting) return
-    const wasHeard = this.#nowMs - watched.heardMs < 2 * times.probeEveryMs
+    if (from === this.#self || this.#isInGrace) return
+    const wasHeard = this.#nowMs - watched.heardMs < 2 * memberTimes.probeEveryMs
     if (liveness === 'suspect' || wasHeard) {
       this.#suspect({ ...opinion, liveness: 'suspect' })
       return
     }
     this.#doubt(watched, incarnation, from)
-    this.#set(peer, watched, 'dead')
+    this.#setLiveness(peer, watched, 'dead')
     this.#actions.push({ kind: 'spread', opinion, urgent: false })
   }
 
@@ -354,11 +359,11 @@ export class Detector {
     if (!watched || watched.liveness === 'dead') return
     const isNew = this.#doubt(watched, incarnation, from)
     if (watched.liveness === 'alive') {
-      // Hearsay that was answered by hearing the suspect does not count again; our own probe does.
+      // Ignore a repeated accusation that direct contact has since disproved, unless our own probe failed.
       if (!isNew && from !== this.#self) return
       const accusers = new Set([from])
       watched.suspicion = { startMs: this.#nowMs, accusers, wanted: confirmationsWanted(this.living) }
-      this.#set(peer, watched, 'suspect')
+      this.#setLiveness(peer, watched, 'suspect')
     } else {
       const { accusers, wanted } = watched.suspicion!
       if (accusers.has(from) || accusers.size > wanted) return
@@ -367,7 +372,7 @@ export class Detector {
     this.#actions.push({ kind: 'spread', opinion, urgent: from === this.#self })
   }
 
-  /** True if nobody had said so, or not this one. */
+  /** Records an accusation. True if it is this accuser's first about this incarnation. */
   #doubt(watched: Watched, incarnation: number, from: PeerId): boolean {
     if (incarnation > watched.doubted) {
       watched.doubted = incarnation
@@ -378,7 +383,7 @@ export class Detector {
     return isNew
   }
 
-  #set(peer: PeerId, watched: Watched, liveness: Liveness): void {
+  #setLiveness(peer: PeerId, watched: Watched, liveness: Liveness): void {
     this.#suspects.delete(peer)
     if (this.#dead.delete(peer) !== (liveness === 'dead')) this.#neighbours = undefined
     if (liveness === 'suspect') this.#suspects.add(peer)

@@ -1,39 +1,41 @@
-// Detects that two machines run with the identity of this peer. Others then know a claim of ours that we have not made. That
-// happens once after our disk was lost or restored, and a much higher incarnation settles it. If it happens again and again, a
-// copy of this home runs elsewhere: both stop outbidding each other, and people are told.
-import { limits } from '../../core/limits.ts'
+// Detects that two machines run with this peer's identity. The symptom is a claim signed with our key that we have no
+// record of. That happens once after a disk is lost or restored. We then "outbid" the claim: we sign one with a much
+// higher incarnation, the counter that orders a member's claims. If it keeps happening, a copy of this home directory
+// runs elsewhere: both peers warn the user, and outbid at most `outbidsMax` times per `outbidWithinMs`.
+
 import type { Claim } from '../../core/member.ts'
 import { times } from '../../core/times.ts'
+import { memberLimits, memberTimes } from './limits.ts'
 
-/** More claims than any peer makes in its life, and few enough for 2^30 such steps. */
+/** The jump in incarnation: more claims than any peer ever makes, yet small enough for 2^30 jumps. */
 export const outbidBy = 2 ** 23
 
 export class Duplicates {
-  #metMs: number[] = []
+  #outbidAtMs: number[] = []
   #duplicate: { place: string; untilMs: number } | undefined
 
-  /** Others have this claim of ours, which is not ours. True if it is to be outbid; `isNews` if the duplicate was not known of. */
-  met(claim: Claim, nowMs: number): { claims: boolean; isNews: boolean } {
-    this.#metMs = this.#metMs.filter((ms) => nowMs - ms < times.outbidWithinMs)
-    if (this.#metMs.length >= limits.outbidsMax) return { claims: false, isNews: false }
-    this.#metMs.push(nowMs)
-    if (this.#metMs.length < limits.outbidsMax) return { claims: true, isNews: false }
+  /** Records an unknown claim with our key. `claims`: it should be outbid. `isNews`: it reveals a new duplicate. */
+  noteUnknownClaim(claim: Claim, nowMs: number): { claims: boolean; isNews: boolean } {
+    this.#outbidAtMs = this.#outbidAtMs.filter((ms) => nowMs - ms < memberTimes.outbidWithinMs)
+    if (this.#outbidAtMs.length >= memberLimits.outbidsMax) return { claims: false, isNews: false }
+    this.#outbidAtMs.push(nowMs)
+    if (this.#outbidAtMs.length < memberLimits.outbidsMax) return { claims: true, isNews: false }
     const isNews = this.duplicate(nowMs) === undefined
     const place = `zone ${claim.zone}, ${claim.addresses[0] ?? 'no address'}`
-    this.#duplicate = { place, untilMs: nowMs + 2 * times.outbidWithinMs }
-    // Once more, so that the other hears it as often.
+    this.#duplicate = { place, untilMs: nowMs + 2 * memberTimes.outbidWithinMs }
+    // Outbid one last time, so that the duplicate reaches the threshold too.
     return { claims: true, isNews }
   }
 
-  /** It was met in person. True if it was not known of. */
+  /** Records direct contact with a duplicate. True if none was known before. */
   seen(place: string, nowMs: number): boolean {
     const isNews = this.duplicate(nowMs) === undefined
-    const untilMs = Math.max(this.#duplicate?.untilMs ?? 0, nowMs + 3 * times.copyMetEveryMs)
+    const untilMs = Math.max(this.#duplicate?.untilMs ?? 0, nowMs + 3 * times.duplicateRecheckMs)
     this.#duplicate = { place: isNews ? place : this.#duplicate!.place, untilMs }
     return isNews
   }
 
-  /** Where the other is, while there is one. */
+  /** The location of the duplicate, if one was detected recently. */
   duplicate(nowMs: number): string | undefined {
     return this.#duplicate && nowMs < this.#duplicate.untilMs ? this.#duplicate.place : undefined
   }

@@ -1,5 +1,5 @@
-// What can go wrong with members. Whatever others send is answered with one of these and changes nothing: a forged claim, a
-// garbled message or a stranger never does more than cost a signature check.
+// The errors of the members component. Invalid input from other peers raises one of these and changes no state: a
+// forged claim, a malformed message or a non-member costs at most a signature check.
 import { CodedError } from '../../base/errors.ts'
 
 export type MembersErrorCode =

@@ -1,6 +1,7 @@
-// The handshake of members: both sides of a connection prove that they hold the cluster's secret, once per connection, and
-// then compare what they know. Neighbours that are not connected are dialed, each with a back-off of its own. A peer that
-// proves nothing is no member and is asked again ever less often; one that was forgotten is told so.
+// The handshake between members: once per connection, both sides prove that they have the cluster secret and then
+// compare member lists. Disconnected neighbours (see mesh.ts) are dialed, each with its own backoff. A peer without a
+// valid proof is not a member, and is retried with backoff too. A forgotten peer is sent the signed notice of its
+// removal.
 
 import { type Abortable, SharedWork, withDeadline } from '../../base/abort.ts'
 import { backOffMs, withJitter } from '../../base/backoff.ts'
@@ -17,6 +18,7 @@ import type { Admission, Calls, Network } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { counted } from '../../core/units.ts'
 import { MembersError } from './errors.ts'
+import { memberTimes } from './limits.ts'
 import type { MemberList } from './member-list.ts'
 import { answers, joinedProof, type Proof, protocol, requests, splitProof } from './messages.ts'
 
@@ -32,9 +34,9 @@ export interface HandshakeDeps {
   neighbours: () => ReadonlySet<PeerId>
   /** A peer has proven itself just now. */
   onProven: (peer: PeerId) => void
-  /** A member cannot connect, since its secret is another one; told once, until it has connected. */
+  /** A member cannot connect because it has a different secret. Not called for it again until it has connected. */
   onOtherSecret: (peer: PeerId) => void
-  /** Makes the member lists of both the same. */
+  /** Exchanges entries with a peer, so that both have the same member list. */
   reconcile: (peer: PeerId, options: Abortable) => Promise<void>
 }
 
@@ -43,10 +45,10 @@ export class Handshakes extends WakeableWorker {
   readonly #deps: HandshakeDeps
   readonly #proven = new Map<PeerId, { isOlder: boolean }>()
   readonly #running = new Map<PeerId, SharedWork<void>>()
-  /** Peers that were tried in vain, or are to be tried again because they are new. */
+  /** The backoff state of peers whose last handshake failed. */
   readonly #tries = new Map<PeerId, { failures: number; dueMs: number }>()
   readonly #otherSecret = new Set<PeerId>()
-  /** Those that hung up after the last handshake: once they may have been about to stop. */
+  /** Peers that hung up on a dial. Only a second hang-up indicates a different secret: the first may be a shutdown. */
   readonly #hungUp = new Set<PeerId>()
 
   constructor(deps: HandshakeDeps) {
@@ -62,7 +64,7 @@ export class Handshakes extends WakeableWorker {
     return this.#proven.get(peer)?.isOlder === true
   }
 
-  /** Sorted, so that a choice among them does not depend on who came first. */
+  /** The peers that have completed the handshake. Sorted, so that choices do not depend on the order of connecting. */
   provenPeers(): PeerId[] {
     return [...this.#proven.keys()].sort()
   }
@@ -90,20 +92,23 @@ export class Handshakes extends WakeableWorker {
     this.wake()
   }
 
-  /** Peers that were refused may have been admitted since. Those that are not admitted any more must start over. */
+  /**
+   * Applies a change of the ledger. Clears all backoffs, since refused peers may have been admitted, and discards the
+   * proofs of peers that are no longer admitted.
+   */
   retryAll(): void {
     for (const peer of this.#proven.keys()) if (!this.#deps.memberList.isAdmitted(peer)) this.#proven.delete(peer)
     this.#tries.clear()
     this.wake()
   }
 
-  /** The peer is to prove itself anew: it does not know us, or is forgotten. */
+  /** Requires a new handshake, because the peer no longer accepts us as proven or has been forgotten. */
   requireProof(peer: PeerId): void {
     this.#proven.delete(peer)
     this.wake()
   }
 
-  // Nothing here is waited for: a peer that does not answer must not hold up the others.
+  // Starts the handshakes that are due. They are not awaited, so that an unresponsive peer does not delay the others.
   async step(signal: AbortSignal): Promise<StepResult> {
     const { network, clock, memberList } = this.#deps
     if (!memberList.own || memberList.own.state === 'left') return { next: 'later', delayMs: times.redialMostMs }
@@ -126,7 +131,7 @@ export class Handshakes extends WakeableWorker {
     return { next: 'later', delayMs: soonestMs - nowMs }
   }
 
-  /** Connects if need be, and proves both to each other. Throws what kept them from it. */
+  /** Dials if necessary and performs the handshake. Concurrent callers share one attempt and its error. */
   connect(peer: PeerId, options: Abortable = {}): Promise<void> {
     let running = this.#running.get(peer)
     if (!running || running.isOver) {
@@ -139,7 +144,10 @@ export class Handshakes extends WakeableWorker {
     })
   }
 
-  /** Tries all neighbours until they are connected or the time is up: after a sleep, connections that look open may not be. */
+  /**
+   * Repeats the handshake with every neighbour, until all have answered or the time is up. After a sleep, even
+   * connections that appear open may be dead.
+   */
   async reconnect(options: Abortable): Promise<void> {
     const { clock } = this.#deps
     const all = async (signal: AbortSignal) => {
@@ -149,10 +157,12 @@ export class Handshakes extends WakeableWorker {
         if (missed.length > 0) await sleep(clock, times.redialFirstMs, signal)
       }
     }
-    await withDeadline(clock, times.suspicionAfterSleepMs, 'connecting to members again', all, options).catch(() => {})
+    await withDeadline(clock, memberTimes.suspicionAfterSleepMs, 'connecting to members again', all, options).catch(
+      () => {},
+    )
   }
 
-  /** Some at a time; returns those that did not answer. */
+  /** Connects to a few peers at a time, and returns those that did not answer. */
   async #connectEach(peers: PeerId[], signal: AbortSignal): Promise<PeerId[]> {
     const { clock } = this.#deps
     const missed: PeerId[] = []
@@ -165,7 +175,9 @@ export class Handshakes extends WakeableWorker {
     return missed
   }
 
-  /** Answers a handshake; whoever began it compares member lists, if need be. Throws NOT_PROVEN or NOT_JOINED. */
+  /**
+   * Answers a handshake. The initiator then reconciles member lists if they differ. Throws NOT_PROVEN or NOT_JOINED.
+   */
   answer(proof: Proof, from: PeerId): Uint8Array {
     const { admission, memberList } = this.#deps
     const own = admission.proof(from)
@@ -173,14 +185,14 @@ export class Handshakes extends WakeableWorker {
     if (!admission.proves(from, joinedProof(proof))) throw notProven(from)
     const entry = memberList.entries.get(from)
     const notice = entry?.kind === 'forgotten' ? entry.bytes : undefined
-    if (!notice) this.#prove(from, proof)
+    if (!notice) this.#markProven(from, proof)
     return answers.hello.encode({ ...splitProof(own), digest: memberList.digest, notice })
   }
 
   async #shakeHands(peer: PeerId, options: Abortable): Promise<void> {
     const { admission, network, memberList, calls, reconcile } = this.#deps
     if (!admission.proof() || !memberList.own) throw notJoined()
-    if (!network.connected().some((other) => other.peer === peer)) await this.#connect(peer, options)
+    if (!network.connected().some((other) => other.peer === peer)) await this.#dial(peer, options)
     const proof = admission.proof(peer)
     if (!proof) throw notJoined()
     const request = requests.encode({ kind: 'hello', ...splitProof(proof) })
@@ -188,11 +200,11 @@ export class Handshakes extends WakeableWorker {
     if (!admission.proves(peer, joinedProof(hello))) throw notProven(peer)
     if (hello.notice) memberList.learn([hello.notice], peer)
     if (!memberList.own || memberList.isForgotten(peer)) return
-    this.#prove(peer, hello)
+    this.#markProven(peer, hello)
     if (!sameBytes(hello.digest, memberList.digest)) await reconcile(peer, options)
   }
 
-  async #connect(peer: PeerId, options: Abortable): Promise<void> {
+  async #dial(peer: PeerId, options: Abortable): Promise<void> {
     const { network, memberList, onOtherSecret } = this.#deps
     try {
       await network.connect({ peer, addresses: memberList.claimOf(peer)?.addresses ?? [] }, options)
@@ -207,7 +219,7 @@ export class Handshakes extends WakeableWorker {
     }
   }
 
-  #prove(peer: PeerId, { more }: Proof): void {
+  #markProven(peer: PeerId, { more }: Proof): void {
     // The connection may have closed after the last message.
     if (!this.#deps.network.connected().some((other) => other.peer === peer)) return
     this.#proven.set(peer, { isOlder: more === undefined })
@@ -226,11 +238,11 @@ export class Handshakes extends WakeableWorker {
       this.#tries.set(peer, { failures, dueMs })
       if (!signal.aborted) log.debug(`${peer} is not connected: ${sentenceOf(error)}`)
     }
-    // There may be others that wait for their turn.
+    // Other peers may be waiting for a free dial slot.
     this.wake()
   }
 
-  /** Members that should be here and are not among these, by PeerId. */
+  /** The neighbours that are not in `connected`, sorted by PeerId. */
   #missing(connected: ReadonlySet<PeerId>): PeerId[] {
     return [...this.#deps.neighbours()].filter((peer) => !connected.has(peer)).sort()
   }

@@ -1,6 +1,6 @@
-// The durable list of members, with the claim that this peer makes of itself. Own claims are durable before anybody hears of
-// them, so that an incarnation is never used twice; what others say is written later, since it can be heard again. The list
-// sends nothing: it tells its listeners what is new.
+// The durable list of members, including this peer's own claim. An own claim is stored before it is sent, so that no
+// incarnation (the counter that orders a member's claims) is used twice. Received entries are stored later, since they
+// can be fetched again. The list sends nothing itself, and only notifies its listener of new entries.
 import { type Clock, sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -12,14 +12,14 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Signer, Table } from '../../core/ports.ts'
 import { isRendezvous } from '../../core/rendezvous.ts'
 import type { Rights } from '../../core/rights.ts'
-import { times } from '../../core/times.ts'
 import { type ClaimEntry, decodeEntry, type Entry, idOf, isGenuine, signClaim, signNotice } from './claim.ts'
 import { Duplicates, outbidBy } from './duplicates.ts'
 import { MembersError } from './errors.ts'
+import { memberLimits, memberTimes } from './limits.ts'
 import { changesView, claimsOf, digestOf, type EntryMap, isNews, merge, viewOf } from './merge.ts'
 import { sentenceOfTrouble, usedTwice } from './problems.ts'
 
-/** What the ledger says about members once roles are in use. It then overrides the list. */
+/** What the ledger says about members. Once roles are in use, it overrides the member list. */
 export interface Admissions extends Pick<Rights, 'hasRoles' | 'roleOf' | 'wasAdmin' | 'onChange'> {
   standingOf(peer: PeerId): string | undefined
   assign(peer: PeerId, standing: 'forgotten'): Promise<void>
@@ -33,10 +33,13 @@ export interface MemberListDeps {
   log: Log
 }
 
-/** What a member may change of its claim. */
+/** The fields of its claim that a member may change. */
 export type ClaimFields = Pick<Claim, 'state' | 'zone' | 'capacity' | 'addresses' | 'presence'>
 
-/** `by` is the peer that told us; undefined for what this peer made or kept itself. */
+/**
+ * A listener for new entries. `by` is the peer with which they were exchanged directly; undefined for local and
+ * gossiped entries. `view` is true if they changed the ring's members.
+ */
 export type OnNews = (news: { entries: Entry[]; by: PeerId | undefined; view: boolean }) => void
 
 const prefix = 'entry/'
@@ -65,28 +68,28 @@ export class MemberList {
     this.#fields = fields
   }
 
-  /** Reads what was kept. Entries that are damaged are dropped: others have them. */
+  /** Loads the stored entries. Damaged ones are dropped, since other members have them. */
   load(): void {
     const { table, log } = this.#deps
     const entries: Entry[] = []
     for (const [key, bytes] of table.range({ from: prefix, to: `${prefix}~` })) {
       try {
-        entries.push(this.#genuine(decodeEntry(bytes)))
+        entries.push(this.#verified(decodeEntry(bytes)))
       } catch (error) {
         log.warn(`what was kept of member ${key.slice(prefix.length)} is damaged: ${sentenceOf(error)}`)
       }
     }
     this.#ids = undefined
-    this.#hold(merge(this.#entries, entries).map, { view: true })
+    this.#setEntries(merge(this.#entries, entries).map, { view: true })
   }
 
-  /** `onDuplicate` is called when a copy of this peer is found to run. */
+  /** Sets the listeners. `onDuplicate` is called when another machine is found to run with this peer's identity. */
   listen(onNews: OnNews, onDuplicate: () => void): void {
     this.#onNews = onNews
     this.#onDuplicate = onDuplicate
   }
 
-  /** Where a copy of this peer runs; undefined if none is known. */
+  /** The location of another machine that runs with this peer's identity; undefined if none is known. */
   get duplicate(): string | undefined {
     return this.#duplicates.duplicate(this.#deps.clock.monotonicMs())
   }
@@ -95,13 +98,13 @@ export class MemberList {
     return this.#entries
   }
 
-  /** The same object until it changes. */
+  /** The joined members from which the ring is computed. Returns the same object until they change. */
   get view(): View {
     this.#view ??= viewOf(this.#admitted())
     return this.#view
   }
 
-  /** Of all entries. */
+  /** The IDs of all entries. */
   get ids(): ReadonlySet<string> {
     this.#ids ??= new Set([...this.#entries.values()].map(({ id }) => id))
     return this.#ids
@@ -112,7 +115,7 @@ export class MemberList {
     return this.#digest
   }
 
-  /** What this peer claims of itself; undefined before its first claim, and when it was forgotten. */
+  /** This peer's own claim; undefined before the first one, and after the peer was forgotten. */
   get own(): Claim | undefined {
     return this.claimOf(this.#deps.signer.self)
   }
@@ -122,7 +125,7 @@ export class MemberList {
     return entry?.kind === 'claim' && this.isAdmitted(peer) ? entry.claim : undefined
   }
 
-  /** Undefined unless this peer's own entry says that it was forgotten. */
+  /** The member that signed the notice that this peer is forgotten; undefined if there is no such notice. */
   get forgottenBy(): PeerId | undefined {
     const entry = this.entries.get(this.#deps.signer.self)
     return entry?.kind === 'forgotten' ? entry.author : undefined
@@ -132,17 +135,17 @@ export class MemberList {
     return this.#entries.get(peer)?.kind === 'forgotten' || this.#deps.admissions?.standingOf(peer) === 'forgotten'
   }
 
-  /** False for a peer whose claim does not count. This peer's own does until it is forgotten, so that it can be admitted again. */
+  /** Whether a peer's claim counts. Our own counts until we are forgotten, so that we can be admitted again. */
   isAdmitted(peer: PeerId): boolean {
     const { admissions, signer } = this.#deps
     if (!admissions?.hasRoles) return true
     return peer === signer.self ? !this.isForgotten(peer) : admissions.roleOf(peer) !== undefined
   }
 
-  /** To be called when the ledger has changed. True if the view has. */
+  /** Applies a change of the ledger. Returns true if the view changed as a result. */
   readmit(): boolean {
     const before = this.view
-    this.#hold(this.#entries, { view: true })
+    this.#setEntries(this.#entries, { view: true })
     if (viewKey(this.view) === viewKey(before)) this.#view = before
     return this.view !== before
   }
@@ -152,7 +155,11 @@ export class MemberList {
     return new Map([...this.#entries].filter(([peer]) => this.isAdmitted(peer)))
   }
 
-  /** With roles, members are forgotten in the ledger. Only the notices of admins from before that still travel. */
+  /**
+   * Whether the ledger allows an entry. With roles, a claim must be from a peer that the ledger knows. Members are then
+   * forgotten in the ledger, so a notice counts only if it is about a peer without a role, and a current or former
+   * admin signed it.
+   */
   #isAllowed({ kind, peer, author }: Entry): boolean {
     const { admissions } = this.#deps
     if (!admissions?.hasRoles) return true
@@ -160,51 +167,54 @@ export class MemberList {
     return admissions.roleOf(peer) === undefined && admissions.wasAdmin(author, 0)
   }
 
-  /** Sorted by PeerId; the same object until the list changes. */
+  /** The claims of admitted members, sorted by PeerId. Returns the same array until the list changes. */
   claims(): readonly ClaimEntry[] {
     this.#claims ??= claimsOf(this.#admitted())
     return this.#claims
   }
 
-  /** Takes genuine entries that are news, and tells which. What is garbled or forged is dropped. */
+  /** Merges the new, correctly signed entries and returns them. Malformed and forged ones are dropped. */
   learn(encoded: Iterable<Uint8Array>, by?: PeerId): Entry[] {
     const entries: Entry[] = []
     for (const bytes of encoded) {
-      // Most of what is heard is known word for word.
+      // Most received entries are already known, and need no decoding.
       if (this.ids.has(idOf(bytes))) continue
       try {
         const entry = decodeEntry(bytes)
-        // A signature costs a hundred times what the comparison does.
+        // Compare first: checking a signature costs a hundred times as much.
         if (!isNews(this.#entries, entry)) {
-          if (!this.#entries.has(entry.peer)) this.#noRoom(entry)
+          if (!this.#entries.has(entry.peer)) this.#warnFull(entry)
           continue
         }
         if (!this.#isAllowed(entry)) continue
-        this.#genuine(entry)
-        if (entry.kind === 'claim' && entry.peer === this.#deps.signer.self) this.#meetPast(entry.claim)
+        this.#verified(entry)
+        if (entry.kind === 'claim' && entry.peer === this.#deps.signer.self) this.#onUnknownOwnClaim(entry.claim)
         else entries.push(entry)
       } catch (error) {
         this.#deps.log.debug(sentenceOf(error))
       }
     }
     if (entries.length === 0) return entries
-    const news = this.#take(entries, by)
+    const news = this.#merge(entries, by)
     for (const entry of news) this.#unsaved.set(entry.peer, entry)
     if (news.length > 0) void this.save()
     return news
   }
 
-  /** Makes a new claim with what has changed; resolves when it is durable and told. Throws NOT_JOINED if forgotten. */
+  /** Signs a claim with the changed fields, stores it and notifies the listener. Throws NOT_JOINED if forgotten. */
   claim(change: Partial<ClaimFields>): Promise<void> {
     return this.#claimTurns.run(() => this.#claimNow(change, 0))
   }
 
-  /** Claims a higher incarnation than this one, which was doubted, or is ours from before our disk was lost. */
+  /** Claims a higher incarnation than the given one, which was suspected or dates from before our disk was lost. */
   refute(incarnation: number): void {
     this.#claimTurns.run(() => this.#refuteNow(incarnation)).catch((error) => this.#failed(error))
   }
 
-  /** Signs that a member is forgotten, for ever; resolves when that is durable. Throws MEMBER_UNKNOWN, FORGET_SELF. */
+  /**
+   * Removes a member permanently, by a signed notice or, with roles, in the ledger. Resolves when that is durable.
+   * Throws MEMBER_UNKNOWN, FORGET_SELF.
+   */
   async forget(peer: PeerId): Promise<void> {
     const { signer, table } = this.#deps
     if (peer === signer.self)
@@ -215,13 +225,13 @@ export class MemberList {
     if (this.#deps.admissions?.hasRoles) return await this.#deps.admissions.assign(peer, 'forgotten')
     const notice = signNotice(signer, peer)
     await table.write([{ put: prefix + peer, value: notice.bytes }])
-    this.#take([notice], undefined)
-    // What it said of itself meanwhile may have been written after that.
+    this.#merge([notice], undefined)
+    // Store the notice again, since a concurrent save of the peer's claim may have overwritten it.
     this.#unsaved.set(peer, notice)
     await this.save()
   }
 
-  /** Writes what is not durable yet; what fails is tried again with the next news. */
+  /** Writes the unsaved entries. If that fails, the next save retries them. */
   save(): Promise<void> {
     this.#saving ??= this.#saveAll().finally(() => {
       this.#saving = undefined
@@ -236,7 +246,7 @@ export class MemberList {
   }
 
   async #saveAll(): Promise<void> {
-    // News that come in meanwhile are written together.
+    // Yield, so that entries that arrive in the same tick share one write.
     await Promise.resolve()
     while (this.#unsaved.size > 0) {
       const batch = [...this.#unsaved.values()]
@@ -255,7 +265,7 @@ export class MemberList {
     const { clock } = this.#deps
     const { own } = this
     if (!own || own.incarnation > incarnation) return
-    const waitMs = this.#refutedMs + times.refuteEveryMs - clock.monotonicMs()
+    const waitMs = this.#refutedMs + memberTimes.refuteEveryMs - clock.monotonicMs()
     if (waitMs > 0) await sleep(clock, waitMs, this.#stop.signal)
     await this.#claimNow({}, incarnation)
     this.#refutedMs = clock.monotonicMs()
@@ -270,10 +280,10 @@ export class MemberList {
     const entry = signClaim(signer, { peer: self, incarnation, ...fields, knowsPresence: true })
     await table.write([{ put: prefix + self, value: entry.bytes }])
     this.#fields = fields
-    this.#take([entry], undefined)
+    this.#merge([entry], undefined)
   }
 
-  #take(entries: Entry[], by: PeerId | undefined): Entry[] {
+  #merge(entries: Entry[], by: PeerId | undefined): Entry[] {
     const { map, news } = merge(this.#entries, entries)
     if (news.length === 0) return news
     const view = news.some((entry) => changesView(this.#entries.get(entry.peer), entry))
@@ -281,49 +291,49 @@ export class MemberList {
       this.#ids?.delete(this.#entries.get(peer)?.id ?? '')
       this.#ids?.add(id)
     }
-    this.#hold(map, { view })
+    this.#setEntries(map, { view })
     this.#onNews({ entries: news, by, view })
     return news
   }
 
-  #hold(map: EntryMap, { view }: { view: boolean }): void {
+  #setEntries(map: EntryMap, { view }: { view: boolean }): void {
     this.#entries = map
     this.#claims = undefined
     this.#digest = undefined
     if (view) this.#view = undefined
   }
 
-  #genuine(entry: Entry): Entry {
+  #verified(entry: Entry): Entry {
     if (isGenuine(this.#deps.signer, entry)) return entry
     throw new MembersError('CLAIM_INVALID', `what somebody said of ${entry.peer} was not signed by ${entry.author}`)
   }
 
-  /** Others have a claim of ours that we have not: our disk was lost, or restored, or is in use twice. */
-  #meetPast(claim: Claim): void {
+  /** Handles an unknown claim signed with our key: our disk was lost or restored, or a copy of it is in use. */
+  #onUnknownOwnClaim(claim: Claim): void {
     const { clock, log } = this.#deps
-    // One that is being outbid already may be heard again meanwhile.
+    // A claim that is already being outbid may arrive again.
     if (claim.incarnation <= this.#outbidding) return
-    const { claims, isNews } = this.#duplicates.met(claim, clock.monotonicMs())
-    if (isNews) this.#tellDuplicate()
+    const { claims, isNews } = this.#duplicates.noteUnknownClaim(claim, clock.monotonicMs())
+    if (isNews) this.#reportDuplicate()
     if (!claims) return
     log.info(`this peer has been a member before, as incarnation ${claim.incarnation}: it goes on above that`)
     this.#outbidding = claim.incarnation + outbidBy
     this.refute(this.#outbidding)
   }
 
-  /** A copy of this peer has answered at this place. */
-  meetCopy(place: string): void {
-    if (this.#duplicates.seen(place, this.#deps.clock.monotonicMs())) this.#tellDuplicate()
+  /** Records that a machine with this peer's identity has answered at `place`. */
+  noteDuplicate(place: string): void {
+    if (this.#duplicates.seen(place, this.#deps.clock.monotonicMs())) this.#reportDuplicate()
   }
 
-  #tellDuplicate(): void {
+  #reportDuplicate(): void {
     this.#deps.log.warn(sentenceOfTrouble(usedTwice(this.duplicate!)))
     this.#onDuplicate()
   }
 
-  #noRoom({ peer }: Entry): void {
+  #warnFull({ peer }: Entry): void {
     const { log } = this.#deps
-    // Said once: it is heard again and again.
+    // Warn only once, since the rejected entry keeps arriving.
     if (!this.#isFull) log.warn(`this cluster has as many members as it can: ${peer} is not taken in; forget lost ones`)
     this.#isFull = true
   }
@@ -333,11 +343,13 @@ export class MemberList {
   }
 }
 
-/** Addresses as they are claimed: without the `/p2p/…` tail, the same for the same set, those of this machine alone last. */
+/** Normalizes addresses for a claim: no `/p2p/…` suffix, a stable order, and loopback after routable addresses. */
 export function claimedAddresses(addresses: string[]): string[] {
   const bare = addresses.map(withoutPeerId)
   const fit = [...new Set(bare)].filter((address) => address.length <= limits.addressCharactersMax).sort()
-  const rank = (one: string): number => (isRendezvous(one) ? 0 : isLoopback(one) ? 2 : 1)
-  // The last place is for the mark of presence.
-  return fit.sort((a, b) => rank(a) - rank(b)).slice(0, limits.claimAddressesMax - 1)
+  // potluck before 0.5.0 cannot dial WebSocket, so all WebSocket addresses but the first are ranked last.
+  const spare = new Set(bare.filter((address) => /\/wss?(\/|$)/.test(address)).slice(1))
+  const rank = (one: string): number => (isRendezvous(one) ? 0 : spare.has(one) ? 3 : isLoopback(one) ? 2 : 1)
+  // The last slot is reserved for the address that encodes presence (see claim.ts).
+  return fit.sort((a, b) => rank(a) - rank(b)).slice(0, memberLimits.claimAddressesMax - 1)
 }

@@ -1,9 +1,9 @@
-// The members of a cluster: who they are, who is alive, and what the ring is made of. Each member signs what it claims of
-// itself; claims spread by gossip and on the back of probes, and are compared when members meet and now and then, so that
-// all come to the same view. Whom a peer thinks alive is its own opinion and never changes the view.
+// The entry point of the members component, which tracks a cluster's members, their liveness and the ring's view. Each
+// member signs a claim about itself. Claims spread by gossip and piggybacked on probes, and lists are compared on
+// connecting and periodically, so all members converge on one view. Liveness is local and never changes the view.
 //
-// Only peers that have shown on their connection that they hold the secret are heard. A peer without it (a hub) opens this
-// component too: it is no member, has no members, and everything here stays quiet.
+// Requests are accepted only from peers that have proven on their connection that they have the cluster secret. A hub
+// without the secret also opens this component, which then has no members and stays inactive.
 
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -16,15 +16,15 @@ import { limits } from '../../core/limits.ts'
 import type { Member, MemberState, Presence, Trouble, View } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Admission, AnswerCall, Broadcast, Calls, Membership, Network } from '../../core/ports.ts'
-import { times } from '../../core/times.ts'
 import { type ClaimEntry, isZone } from './claim.ts'
 import { MembersError } from './errors.ts'
 import { Handshakes } from './handshake.ts'
+import { memberLimits, memberTimes } from './limits.ts'
 import { claimedAddresses, MemberList, type MemberListDeps, type OnNews } from './member-list.ts'
 import { protocol, type Request, requests, rumours, topic } from './messages.ts'
 import { Probing } from './probing.ts'
 import { forgotten, otherSecret, sentenceOfTrouble, usedTwice } from './problems.ts'
-import { claimsToTell, Reconciling } from './reconciling.ts'
+import { claimsToAttach, Reconciling } from './reconciling.ts'
 import { membershipText } from './status-text.ts'
 
 export interface MembersDeps extends ActivityDeps, MemberListDeps {
@@ -44,7 +44,9 @@ export interface MembersOptions {
   presence?: Presence | '' | undefined
 }
 
-/** Joins, or comes back, with a higher incarnation than ever before. Throws ZONE_INVALID, CAPACITY_INVALID, what Table throws. */
+/**
+ * Opens the component, and joins or rejoins with a new claim. Throws ZONE_INVALID, CAPACITY_INVALID and disk errors.
+ */
 export async function openMembers(deps: MembersDeps, options: MembersOptions): Promise<Members> {
   const { zone, capacity } = options
   checkOptions(zone, capacity)
@@ -65,7 +67,7 @@ function checkOptions(zone: string, capacity: number): void {
 
 export class Members implements Membership, AsyncDisposable {
   readonly self: PeerId
-  /** To be run by whoever opened this; without them nobody is met or probed. */
+  /** The caller must run these workers, or no member is connected or probed. */
   readonly workers: readonly Worker[]
   readonly #deps: MembersDeps
   readonly #memberList: MemberList
@@ -75,9 +77,9 @@ export class Members implements Membership, AsyncDisposable {
   readonly #listeners: Listeners<{ view: boolean }>
   readonly #scope = new Scope()
   #calls: Calls | undefined
-  /** The last trouble that was logged: others often have the same. */
+  /** The last warning logged. Several members often cause the same one, which is not repeated. */
   #warned: string | undefined
-  #listedCopy: string | undefined
+  #listedDuplicate: string | undefined
   #listed: ReadonlyMap<PeerId, Member> | undefined
 
   constructor(deps: MembersDeps, memberList: MemberList) {
@@ -133,7 +135,7 @@ export class Members implements Membership, AsyncDisposable {
     scope.defer(() => this.#probing.close())
     scope.defer(network.onPeer((event) => this.#onPeer(event)))
     if (this.#deps.admissions) scope.defer(this.#deps.admissions.onChange(() => this.#readmit()))
-    // A hub passes gossip on only if it listens; it must not read this.
+    // A hub must not read this topic, so it does not subscribe, and therefore does not forward it either.
     if (admission.proof()) scope.defer(broadcast.subscribe(topic, ({ from, bytes }) => this.#onGossip(from, bytes)))
     const opened = scope.move()
     this.#scope.defer(() => opened.close())
@@ -160,7 +162,7 @@ export class Members implements Membership, AsyncDisposable {
 
   claims(isHidden?: (peer: PeerId) => boolean): Uint8Array[] {
     const { entries } = this.#memberList
-    return claimsToTell(isHidden ? new Map(entries.entries().filter(([peer]) => !isHidden(peer))) : entries)
+    return claimsToAttach(isHidden ? new Map(entries.entries().filter(([peer]) => !isHidden(peer))) : entries)
   }
 
   learn(claims: Uint8Array[]): boolean {
@@ -171,44 +173,50 @@ export class Members implements Membership, AsyncDisposable {
     return this.#listeners.add(listen)
   }
 
-  /** `none` for a machine without the secret; whoever was `forgotten` is so for ever. */
+  /** Whether this peer is a member: `none` for a machine without the secret. `forgotten` is permanent. */
   get standing(): 'member' | 'forgotten' | 'none' {
     if (!this.#deps.admission.proof()) return 'none'
     return this.isForgotten(this.self) ? 'forgotten' : 'member'
   }
 
-  /** News that this peer still passes on: 0 when its part of the cluster has come to rest. */
-  get newsLeft(): number {
-    return this.#probing.newsLeft
+  /** The number of updates that this peer is still spreading; 0 once membership has settled. */
+  get pendingUpdates(): number {
+    return this.#probing.pendingUpdates
   }
 
   isForgotten(peer: PeerId): boolean {
     return this.#memberList.isForgotten(peer)
   }
 
-  /** A request to this member has failed. An idle peer probes it at once. */
+  /**
+   * Reports that a request to a member has failed. If this peer is idle, and so probes rarely, it probes that member
+   * now.
+   */
   noteUnanswered(peer: PeerId): void {
     if (this.#deps.activity?.isIdle) this.#probing.lost(peer)
   }
 
-  /** Those that were forgotten while the cluster had no roles. */
+  /** The peers that were forgotten while the cluster had no roles. */
   formerPeers(): PeerId[] {
     return [...this.#memberList.entries.values()].flatMap(({ kind, peer }) => (kind === 'forgotten' ? [peer] : []))
   }
 
-  /** What is wrong with this peer itself and only people can mend. */
+  /** A problem with this peer's own membership that the user must fix. */
   get trouble(): Trouble | undefined {
     const refusing = this.#memberList.claims().find(({ peer }) => this.#handshakes.hasOtherSecret(peer))
     const isOut = refusing !== undefined && !this.isForgotten(this.self) && this.#handshakes.provenPeers().length === 0
-    return this.#copyTrouble() ?? (isOut ? this.#otherSecret(refusing.peer, false) : undefined)
+    return this.#duplicateTrouble() ?? (isOut ? this.#otherSecret(refusing.peer, false) : undefined)
   }
 
-  /** To be told each time that another machine has answered with the identity of this peer, and where. */
-  meetCopy(place: string): void {
-    this.#memberList.meetCopy(place)
+  /** Call this each time another machine answers with this peer's identity. `place` is its location. */
+  noteDuplicate(place: string): void {
+    this.#memberList.noteDuplicate(place)
   }
 
-  /** Connected members of the release of December 2026, which refuse each other while three secrets are valid. */
+  /**
+   * Connected members that run the potluck of December 2026. Their handshakes with each other fail while three cluster
+   * secrets are valid.
+   */
   olderPeers(): PeerId[] {
     return this.#handshakes.provenPeers().filter((peer) => this.#handshakes.isOlder(peer))
   }
@@ -229,31 +237,34 @@ export class Members implements Membership, AsyncDisposable {
     return this.#reconciling.with(peer, options)
   }
 
-  /** Another place, or other room, from now on; durable and told when it resolves. Throws as `openMembers` does. */
+  /** Changes zone, capacity or presence. Resolves when that is stored and sent. Throws like `openMembers`. */
   async move({ zone, capacity, ...options }: MembersOptions): Promise<void> {
     const presence = options.presence || undefined
     checkOptions(zone, capacity)
     const { own } = this.#memberList
     if (!own || (own.zone === zone && own.capacity === capacity && own.presence === presence)) return
     await this.#memberList.claim({ zone, capacity, presence })
-    await this.#tellSome()
+    await this.#reconcileWithSome()
   }
 
-  /** Out of the ring from now on, still serving; durable and told when it resolves. Throws NOT_JOINED. */
+  /** Leaves the ring but keeps serving. Resolves when that is stored and sent. Throws NOT_JOINED. */
   async beginLeave(): Promise<void> {
     await this.#leave('leaving')
   }
 
-  /** Gone, until the next start with this identity. Throws NOT_JOINED. */
+  /** Marks this peer as `left` until its next start with this identity. Throws NOT_JOINED. */
   async finishLeave(): Promise<void> {
     await this.#leave('left')
   }
 
-  /** Puts a member out of the cluster, for ever; durable and told when it resolves. Throws MEMBER_UNKNOWN, FORGET_SELF, NOT_JOINED. */
+  /**
+   * Removes a member permanently. Resolves when that is stored and sent. Throws MEMBER_UNKNOWN, FORGET_SELF,
+   * NOT_JOINED.
+   */
   async forget(peer: PeerId): Promise<void> {
     if (!this.#memberList.own) throw new MembersError('NOT_JOINED', 'only a member can forget another')
     await this.#memberList.forget(peer)
-    await this.#tellSome()
+    await this.#reconcileWithSome()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -263,18 +274,18 @@ export class Members implements Membership, AsyncDisposable {
   async #leave(state: MemberState): Promise<void> {
     if (!this.#memberList.own) throw new MembersError('NOT_JOINED', 'this peer is no member of a cluster')
     if (this.#memberList.own.state !== 'left') await this.#memberList.claim({ state })
-    await this.#tellSome()
+    await this.#reconcileWithSome()
   }
 
-  /** Gossip may be lost, and whoever stops now cannot say it again: some are told so that they have answered. */
-  async #tellSome(): Promise<void> {
-    // Who has left watches nobody any more, and takes all for alive.
+  /** Reconciles directly with a few members, since gossip may be lost and a peer that stops cannot repeat it. */
+  async #reconcileWithSome(): Promise<void> {
+    // A peer that has left no longer monitors members, so it assumes that all are alive.
     const isAlive = (peer: PeerId) => (this.#probing.livenessOf(peer) ?? 'alive') === 'alive'
     const peers = this.#handshakes.provenPeers().filter(isAlive)
-    const some = peers.slice(0, limits.probeHelpers)
+    const some = peers.slice(0, memberLimits.probeHelpers)
     const tell = (signal: AbortSignal) =>
       Promise.allSettled(some.map((peer) => this.#reconciling.with(peer, { signal })))
-    await withDeadline(this.#deps.clock, times.leaveNoticeMs, 'telling other members', tell).catch(() =>
+    await withDeadline(this.#deps.clock, memberTimes.leaveNoticeMs, 'telling other members', tell).catch(() =>
       this.#deps.log.debug('not all members were told at once'),
     )
   }
@@ -292,7 +303,7 @@ export class Members implements Membership, AsyncDisposable {
   #onGossip(from: PeerId, bytes: Uint8Array): void {
     if (!this.#memberList.own || this.#memberList.isForgotten(from) || !this.#memberList.isAdmitted(from)) return
     try {
-      this.#probing.hear(rumours.decode(bytes))
+      this.#probing.receiveRumours(rumours.decode(bytes))
     } catch (error) {
       this.#deps.log.debug(`gossip of ${from}: ${sentenceOf(error)}`)
     }
@@ -313,9 +324,9 @@ export class Members implements Membership, AsyncDisposable {
       this.#handshakes.requireProof(peer)
       if (peer === this.self && this.#calls) this.#deps.log.warn(this.status())
     }
-    // What was missing here when lists were compared, others know; but not somebody who has just come to us.
+    // Do not spread entries learned by comparing lists, which others already know, except the sender's own claim.
     this.#probing.listChanged(entries, { isTold: ({ peer }) => by === undefined || peer === by })
-    // Who makes news, or hears of somebody from himself, tells everybody: others pass it on with their probes.
+    // Broadcast entries that we signed or received from their subject. Other members only piggyback them on probes.
     const first = entries.filter(({ author, peer }) => author === this.self || peer === by)
     if (this.#calls && first.length > 0) this.#probing.publish(first)
     this.#changed({ view })
@@ -336,14 +347,14 @@ export class Members implements Membership, AsyncDisposable {
 
   #changed(change: { view: boolean }): void {
     this.#listed = undefined
-    this.#listeners.tell(change)
+    this.#listeners.emit(change)
   }
 
   #listing(): ReadonlyMap<PeerId, Member> {
-    // A copy that was stopped is forgotten with time, and nothing else may change meanwhile.
+    // The record of a duplicate expires without any event, so check here whether the cache is stale.
     const { duplicate } = this.#memberList
-    if (duplicate !== this.#listedCopy) this.#listed = undefined
-    this.#listedCopy = duplicate
+    if (duplicate !== this.#listedDuplicate) this.#listed = undefined
+    this.#listedDuplicate = duplicate
     this.#listed ??= new Map(this.#memberList.claims().map((entry) => [entry.peer, this.#memberOf(entry)]))
     return this.#listed
   }
@@ -351,25 +362,26 @@ export class Members implements Membership, AsyncDisposable {
   #memberOf({ peer, claim }: ClaimEntry): Member {
     const trouble = this.#troubleOf(peer)
     if (peer === this.self) return { ...claim, liveness: 'alive', trouble }
-    // Whoever left is not watched.
+    // Members that have left are not monitored, and count as dead.
     const liveness = this.#probing.livenessOf(peer) ?? 'dead'
     return { ...claim, liveness, latencyMs: this.#probing.latencyOf(peer), trouble }
   }
 
-  #copyTrouble(): Trouble | undefined {
+  #duplicateTrouble(): Trouble | undefined {
     const { duplicate } = this.#memberList
     return duplicate === undefined ? undefined : usedTwice(duplicate)
   }
 
   #troubleOf(peer: PeerId): Trouble | undefined {
-    if (peer === this.self) return this.#copyTrouble()
+    if (peer === this.self) return this.#duplicateTrouble()
     if (!this.#handshakes.hasOtherSecret(peer)) return undefined
     return this.#otherSecret(peer, this.#handshakes.provenPeers().length > 0)
   }
 
   #otherSecret(peer: PeerId, isMet: boolean): Trouble {
     const { admissions } = this.#deps
-    // A forgotten machine has no role any more, and may have been a friend's.
+    // A forgotten machine has no role any more, and may have been a friend's storage machine. So the advice has the
+    // placeholder ROLE, and does not suggest a role.
     return otherSecret(peer, { isMet, role: admissions && (admissions.roleOf(isMet ? peer : this.self) ?? 'ROLE') })
   }
 }

@@ -1,6 +1,6 @@
-// What is known of all members, and how two such lists become one. For each peer the list has one entry, and of any two
-// entries about a peer one outranks the other, the same one everywhere: so merging is commutative, associative and
-// idempotent, and members that hear the same things in any order, any number of times, end with the same list. Pure.
+// Merges member lists. A list has one entry per peer, and the entries about a peer are totally ordered. Merging is
+// therefore commutative, associative and idempotent: members that receive the same entries, in any order and any number
+// of times, end with the same list, unless it reaches its size limit. Pure.
 import { compare as compareBytes } from 'uint8arrays/compare'
 import { sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
@@ -8,12 +8,13 @@ import { epochOf, type RingMember, type View } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { ClaimEntry, Entry } from './claim.ts'
 
-/** In the order of the PeerIds. */
+/** A member list, sorted by PeerId. */
 export type EntryMap = ReadonlyMap<PeerId, Entry>
 
 /**
- * Positive if `a` holds against `b`, 0 if they are the same: a notice against every claim, a higher incarnation against a
- * lower one, and of one incarnation claimed twice (by copies of one disk) the greater bytes, for want of anything better.
+ * Positive if `a` supersedes `b`, 0 if they are equal. A notice that the peer is forgotten beats any claim. Between
+ * claims, the higher `incarnation` counter wins. Otherwise, as when copies of one disk claimed the same incarnation,
+ * the greater bytes win as an arbitrary tie-break.
  */
 export function compareEntries(a: Entry, b: Entry): number {
   if (a.kind !== b.kind) return a.kind === 'forgotten' ? 1 : -1
@@ -27,11 +28,11 @@ export function isNews(map: EntryMap, entry: Entry): boolean {
   const known = map.get(entry.peer)
   if (known) return compareEntries(entry, known) > 0
   const most = entry.kind === 'claim' ? limits.membersMax : limits.forgottenMax
-  // Counting takes long, and a cluster with room for all is common.
+  // Counting by kind is slow, and unnecessary in the usual case of a short list.
   return map.size < most || [...map.values()].filter(({ kind }) => kind === entry.kind).length < most
 }
 
-/** The list with these entries, and those of them that were news. The same object if none was. */
+/** Returns the merged list and the entries that changed it. If none did, the list is the same object. */
 export function merge(map: EntryMap, entries: Iterable<Entry>): { map: EntryMap; news: Entry[] } {
   const merged = new Map(map)
   const news = new Map<PeerId, Entry>()
@@ -50,10 +51,11 @@ export function claimsOf(map: EntryMap): ClaimEntry[] {
   return [...map.values()].filter((entry) => entry.kind === 'claim')
 }
 
-/** What the ring is made of: everyone who has joined and does not leave. */
+/** The view from which the ring is computed: all members in the state `joined`. */
 export function viewOf(map: EntryMap): View {
   const joined = claimsOf(map).filter(({ claim }) => claim.state === 'joined')
-  // A member of an earlier release would choose other voters and holders than the rest.
+  // Mark sleepers only if all members know the `presence` setting. A member that runs an older potluck would otherwise
+  // choose different voters and holders than the rest.
   const isUnderstood = joined.every(({ claim }) => claim.knowsPresence)
   const members = joined.map(({ claim: { peer, zone, capacity, presence } }): RingMember => {
     return Object.freeze({ peer, zone, capacity, ...(isUnderstood && presence === 'sometimes' && { sleeps: true }) })
@@ -61,7 +63,7 @@ export function viewOf(map: EntryMap): View {
   return Object.freeze({ epoch: epochOf(members), members: Object.freeze(members) })
 }
 
-/** True if a view is another one after this entry than with what was known of the peer. */
+/** True if replacing `known` with `entry` changes the view. */
 export function changesView(known: Entry | undefined, entry: Entry): boolean {
   const [before, after] = [known, entry].map((one) => {
     return one?.kind === 'claim' && one.claim.state === 'joined' ? one.claim : undefined
@@ -70,13 +72,13 @@ export function changesView(known: Entry | undefined, entry: Entry): boolean {
   return fields.some((field) => before?.[field] !== after?.[field])
 }
 
-/** 32 bytes that are equal for equal lists only. */
+/** A 32-byte hash of a list, by which members check whether their lists are equal. */
 export function digestOf(map: EntryMap): Uint8Array {
   const ids = [...map.values()].map(({ id }) => id)
   return sha256(new TextEncoder().encode(ids.join()))
 }
 
-/** `merged` in order, which has what `list` has, and more. */
+/** Sorts `merged` by PeerId, given that it is a superset of the sorted `map`. */
 function inOrder(map: EntryMap, merged: EntryMap): EntryMap {
   const added = [...merged.keys()].filter((peer) => !map.has(peer)).sort()
   const ordered = new Map<PeerId, Entry>()

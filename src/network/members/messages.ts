@@ -1,5 +1,6 @@
-// What members tell each other: requests and answers of the protocol, and the rumours that go to everybody by gossip. What
-// does not fit throws MESSAGE_INVALID and changes nothing. Signed entries travel as bytes and are checked by whoever takes them.
+// The messages of the members protocol: requests, answers, and the rumours spread by gossip. A malformed message throws
+// MESSAGE_INVALID and changes nothing. Signed entries are opaque bytes here, and the member list verifies them.
+
 import { limits } from '../../core/limits.ts'
 import {
   bytes,
@@ -16,6 +17,7 @@ import {
   word,
 } from '../../core/shapes.ts'
 import { MembersError } from './errors.ts'
+import { memberLimits } from './limits.ts'
 
 export const protocol = '/potluck/members/1'
 export const topic = 'potluck/members/1'
@@ -23,11 +25,11 @@ export const topic = 'potluck/members/1'
 const idBytes = 8
 const entriesMax = limits.membersMax + limits.forgottenMax
 
-const entry = bytes('entry', limits.claimBytesMax)
+const entry = bytes('entry', memberLimits.claimBytesMax)
 const entries = list('list of entries', entry, entriesMax)
 const digest = bytes('digest', 32)
 
-/** Of entries, as hex digits. */
+/** Entry IDs: hex strings in memory, concatenated bytes on the wire. */
 const ids: Shape<readonly string[]> = {
   pack: (values) => new Uint8Array(Buffer.from(values.slice(0, entriesMax).join(''), 'hex')),
   read(packed, refuse) {
@@ -43,25 +45,28 @@ const opinion = row('rumour', {
   liveness: word('rumour', ['suspect', 'dead']),
   from: peerId,
 })
-/** What somebody says about somebody's incarnation; that it is alive only its own claim says. */
+/**
+ * A report by `from` that `peer` is suspect or dead. `incarnation` is a counter in the claim of `peer`, which refutes
+ * the report by raising it. No opinion can report a peer as alive.
+ */
 export type Opinion = TypeOf<typeof opinion>
 
-/** An opinion, or a signed entry. */
+/** An opinion, or a signed entry of the member list. */
 export type Rumour = Opinion | Uint8Array
 const rumour: Shape<Rumour> = {
   pack: (value) => (value instanceof Uint8Array ? value : opinion.pack(value)),
   read: (packed, refuse) => (packed instanceof Uint8Array ? entry : opinion).read(packed, refuse),
 }
-const listOfRumours = list('list of rumours', rumour, limits.rumoursMax)
-/** As many as others take. */
+const listOfRumours = list('list of rumours', rumour, memberLimits.rumoursMax)
+/** Truncates the list on encoding to the length that receivers accept. */
 const someRumours: Shape<readonly Rumour[]> = {
-  pack: (values) => listOfRumours.pack(values.slice(0, limits.rumoursMax)),
+  pack: (values) => listOfRumours.pack(values.slice(0, memberLimits.rumoursMax)),
   read: listOfRumours.read,
 }
 
 /**
- * That the sender holds the cluster's secrets. Peers of the release of December 2026 refuse a longer first part and do not look
- * at `more`; they send none.
+ * Proves that the sender has the cluster's secrets. It is split because the potluck version of December 2026 refuses a
+ * `first` longer than `proofsBytesFirst`. That version neither reads nor sends `more`.
  */
 const proof = { first: bytes('proof', limits.proofsBytesMax), more: maybe(bytes('proof', limits.proofsBytesMax)) }
 export interface Proof {
@@ -78,25 +83,25 @@ export function joinedProof({ first, more }: Proof): Uint8Array {
 }
 
 const request = rows('request', 'kind', {
-  /** That we are a member. Answered with the same, and what the other knows. */
+  /** Proves membership. Answered with the receiver's proof and the digest of its member list. */
   hello: proof,
   /** Answered with rumours. */
   ping: { rumours: someRumours },
-  /** Please ping this member. Answered with whether it answered. */
+  /** Requests an indirect probe of a member. The answer says whether it was reached. */
   ask: { peer: peerId, withinMs: count('time') },
   /** Answered with the ids of all entries, or with none if the digests are equal. */
   compare: { digest },
-  /** Entries that the other lacks, and ids of those that we lack. Answered with entries. */
+  /** Entries that the receiver lacks, and ids of entries that the sender lacks. Answered with the latter entries. */
   exchange: { entries, wanted: ids },
 })
 export type Request = TypeOf<typeof request>
 
 const hello = row('answer', {
   first: proof.first,
-  /** Of all entries that whoever answers has. */
+  /** The digest of the responder's member list. */
   digest,
   /** The notice that the caller was forgotten, if so. */
-  notice: maybe(bytes('notice', limits.claimBytesMax)),
+  notice: maybe(bytes('notice', memberLimits.claimBytesMax)),
   more: proof.more,
 })
 

@@ -1,5 +1,5 @@
-// The order in which members are probed: a shuffled list that is walked from end to end and shuffled again, so that each is
-// reached within two walks at most, and no two peers walk alike. Newcomers are put at a random place of it.
+// The order in which members are probed: a list that is reshuffled after each pass, so that every member is reached
+// within two passes and peers use different orders. New members are inserted at a random position.
 import type { Random } from '../../base/random.ts'
 import type { PeerId } from '../../core/peer.ts'
 
@@ -23,7 +23,7 @@ export class ProbeOrder {
     if (index < this.#at) this.#at--
   }
 
-  /** The next few, of those that are fit, each once. */
+  /** The next members that satisfy `isFit`: at most `count`, without duplicates. */
   next(count: number, isFit: (peer: PeerId) => boolean): PeerId[] {
     const chosen: PeerId[] = []
     for (let seen = 0; seen < this.#order.length && chosen.length < count; seen++) {
@@ -34,7 +34,7 @@ export class ProbeOrder {
     return chosen
   }
 
-  /** Any of those that are fit. */
+  /** Up to `count` members that satisfy `isFit`, from a random position. Does not advance the pass. */
   sample(count: number, isFit: (peer: PeerId) => boolean): PeerId[] {
     const chosen: PeerId[] = []
     const start = this.#below(this.#order.length)
@@ -45,7 +45,7 @@ export class ProbeOrder {
     return chosen
   }
 
-  // Fisher and Yates.
+  // The Fisher-Yates shuffle.
   #shuffle(): void {
     for (let last = this.#order.length - 1; last > 0; last--) {
       const other = this.#below(last + 1)

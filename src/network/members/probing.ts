@@ -1,5 +1,6 @@
-// Carries out what the detector decides: pings members, asks helpers, passes news on, and tells the detector what came of
-// it. It decides nothing about who is alive. Probes run beside each other; how many there are the detector limits.
+// Executes the failure detector's actions and reports the results to it: pings members, asks other members (helpers) to
+// ping on this peer's behalf, and spreads updates. The detector alone decides liveness, and limits how many probes run
+// concurrently.
 
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -8,7 +9,6 @@ import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import type { ActivityDeps } from '../../core/activities.ts'
-import { limits } from '../../core/limits.ts'
 import type { Claim, Liveness } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Broadcast, Calls } from '../../core/ports.ts'
@@ -18,6 +18,7 @@ import type { Entry } from './claim.ts'
 import { Detector } from './detector.ts'
 import type { DetectorAction, DetectorEvent } from './detector-events.ts'
 import type { Handshakes } from './handshake.ts'
+import { memberLimits, memberTimes } from './limits.ts'
 import type { MemberList } from './member-list.ts'
 import { answers, rumours as messages, type Request, type Rumour, requests, topic } from './messages.ts'
 import { Rumours } from './rumours.ts'
@@ -65,19 +66,19 @@ export class Probing implements Worker {
       .claims()
       .filter(({ peer, claim }) => claim !== memberList.own && this.#detector.livenessOf(peer))
     const alive = peers.filter(({ peer }) => this.#detector.livenessOf(peer) === 'alive').length
-    return `${alive} of ${counted(peers.length, 'other member is', 'other members are')} alive; ${counted(this.newsLeft, 'update')} to pass on`
+    return `${alive} of ${counted(peers.length, 'other member is', 'other members are')} alive; ${counted(this.pendingUpdates, 'update')} to pass on`
   }
 
   async step(): Promise<StepResult> {
     const { clock } = this.#deps
     this.#feed({ kind: 'tick', wallMs: clock.nowMs(), isIdle: this.#deps.activity?.isIdle === true })
-    // The detector's time is a difference of clock readings, and may be a rounding error short of what is due: a wait of that
-    // little, or of none, ends before the clock has moved, for ever under a virtual one.
+    // Wait at least 1 ms. Rounding can leave the detector's time just short of the deadline, and a shorter wait would
+    // end before the clock advances, which loops forever under a virtual clock.
     return { next: 'later', delayMs: Math.max(1, this.#detector.dueMs - clock.monotonicMs()) }
   }
 
-  /** News that are still passed on. */
-  get newsLeft(): number {
+  /** The number of updates that are still piggybacked on probes. */
+  get pendingUpdates(): number {
     return this.#rumours.size
   }
 
@@ -93,15 +94,15 @@ export class Probing implements Worker {
     return this.#latencies.get(peer)
   }
 
-  /** Watches those that the member list has, and passes on those of its news that others may not have been told. */
+  /** Updates the monitored members, and queues the new entries that `isTold` selects for piggybacking. */
   listChanged(news: Entry[], { isTold }: { isTold: (entry: Entry) => boolean }): void {
     const { memberList } = this.#deps
     for (const entry of news) if (isTold(entry)) this.#rumours.addEntry(entry)
     if (news.some(({ peer }) => peer === this.#self)) this.feedRoster()
-    else if (isOn(memberList.own)) for (const { peer } of news) this.#feedMember(peer)
+    else if (isActive(memberList.own)) for (const { peer } of news) this.#feedMember(peer)
   }
 
-  /** Sends entries to all at once. */
+  /** Broadcasts entries to all members. */
   publish(entries: Entry[]): void {
     this.#publish(entries.map(({ bytes }) => bytes))
   }
@@ -114,8 +115,8 @@ export class Probing implements Worker {
     this.#feed({ kind: 'lost', peer })
   }
 
-  /** Takes the news of a member in. */
-  hear(rumours: readonly Rumour[]): void {
+  /** Processes the rumours received from a member. */
+  receiveRumours(rumours: readonly Rumour[]): void {
     const { memberList } = this.#deps
     memberList.learn(rumours.filter((rumour) => rumour instanceof Uint8Array))
     for (const rumour of rumours)
@@ -124,20 +125,20 @@ export class Probing implements Worker {
   }
 
   answerPing(rumours: readonly Rumour[], from: PeerId): Uint8Array {
-    // Before it is heard alive: it shall know what we thought.
-    const told = this.#newsFor(from)
+    // Build the answer before marking the sender alive, so that it learns of any suspicion about it.
+    const updates = this.#newsFor(from)
     this.heard(from)
-    this.hear(rumours)
-    return messages.encode(told)
+    this.receiveRumours(rumours)
+    return messages.encode(updates)
   }
 
   async answerAsk({ peer, withinMs }: Request & { kind: 'ask' }): Promise<Uint8Array> {
     const { clock } = this.#deps
-    if (this.#detector.livenessOf(peer) === undefined || this.#forOthers >= limits.probesForOthersMax)
+    if (this.#detector.livenessOf(peer) === undefined || this.#forOthers >= memberLimits.probesForOthersMax)
       return answers.ask.encode({ isReached: false })
     this.#forOthers++
     try {
-      // Whoever asks waits for our answer, not only for the member's.
+      // Leave time for our answer to reach the requester before its deadline.
       const limitMs = Math.min(withinMs, times.callMs) * 0.8
       await withDeadline(clock, limitMs, 'a ping for another', () => this.#ping(peer, { limitMs }), this.#until)
       return answers.ask.encode({ isReached: true })
@@ -156,15 +157,17 @@ export class Probing implements Worker {
   #feed(event: DetectorEvent): void {
     const dueMs = this.#detector.dueMs
     for (const action of this.#detector.on(event, this.#deps.clock.monotonicMs())) this.#do(action)
-    // In a step the loop asks for the due time anyway.
+    // A tick comes from `step`, which returns the new due time itself.
     if (event.kind !== 'tick' && this.#detector.dueMs < dueMs) this.#wake()
   }
 
-  /** Whom to watch, now that this peer itself is in or out. */
+  /** Gives the detector the full set of members to monitor, which is empty if this peer has left. */
   feedRoster(): void {
     const { memberList } = this.#deps
     const { own } = memberList
-    const watched = isOn(own) ? memberList.claims().filter(({ peer, claim }) => peer !== this.#self && isOn(claim)) : []
+    const watched = isActive(own)
+      ? memberList.claims().filter(({ peer, claim }) => peer !== this.#self && isActive(claim))
+      : []
     const peers = new Map(watched.map(({ peer, claim }) => [peer, claim.incarnation]))
     if (peers.size === 0) this.#latencies.clear()
     this.#feed({ kind: 'roster', peers, incarnation: own?.incarnation ?? 0 })
@@ -172,7 +175,7 @@ export class Probing implements Worker {
 
   #feedMember(peer: PeerId): void {
     const claim = this.#deps.memberList.claimOf(peer)
-    const incarnation = isOn(claim) ? claim.incarnation : undefined
+    const incarnation = isActive(claim) ? claim.incarnation : undefined
     if (incarnation === undefined) this.#latencies.delete(peer)
     this.#feed({ kind: 'member', peer, incarnation })
   }
@@ -194,14 +197,14 @@ export class Probing implements Worker {
 
   async #probe({ probe, peer, withinMs }: DetectorAction & { kind: 'ping' }): Promise<void> {
     try {
-      // How long the probe lasts the detector knows; a later answer still tells that the member lives.
+      // The detector enforces the probe's deadline. Wait longer here, since a late answer still proves liveness.
       const limitMs = Math.max(2 * withinMs, times.callMs)
       await this.#ping(peer, { limitMs, onDial: () => this.#feed({ kind: 'dialing', probe }) })
       this.#feed({ kind: 'answered', probe })
     } catch (error) {
       if (this.#stop.signal.aborted || codeOf(error) === 'TIMED_OUT') return
       if (isAnswer(error)) {
-        // It lives, and does not know us any more: it shall, before the next probe.
+        // The member is alive but no longer accepts us as proven. Repeat the handshake before the next probe.
         this.#feed({ kind: 'answered', probe })
         this.#deps.handshakes.requireProof(peer)
       } else this.#feed({ kind: 'unreachable', probe })
@@ -212,7 +215,7 @@ export class Probing implements Worker {
     const { handshakes, clock, calls } = this.#deps
     if (!handshakes.proven(peer)) {
       onDial?.()
-      await this.#shakeHands(peer, times.probeDialMs)
+      await this.#shakeHands(peer, memberTimes.probeDialMs)
     }
     const startMs = clock.monotonicMs()
     const request = requests.encode({ kind: 'ping', rumours: this.#newsFor(peer) })
@@ -220,7 +223,7 @@ export class Probing implements Worker {
     this.#latencies.set(peer, clock.monotonicMs() - startMs)
     this.#deps.onLatency()
     this.heard(peer)
-    this.hear(messages.decode(answer))
+    this.receiveRumours(messages.decode(answer))
   }
 
   async #ask(helper: PeerId, { probe, peer, withinMs }: DetectorAction & { kind: 'ask' }): Promise<void> {
@@ -264,12 +267,12 @@ export class Probing implements Worker {
   }
 }
 
-/** True for a member that takes part. */
-function isOn(claim: Claim | undefined): claim is Claim {
+/** True for a member that has not left. */
+function isActive(claim: Claim | undefined): claim is Claim {
   return claim !== undefined && claim.state !== 'left'
 }
 
-/** A refusal is an answer too: whoever gave it is alive. */
+/** True if the peer refused the call, which proves that it is alive. */
 function isAnswer(error: unknown): boolean {
   return codeOf(error) === 'CALL_REFUSED'
 }

@@ -1,13 +1,16 @@
-// What keeps a member from its cluster and only people can mend, with what they have to type.
+// Describes membership problems that the user must fix, each with the command that fixes it.
 import type { Trouble } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 
-/** The command that readmits a machine. Its line must not admit anybody with more rights than that machine has. */
+/** The command that readmits a machine. The invite must not grant more rights than that machine has. */
 export function inviteFor(role: string | undefined): string {
   return role !== undefined && role !== 'admin' ? `potluck invite --role ${role} --once` : 'potluck invite'
 }
 
-/** `isMet`: this peer is connected to other members, so it is the silent one that was away. */
+/**
+ * The problem that `peer` has a different cluster secret. `isMet` means that this peer is connected to other members,
+ * so the outdated secret is that of `peer`.
+ */
 export function otherSecret(peer: PeerId, { isMet, role }: { isMet: boolean; role: string | undefined }): Trouble {
   if (isMet)
     return {
@@ -20,7 +23,7 @@ export function otherSecret(peer: PeerId, { isMet, role }: { isMet: boolean; rol
   }
 }
 
-/** `place` is where the other copy is. */
+/** The problem that a copy of this home directory is running at `place`. */
 export function usedTwice(place: string): Trouble {
   return {
     what: `a copy of this home runs on another machine (${place}): the cluster treats both as one peer, although they store different data`,

@@ -1,6 +1,6 @@
-// How two members come to know the same: they compare digests, and only if these differ the ids of what each knows, and
-// then send each other what is missing. Gossip may be lost; this is not. The worker does it now and then with one member
-// chosen by chance, and looks after this peer's own addresses.
+// Reconciles the member lists of two peers, which makes up for lost gossip. They compare digests, then entry IDs if the
+// digests differ, and send each other the missing entries. The worker does this periodically with a random member, and
+// also keeps the addresses in this peer's claim up to date.
 
 import type { Abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
@@ -11,9 +11,9 @@ import type { StepResult, Worker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Calls, Network } from '../../core/ports.ts'
-import { times } from '../../core/times.ts'
 import { counted } from '../../core/units.ts'
 import type { Entry } from './claim.ts'
+import { memberLimits, memberTimes } from './limits.ts'
 import { claimedAddresses, type MemberList } from './member-list.ts'
 import { claimsOf, type EntryMap } from './merge.ts'
 import { answers, type Request, requests } from './messages.ts'
@@ -48,18 +48,22 @@ export class Reconciling implements Worker {
     const addresses = claimedAddresses(network.addresses())
     if (own && own.state !== 'left' && own.addresses.join() !== addresses.join()) await memberList.claim({ addresses })
     await memberList.save()
-    this.#waitedMs += times.addressesPollMs
-    if (this.#waitedMs >= times.reconcileEveryMs) {
+    this.#waitedMs += memberTimes.addressesPollMs
+    if (this.#waitedMs >= memberTimes.reconcileEveryMs) {
       this.#waitedMs = 0
       const peers = proven()
       const peer = peers[Math.floor(random.unit() * peers.length)]
       if (peer !== undefined) await this.with(peer, { signal }).catch((error: unknown) => this.#failed(peer, error))
     }
-    // Spread by a quarter, so that members which started together do not all compare at once.
-    return { next: 'later', delayMs: times.addressesPollMs * (0.75 + 0.5 * random.unit()), idleMs: times.idleProbeMs }
+    // Jitter of 25%, so that members which started together do not all compare at once.
+    return {
+      next: 'later',
+      delayMs: memberTimes.addressesPollMs * (0.75 + 0.5 * random.unit()),
+      idleMs: memberTimes.idleProbeMs,
+    }
   }
 
-  // The next time it is another member.
+  // No retry is needed, since the next round picks a member again.
   #failed(peer: PeerId, error: unknown): void {
     this.#deps.log.debug(`nothing was compared with ${peer}: ${sentenceOf(error)}`)
   }
@@ -98,8 +102,8 @@ export class Reconciling implements Worker {
   }
 }
 
-/** As many as may be sent at a time, encoded. */
-export function fitting(entries: readonly Entry[], bytesMax: number = limits.exchangeBytesMax): Uint8Array[] {
+/** The encodings of the leading entries that fit in `bytesMax`. */
+export function fitting(entries: readonly Entry[], bytesMax: number = memberLimits.exchangeBytesMax): Uint8Array[] {
   let room = bytesMax
   const encoded = entries.map(({ bytes }) => bytes)
   return encoded.filter(({ byteLength }) => {
@@ -108,8 +112,8 @@ export function fitting(entries: readonly Entry[], bytesMax: number = limits.exc
   })
 }
 
-/** What goes along with a request of another component: who is a member first. The rest is found when lists are compared. */
-export function claimsToTell(map: EntryMap): Uint8Array[] {
+/** The entries to attach to another component's request, claims first. Reconciliation delivers any that do not fit. */
+export function claimsToAttach(map: EntryMap): Uint8Array[] {
   const notices = [...map.values()].filter(({ kind }) => kind === 'forgotten')
-  return fitting([...claimsOf(map), ...notices], limits.claimBytesPerRequest).slice(0, limits.membersMax)
+  return fitting([...claimsOf(map), ...notices], memberLimits.claimBytesPerRequest).slice(0, limits.membersMax)
 }

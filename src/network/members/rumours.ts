@@ -1,16 +1,17 @@
-// News that travel on the back of probes: opinions about who is alive, and entries of the list. Each is carried a number of
-// times that grows with the logarithm of the members, which reaches all of them with high probability (SWIM), and a probe
-// carries a limited number of bytes: so what a member sends does not depend on how many there are.
+// The queue of updates that are piggybacked on probes: liveness opinions and member list entries. Each is sent O(log n)
+// times for n members, which reaches all of them with high probability (SWIM). A probe carries a limited number of
+// bytes, so a member's traffic does not depend on the size of the cluster.
 //
-// It promises nothing: what is lost here is found when members compare their lists.
-import { limits } from '../../core/limits.ts'
+// Delivery is best-effort. Lost entries are recovered when members compare their lists.
+
 import type { PeerId } from '../../core/peer.ts'
 import type { Entry } from './claim.ts'
+import { memberLimits } from './limits.ts'
 import { type Opinion, type Rumour, sizeOf } from './messages.ts'
 
 interface Carried {
   about: PeerId
-  /** Of an opinion; undefined for an entry. */
+  /** The incarnation that an opinion refers to; undefined for an entry. */
   incarnation: number | undefined
   rumour: Rumour
   sizeBytes: number
@@ -19,8 +20,8 @@ interface Carried {
 
 export class Rumours {
   readonly #carried = new Map<string, Carried>()
-  /** The same, by how often they were told. */
-  readonly #told: Map<string, Carried>[] = []
+  /** The same updates, grouped by how often they have been sent. */
+  readonly #bySendCount: Map<string, Carried>[] = []
 
   get size(): number {
     return this.#carried.size
@@ -28,7 +29,7 @@ export class Rumours {
 
   addOpinion(opinion: Opinion): void {
     const { peer, incarnation, liveness, from } = opinion
-    // One death needs one witness; doubts count by the number of accusers.
+    // One report of a death is enough. Suspicions are kept per accuser, since their number matters.
     const key = liveness === 'dead' ? `${peer}/dead` : `${peer}/${from}`
     this.#add(key, { about: peer, incarnation, rumour: opinion, sizeBytes: sizeOf(opinion), sent: 0 })
   }
@@ -39,14 +40,14 @@ export class Rumours {
       if (entry.kind === 'forgotten' || incarnation < entry.claim.incarnation) this.#delete(key)
     }
     const sizeBytes = entry.bytes.byteLength + 3
-    if (sizeBytes > limits.rumourBytesMax) return
+    if (sizeBytes > memberLimits.rumourBytesMax) return
     this.#add(entry.peer, { about: entry.peer, incarnation: undefined, rumour: entry.bytes, sizeBytes, sent: 0 })
   }
 
-  /** What to tell now, least told first. `living` is the number of members. */
+  /** The updates for the next message, least often sent first. `living` is the number of live members. */
   pick(living: number): Rumour[] {
-    const most = limits.rumourRounds * Math.ceil(Math.log2(living + 1))
-    const picked = this.#leastTold()
+    const most = memberLimits.rumourRounds * Math.ceil(Math.log2(living + 1))
+    const picked = this.#leastSent()
     for (const [key, carried] of picked) {
       this.#delete(key)
       if (carried.sent + 1 < most) this.#add(key, { ...carried, sent: carried.sent + 1 })
@@ -54,12 +55,12 @@ export class Rumours {
     return picked.map(([, { rumour }]) => rumour)
   }
 
-  #leastTold(): [string, Carried][] {
+  #leastSent(): [string, Carried][] {
     const picked: [string, Carried][] = []
-    let room = limits.rumourBytesMax
-    for (const level of this.#told) {
+    let room = memberLimits.rumourBytesMax
+    for (const level of this.#bySendCount) {
       for (const [key, carried] of level) {
-        // What has no room now goes first the next time.
+        // An update that does not fit comes first in the next message.
         if (carried.sizeBytes > room) return picked
         room -= carried.sizeBytes
         picked.push([key, carried])
@@ -71,17 +72,17 @@ export class Rumours {
   #add(key: string, carried: Carried): void {
     this.#delete(key)
     this.#carried.set(key, carried)
-    this.#told[carried.sent] ??= new Map()
-    this.#told[carried.sent]!.set(key, carried)
-    if (this.#carried.size <= limits.rumoursMax) return
-    const [mostTold] = this.#told.findLast(({ size }) => size > 0)!.keys()
-    this.#delete(mostTold!)
+    this.#bySendCount[carried.sent] ??= new Map()
+    this.#bySendCount[carried.sent]!.set(key, carried)
+    if (this.#carried.size <= memberLimits.rumoursMax) return
+    const [mostSent] = this.#bySendCount.findLast(({ size }) => size > 0)!.keys()
+    this.#delete(mostSent!)
   }
 
   #delete(key: string): void {
     const carried = this.#carried.get(key)
     if (!carried) return
     this.#carried.delete(key)
-    this.#told[carried.sent]!.delete(key)
+    this.#bySendCount[carried.sent]!.delete(key)
   }
 }

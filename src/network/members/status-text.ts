@@ -1,5 +1,5 @@
 // A member's standing in its cluster, as one sentence.
-// problems.ts words what is wrong with it.
+// The texts for membership problems are in problems.ts.
 import type { Member } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { counted } from '../../core/units.ts'

@@ -1,27 +1,27 @@
-// The doubt about one member: who shares it and how long it lasts. It begins long and shrinks with every independent
-// confirmation, since one accuser may be ill himself and several hardly are. Pure. From Lifeguard (Dadgar, Phillips, Currey
-// 2018, LHA-Suspicion).
-import { limits } from '../../core/limits.ts'
+// Computes how long a suspected member has before it is declared dead. The timeout shrinks with each independent
+// confirmation, since one accuser may itself be faulty, but several rarely are. Pure. From Lifeguard (Dadgar, Phillips,
+// Currey 2018, LHA-Suspicion).
+
 import type { PeerId } from '../../core/peer.ts'
-import { times } from '../../core/times.ts'
+import { memberLimits, memberTimes } from './limits.ts'
 
 export interface Suspicion {
   startMs: number
-  /** Who suspects, the first accuser included. */
+  /** The members that have reported the suspicion, including the first. */
   accusers: ReadonlySet<PeerId>
-  /** Confirmations after which it can become no shorter. */
+  /** The number of confirmations at which the timeout reaches its minimum. */
   wanted: number
 }
 
-/** Confirmations that can be had among so many living members: neither the suspect nor the first accuser give any. */
+/** The confirmations to expect from this many live members, excluding the suspect and the first accuser. */
 export function confirmationsWanted(members: number): number {
-  return Math.max(0, Math.min(limits.confirmationsMax, members - 2))
+  return Math.max(0, Math.min(memberLimits.confirmationsMax, members - 2))
 }
 
-/** How long a suspicion lasts, with so many members alive: news take longer to reach more of them. */
+/** The timeout of a suspicion. It grows with the number of live members, since updates take longer to reach them. */
 export function suspicionMs({ accusers, wanted }: Suspicion, members: number): number {
   const stretch = Math.max(1, Math.log10(members))
-  const [least, most] = [times.suspicionMinMs * stretch, times.suspicionMostMs * stretch]
+  const [least, most] = [memberTimes.suspicionMinMs * stretch, memberTimes.suspicionMostMs * stretch]
   if (wanted === 0) return least
   const shared = Math.log(accusers.size) / Math.log(wanted + 1)
   return Math.max(least, most - (most - least) * shared)

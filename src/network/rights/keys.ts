@@ -1,6 +1,6 @@
-// The keys of private folders: which this machine has, and which may encrypt what is written now. Keys travel in the ledger,
-// sealed for each reader. A key is used only while everybody who has ever had it is still a reader, so a revocation needs no
-// agreement on a new key: whoever writes next makes one.
+// Tracks the keys of private folders that this machine has, and chooses the key for new writes. Keys are distributed in
+// the ledger, sealed for each reader. A key is used only while every machine that has ever had it is still a reader, so
+// a revocation needs no agreement on a new key: the next writer creates one.
 
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
@@ -17,12 +17,15 @@ import { ledgerLimits, ledgerTimes } from './limits.ts'
 import { levelIn, readersIn, type State } from './state.ts'
 import { folderIdOf, type Statement } from './statement.ts'
 
-/** The keys that one recipient can open, and who else has had each. */
+/** The keys that one recipient can decrypt, and the machines that have received each. */
 export class KeyRing {
   readonly #self: PeerId
   readonly #envelopes: Pick<Envelopes, 'open'>
   readonly #keys = new Map<string, FolderKey>()
-  /** By folder and key ID, in the order of the ledger. Overruled statements count: their keys are known all the same. */
+  /**
+   * The machines that have received each key, by folder and key ID, in the order of the ledger. Overruled statements
+   * count too, since their recipients still know the keys.
+   */
   readonly #holders = new Map<string, Map<string, Set<PeerId>>>()
   readonly #names = new Map<string, Uint8Array>()
   readonly #read = new Set<string>()
@@ -48,7 +51,10 @@ export class KeyRing {
     }
   }
 
-  /** Every envelope begins with the folder's first key. Anybody can seal one, so that shows that a reader has. */
+  /**
+   * Imports the keys in an envelope. Anybody can seal an envelope, so it must begin with the folder's first key, which
+   * proves that a reader made it.
+   */
   take(folder: string, envelope: Uint8Array): void {
     const secrets = this.#envelopes.open(envelope, contextOf(folder)) ?? new Uint8Array(0)
     const keys = Array.from(
@@ -59,7 +65,7 @@ export class KeyRing {
     for (const key of keys) this.#keys.set(`${folder} ${key.id}`, key).set(key.id, key)
   }
 
-  /** All keys of a folder that are here, as `take` reads them; undefined if there are none. */
+  /** Encrypts this key ring's keys of a folder for `to`, in the format of `take`. Undefined without the first key. */
   envelopeFor(to: PeerId, folder: string, envelopes: Pick<Envelopes, 'seal'>): Uint8Array | undefined {
     const first = this.#keys.get(`${folder} ${this.firstIdOf(folder)}`)
     if (!first) return undefined
@@ -75,7 +81,9 @@ export class KeyRing {
     return this.#keys.get(keyId)
   }
 
-  /** The key of this folder that a label or a sealed block names. Naming another folder's key gives a writer nothing of it. */
+  /**
+   * The key that `sealed` was encrypted with. It must belong to `folder`, so a writer cannot use another folder's key.
+   */
   keyFor(folder: string, sealed: Uint8Array): FolderKey | undefined {
     return this.#keys.get(`${folder} ${keyIdIn(sealed)}`)
   }
@@ -90,15 +98,16 @@ export class KeyRing {
     return name && Buffer.from(name).toString()
   }
 
-  /** Without the folder's key, only the length of its name is known. */
+  /** Whether the folder could have this name. Without the folder's key, only the lengths can be compared. */
   mayHaveName(folder: string, name: string): boolean {
     const known = this.nameOf(folder)
     return known ? known === name : this.#names.get(folder)?.byteLength === sealingBytes + Buffer.byteLength(name)
   }
 
   /**
-   * The keys that former readers have kept from all who remain, as the loser of a dispute does. What they encrypt is no part of the
-   * folder. None if this ring lacks a key of the remaining readers: it may then not see which state they have accepted.
+   * The IDs of keys that only former readers have, such as the loser of a mutual revocation. Content encrypted with
+   * them is not part of the folder. Empty if this key ring lacks a key that a current reader has, since it may then be
+   * unable to see which state the readers have accepted.
    */
   rejected(state: State, folder: string): Set<string> {
     const readers = readersIn(state, folder)
@@ -118,7 +127,7 @@ export class KeyRing {
 
 const contextOf = (folder: string): Uint8Array => Buffer.from(`potluck folder keys 1\n${folder}`)
 
-/** The readers of a folder, and the recovery keys and kits that they answer for. */
+/** The recipients of a folder's keys: its readers, their recovery keys, and the kits that they sponsor. */
 export function recipientsIn(state: State, folder: string): PeerId[] {
   const readers = readersIn(state, folder)
   const recovery = [...(state.folders.get(folder)?.recovery ?? [])].filter(([, owner]) => readers.includes(owner))
@@ -127,8 +136,9 @@ export function recipientsIn(state: State, folder: string): PeerId[] {
 }
 
 /**
- * The machines and kits that became readers by a statement that the maker of a key did not know. Any reader may have handed them the key,
- * also one that has not heard of their revocation, and the statement that says so may not have arrived here.
+ * The machines and kits that became readers through a statement unknown to the key's creator. Any reader may have sent
+ * them the key, even one that was unaware of their revocation, and the statement that records this may not have arrived
+ * yet.
  */
 function admittedSince(statements: readonly Statement[], folder: string, keyId: string): Set<PeerId> {
   const made = statements.find(
@@ -162,7 +172,7 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
   readonly #deps: FolderKeysDeps
   readonly #turns = new Turns()
   readonly #stop: () => void
-  /** By folder and key ID; valid until the ledger changes. */
+  /** Caches `admittedSince` by folder and key ID until the ledger changes. */
   readonly #admitted = new Map<string, Set<PeerId>>()
   /** Monotonic time of the last change of the ledger. */
   #changedMs: number
@@ -193,7 +203,10 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
     return `reads ${counted(this.#readable().length, 'private folder')}`
   }
 
-  /** Hands out what the author of a change has not: it may have been concurrent with another. Readers take turns at it. */
+  /**
+   * Sends the keys that recipients still lack after concurrent changes. Each reader waits for a different time, so that
+   * usually only one sends them.
+   */
   async step(): Promise<StepResult> {
     const { ledger, self, clock } = this.#deps
     let delayMs: number = ledgerTimes.idleMs
@@ -218,7 +231,7 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
     })
   }
 
-  /** The key for what is written now. Throws ROLE_REFUSED if this machine is no reader. */
+  /** The key for new writes. Throws ROLE_REFUSED if this machine is not a reader. */
   async current(folder: string): Promise<FolderKey> {
     const { ledger, random } = this.#deps
     const renew = async (): Promise<void> => {
@@ -233,7 +246,7 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
     }
   }
 
-  /** Gives each recipient the keys that are here and that it lacks. */
+  /** Sends each recipient the folder's keys that this machine has and the recipient lacks. */
   handOut(folder: string): Promise<void> {
     return this.#turns.run(async () => {
       const lackedBy = (peer: PeerId): FolderKey[] =>
@@ -289,5 +302,5 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
   }
 }
 
-/** The ledger's worker sends it; nobody need wait for that. */
+/** Records a statement without waiting for its delivery, which the ledger's worker handles. */
 const quietly = { isPushed: false }

@@ -1,5 +1,5 @@
-// What follows from the ledger for recovery kits: which folders a kit gets keys for, and when it waits for a confirmation. Pure.
-// A kit is a recovery key for all folders that one of its sponsors reads: its maker, and whoever has confirmed it.
+// Derives from the ledger which folders a recovery kit gets keys for, and when it needs a confirmation. Pure. A kit is
+// a recovery key for all folders that its sponsors read: the machine that created it and those that confirmed it.
 import { base32 } from 'multiformats/bases/base32'
 import type { PeerId } from '../../core/peer.ts'
 import { type Kit, levelIn, readersIn, roleIn, type State } from './state.ts'
@@ -21,7 +21,10 @@ export function kitsOpening(state: State, folder: string): string[] {
   return [...state.kits].flatMap(([statement, kit]) => (getsKeys(state, kit, folder) ? [kitIdOf(statement)] : []))
 }
 
-/** True if no sponsor can read anything any more. `isGone` adds what a cluster without roles knows outside the ledger. */
+/**
+ * True if no sponsor can read anything any more. `isGone` reports machines that have left a cluster without roles,
+ * which the ledger does not record.
+ */
 export function isOrphaned(state: State, kit: Kit, isGone: (peer: PeerId) => boolean = () => false): boolean {
   const isLost = (peer: PeerId): boolean => state.folders.values().some(({ readers }) => readers.get(peer)?.isLost)
   return kit.sponsors.every((peer) => (roleIn(state, peer) ?? 'storage') === 'storage' || isGone(peer) || isLost(peer))
@@ -36,7 +39,10 @@ export function foldersOpenedBy(statements: readonly Statement[], key: PeerId): 
   )
 }
 
-/** The folders whose remaining readers give a kit no keys until one confirms it: those that it had, and all once it is orphaned. */
+/**
+ * The folders whose keys a kit will not get until one of their readers confirms it. Only folders that it had keys for
+ * count, or all folders if it is orphaned.
+ */
 export function foldersAwaiting(
   { state, statements }: { state: State; statements: readonly Statement[] },
   kit: Kit,
@@ -47,7 +53,10 @@ export function foldersAwaiting(
   return [...ids].filter((folder) => !getsKeys(state, kit, folder) && readersIn(state, folder).length > 0)
 }
 
-/** The kits that a reader who does not know `earlier` statements may have given a folder's key. `since`: readers admitted meanwhile. */
+/**
+ * The kits that may have received a folder's key through statements outside `earlier`, the set known to the key's
+ * creator. `readers.since` are the readers admitted by such statements.
+ */
 export function kitsAdmitted(
   statements: readonly Statement[],
   earlier: ReadonlySet<string>,

@@ -1,5 +1,5 @@
-// The ledger of this machine: all statements about roles and private folders, durable, and the rights that follow from them.
-// Every statement is checked here, whoever delivers it. sync.ts keeps it the same as on the other machines.
+// This machine's ledger: the durable statements about roles and private folders, and the rights derived from them.
+// Every statement is verified here, regardless of which peer delivered it. sync.ts synchronizes it with other machines.
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -24,27 +24,27 @@ export interface LedgerDeps {
   log: Log
 }
 
-/** What the ledger needs of parts that are opened after it. */
+/** The ledger's dependencies on components that are opened after it. */
 export interface LedgerLinks {
   /** Present members, and those that have left or were forgotten. */
   roster(): { present: PeerId[]; former: PeerId[] }
   syncWith(peer: PeerId, options: Abortable): Promise<void>
-  /** Gives the connected machines a moment to take a change. Never throws. */
+  /** Sends changes to the connected machines, and waits briefly for them. Never throws. */
   push(): Promise<void>
 }
 
 const prefix = 'ledger/'
-/** Rows are numbered, since parents must be read before their children. */
+/** The table key of a statement. Keys are numbered, since parents must be read before their children. */
 const rowOf = (at: number): string => prefix + String(at).padStart(6, '0')
 
-/** The rows with which a joining machine starts. */
+/** The table entries with which a joining machine starts. */
 export function ledgerRows(statements: readonly Uint8Array[]): [key: string, value: Uint8Array][] {
   return statements.map((bytes, at) => [rowOf(at), bytes])
 }
 
 export class Ledger implements Rights {
   links: LedgerLinks | undefined
-  /** Resolves when what the statements call for is running on this machine. Never throws. */
+  /** Resolves when the statements have taken effect on this machine. Never throws. */
   whenApplied: () => Promise<void> = async () => {}
   readonly #deps: LedgerDeps
   readonly #listeners: Listeners<void>
@@ -91,7 +91,7 @@ export class Ledger implements Rights {
     return this.roleOf(peer) === 'admin' || atMs < (this.state.machines?.get(peer)?.adminUntilMs ?? 0)
   }
 
-  /** True for a storage machine that has never had another role, or had none at this wall time. */
+  /** True if the peer is a storage machine now, and has not been a member or admin since the wall time `atMs`. */
   wasStorage(peer: PeerId, atMs: number): boolean {
     return this.roleOf(peer) === 'storage' && atMs >= this.state.machines!.get(peer)!.memberUntilMs
   }
@@ -105,7 +105,7 @@ export class Ledger implements Rights {
     return [...(this.state.machines?.keys() ?? [])].filter((peer) => this.roleOf(peer))
   }
 
-  /** The IDs of the private folders that no other machine reads. */
+  /** The IDs of the private folders that only the given machines read. */
   soleReaderOf(...peers: PeerId[]): string[] {
     const present = this.hasRoles ? this.admitted() : (this.links?.roster().present ?? [])
     const isAlone = (id: string): boolean =>
@@ -119,7 +119,7 @@ export class Ledger implements Rights {
     return this.#graph.heads()
   }
 
-  /** Parents first; overruled statements included. */
+  /** All statements, parents first, including those overruled by concurrent ones. */
   all(): Statement[] {
     return this.#graph.statements()
   }
@@ -143,7 +143,7 @@ export class Ledger implements Rights {
     await this.record(() => (this.standingOf(peer) === standing ? undefined : { kind: 'role', peer, standing }))
   }
 
-  /** Throws ROLE_REFUSED unless this machine could record this now. */
+  /** Throws ROLE_REFUSED unless this machine currently has the right to record `content`. */
   requireValid(content: Content): void {
     const refusal = this.#graph
       .copy()
@@ -151,7 +151,9 @@ export class Ledger implements Rights {
     if (refusal) throw new CoreError('ROLE_REFUSED', refusals[refusal])
   }
 
-  /** Signs and stores what `decide` gives for the present state, and sends it to the connected machines. Throws ROLE_REFUSED. */
+  /**
+   * Signs and stores the content that `decide` returns, and sends it to the connected machines. Throws ROLE_REFUSED.
+   */
   async record(decide: () => Content | undefined, { isPushed = true } = {}): Promise<Statement | undefined> {
     const { signer, clock } = this.#deps
     const statement = await this.#turns.run(async () => {
@@ -169,7 +171,10 @@ export class Ledger implements Rights {
     return statement
   }
 
-  /** Takes the statements that are signed and were within their authors' rights. `accepts` can refuse the result as a whole. */
+  /**
+   * Stores the given statements that are signed and were within their authors' rights. Stores none if `accepts` rejects
+   * the resulting state.
+   */
   learn(given: readonly Uint8Array[], from: PeerId, accepts: (state: State) => boolean = () => true): Promise<void> {
     return this.#turns.run(async () => {
       const graph = this.#graph.copy()
@@ -188,7 +193,7 @@ export class Ledger implements Rights {
     if (!this.isEmpty) await this.links?.syncWith(peer, options)
   }
 
-  /** The statement if it was added, undefined if it was known, or else what is wrong with it. */
+  /** Verifies a statement and adds it to `graph`. Returns it, or undefined if it was known, or why it was refused. */
   #check(graph: Graph, bytes: Uint8Array, from?: PeerId): Statement | string | undefined {
     try {
       const statement = decodeStatement(bytes)
@@ -208,12 +213,12 @@ export class Ledger implements Rights {
     return own.length >= ledgerLimits.statementsPerMemberMax ? 'too many' : undefined
   }
 
-  /** Durable before it has any effect, so that a restart cannot bring a right back. */
+  /** Stores statements before they take effect, so that a restart cannot restore a revoked right. */
   async #commit(graph: Graph, news: readonly Statement[]): Promise<void> {
     for (const some of chunksOf(news, limits.tableBatchMax))
       await this.#deps.table.write(some.map(({ bytes }) => ({ put: rowOf(this.#nextRow++), value: bytes })))
     this.#graph = graph
-    this.#listeners.tell()
+    this.#listeners.emit()
   }
 }
 

@@ -3,9 +3,11 @@
 const KiB = 1024
 
 export const ledgerLimits = {
-  /** A founding of the largest cluster, with all its former members, takes about 160 KiB. */
+  /** The largest statement, `found` for the largest cluster with all its former members, takes about 160 KiB. */
   statementBytesMax: 256 * KiB,
-  /** Statements that a machine takes from their author if that is no admin. Admins are not limited by the others' use. */
+  /**
+   * Statements accepted directly from one author that is not an admin, so that members cannot use up the admins' room.
+   */
   statementsPerMemberMax: 1_024,
   /** Every machine keeps all statements in memory, and their IDs must fit into one message. */
   statementsMax: 32_768,
@@ -13,18 +15,18 @@ export const ledgerLimits = {
   keysMax: 64,
   /** Envelopes in one statement. With `keysMax` they stay below `statementBytesMax`. */
   envelopesMax: 64,
-  /** Half of a call. */
+  /** Statements sent in one exchange: half of `limits.callBytesMax`. */
   exchangeBytesMax: 1024 * KiB,
   /** Exchanges in one comparison; the rest follows in the next. */
   roundsMax: 16,
 } as const
 
 export const ledgerTimes = {
-  /** A new member proves itself within moments, so the first retries come soon. */
+  /** Backoff after a failed ledger sync. It starts short, since a new member proves its membership within moments. */
   retry: { firstMs: 250, mostMs: 60_000 },
   /** How long a change waits for the connected machines to take it. */
   pushMs: 5_000,
-  /** Between the turns of two readers at handing out keys: long enough for the first one's statement to arrive. */
+  /** Readers send missing folder keys in turn, this far apart, so that each sees whether the previous one has. */
   handOutMs: 3_000,
   /** Changes wake the workers, so this is only a fallback. */
   idleMs: 3_600_000,

@@ -1,5 +1,5 @@
-// Which role may write which record. Every machine that receives a record applies this. Pure. A write counts by the role that its
-// author had when it signed, since records are passed on long afterwards.
+// Decides which role may write which record; every machine checks the records that it receives. Pure. The author's role
+// at the time of signing applies, since records are forwarded long afterwards.
 import type { PeerId } from '../../core/peer.ts'
 import { type Action, actions, permissions } from '../../core/rights.ts'
 
@@ -24,7 +24,7 @@ function mayThen(roles: Roles, { author, atMs }: Write, action: Action): boolean
   return permissions[action].least === 'admin' ? roles.wasAdmin(author, atMs) : !roles.wasStorage(author, atMs)
 }
 
-/** The rule for a key in both circles. */
+/** The rules for a key that apply both to readable records and to the vault. */
 function permitsKey(roles: Roles, write: Write): boolean {
   const owner = ownKeys.exec(write.key)?.[1]
   if (owner !== undefined) return owner === write.author
@@ -35,17 +35,17 @@ function permitsKey(roles: Roles, write: Write): boolean {
   })
 }
 
-/** For names, pins and plain folders. */
+/** Whether a write to the unencrypted records (names, pins and plain folders) is allowed. */
 export function permitsReadable(roles: Roles, write: Write): boolean {
   return !roles.hasRoles || (mayThen(roles, write, 'writeRecords') && permitsKey(roles, write))
 }
 
-/** For the vault. Readers also check that a folder's records come from its writers. */
+/** Whether a write to the vault is allowed. Readers also check that a folder's records come from its writers. */
 export function permitsSealed(roles: Roles, write: Write): boolean {
   const { key } = write
   if (/^(name|pin)\//.test(key)) return false
   if (!roles.hasRoles) return true
-  // A storage machine drives groups, and has no other say in a folder.
+  // A storage machine coordinates groups, but may write none of a folder's other records.
   if (!mayThen(roles, write, 'writeRecords') && !/^(group|machine|level)\//.test(key)) return false
   return permitsKey(roles, write)
 }

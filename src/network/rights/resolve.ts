@@ -11,7 +11,7 @@ interface Node {
   parents: Node[]
   depth: number
   priority: number[] | undefined
-  /** The state that its author had afterwards. */
+  /** The state that results from this statement and its ancestors. */
   after: State
 }
 
@@ -53,7 +53,10 @@ export class Graph {
     return copy
   }
 
-  /** Adds a statement if its author had the right to it according to the statements before it. It may still be overruled. */
+  /**
+   * Adds a statement if its ancestors gave its author the right to make it, and otherwise returns the reason. A
+   * concurrent statement may still overrule it.
+   */
   add(statement: Statement): Refusal | 'unknown parent' | undefined {
     if (this.#nodes.has(statement.id)) return undefined
     if (!statement.parents.every((id) => this.#nodes.has(id))) return 'unknown parent'
@@ -62,7 +65,8 @@ export class Graph {
     const depth = parents.reduce((most, parent) => Math.max(most, parent.depth + 1), 0)
     const after = apply(before, statement, depth)
     if (typeof after === 'string') return after
-    // Before the founding everybody is an admin, so a restricted member could found the cluster again.
+    // A `found` statement introduces roles, and before it everybody is an admin. Without this check, a restricted
+    // member could sign a second one that omits the first from its parents.
     if (statement.content.kind === 'found' && !this.#isFounder(statement.author)) return 'no admin'
     const node = { statement, parents, depth, priority: priorityOf(before, statement), after }
     this.#nodes.set(statement.id, node)
@@ -88,14 +92,14 @@ function stateAfter(heads: readonly Node[]): State {
   return state
 }
 
-/** Parents before children; otherwise restrictions as early as their priority allows. */
+/** The order of applying statements: parents first, and those that take a right away as early as `priority` allows. */
 function inOrder(heads: readonly Node[]): Set<Node> {
   const order = new Set<Node>()
   const frameOf = (below: readonly Node[]): { all: Node[]; restrictions: Node[] } => {
     const all = ancestry(below, order)
     return { all, restrictions: all.filter(({ priority }) => priority).sort((a, b) => byPriority(b, a)) }
   }
-  // A stack of its own: the depth is the authors' choice.
+  // An explicit stack instead of recursion, since the authors of statements control the depth.
   const stack: { all: Node[]; restrictions: Node[]; last?: Node }[] = [frameOf(heads)]
   for (let frame = stack.at(-1); frame; frame = stack.at(-1)) {
     const next = frame.restrictions.pop()

@@ -1,12 +1,12 @@
-// Who has which role, and who reads which private folder; and what one statement changes of that. Pure and immutable.
-// resolve.ts decides in which order concurrent statements apply.
+// The state of the ledger (roles, readers of private folders, and kits) and how one statement changes it. Pure and
+// immutable. resolve.ts decides in which order concurrent statements apply.
 import type { PeerId } from '../../core/peer.ts'
 import type { Role } from '../../core/rights.ts'
 import { folderIdOf, type Level, type Standing, type Statement } from './statement.ts'
 
 interface Machine {
   standing: Standing
-  /** Of an admin: the lower, the longer it has been one. */
+  /** For an admin: a lower value means that it has been an admin for longer. */
   seniority: number
   /** When it stopped being an admin, and when it stopped having access to readable content; 0 if it never had. */
   adminUntilMs: number
@@ -82,7 +82,10 @@ export function levelIn(state: State, folder: string, peer: PeerId): Access['lev
   return access && !access.isLost && isMember(state, peer) ? access.level : 'none'
 }
 
-/** True for a writer, also after it was lost or has left: its last changes may have no other author. */
+/**
+ * Whether a machine's changes to a private folder are accepted. True for a writer, also after it was lost or has left,
+ * since no other machine may have published its last changes.
+ */
 export function isAuthorIn(state: State, folder: string, peer: PeerId): boolean {
   return state.folders.get(folder)?.readers.get(peer)?.level === 'write' && roleIn(state, peer) !== 'storage'
 }
@@ -94,8 +97,8 @@ export function readersIn(state: State, folder: string): PeerId[] {
 }
 
 /**
- * Undefined unless the statement takes a right away. Otherwise it sorts before those with which it may conflict: foundings, then
- * roles, then access; admins before others; the longer-standing author first.
+ * The sort key of a statement that takes a right away; undefined for others. Such statements apply before concurrent
+ * ones: `found` first, then roles, then access; admins before other authors; the longer-standing author first.
  */
 export function priorityOf(state: State, { author, content }: Statement): number[] | undefined {
   const admin = roleIn(state, author) === 'admin' ? (state.machines?.get(author)?.seniority ?? 0) : undefined
@@ -113,7 +116,7 @@ export function priorityOf(state: State, { author, content }: Statement): number
   return [admin === undefined ? 3 : 2, state.folders.get(content.folder)?.readers.get(author)?.seniority ?? 0]
 }
 
-/** `depth`: the length of the longest chain of statements before this one. */
+/** The state after a statement, or why it is refused. `depth` is the length of its longest chain of ancestors. */
 export function apply(state: State, statement: Statement, depth: number): State | Refusal {
   const { author, content } = statement
   if (content.kind === 'found') return found(state, statement, content, depth)
@@ -139,7 +142,7 @@ export function apply(state: State, statement: Statement, depth: number): State 
   return withFolder(state, content.folder, { ...folder, recovery: new Map(folder.recovery).set(content.key, author) })
 }
 
-/** Seniority by depth leaves room for the order among the founders. */
+/** Seniority is the statement's depth times this, which leaves room to rank the founders within one statement. */
 const places = 4_096
 
 function found(
@@ -202,7 +205,7 @@ function withFolder(state: State, id: string, folder: FolderAccess): State {
   return { ...state, folders: new Map(state.folders).set(id, folder) }
 }
 
-/** A confirmation gives the kit only what its author reads, so any member may make one. */
+/** Confirms or revokes a kit. Any member may confirm, since the kit gains only the folders that this member reads. */
 function changeKit(state: State, author: PeerId, { kind, kit: id }: { kind: string; kit: string }): State | Refusal {
   const kit = state.kits.get(id)
   if (!kit) return 'no kit'

@@ -12,7 +12,10 @@ import { ledgerLimits } from './limits.ts'
 const standings = [...roles, 'left', 'forgotten'] as const
 export type Standing = (typeof standings)[number]
 
-/** `lost`: the machine was forgotten before the cluster had roles. It gets no more keys, and what it wrote stays valid. */
+/**
+ * A machine's access to a private folder. `lost` means that the machine was forgotten before the cluster had roles. It
+ * gets no more keys, and its earlier writes stay valid.
+ */
 const levels = ['write', 'read', 'none', 'lost'] as const
 export type Level = (typeof levels)[number]
 
@@ -38,7 +41,7 @@ const content = rows('statement', 'kind', {
   },
   /** The public half of the author's recovery key for a folder. */
   recovery: { folder, key: peerId },
-  /** The public half of a recovery key for all folders that the author reads. The other two name this statement. */
+  /** The public half of a recovery key for all folders that the author reads. `confirm` and `revoke` refer to it. */
   kit: { key: peerId },
   confirm: { kit: statementId },
   revoke: { kit: statementId },
@@ -52,7 +55,7 @@ const bounds = { bytesMax: ledgerLimits.statementBytesMax, refuse: invalid }
 const body = row('statement', {
   author: peerId,
   parents: list('list of parents', statementId, ledgerLimits.statementsMax),
-  /** By the author's clock. It never decides which statement holds. */
+  /** By the author's clock. It is never used to resolve conflicts. */
   atMs: count('time'),
   content,
 })

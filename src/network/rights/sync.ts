@@ -45,14 +45,14 @@ export interface SyncDeps {
   calls: () => Calls
   clock: Clock
   log: Log
-  /** A connected member has turned out to run a release without a ledger, or has gone. */
+  /** Called when a member turns out to run a potluck version without a ledger, and when such a member disconnects. */
   onOutdated: () => void
 }
 
 export class LedgerSync extends WakeableWorker {
   readonly name = 'comparing rights'
   readonly #deps: SyncDeps
-  /** By connected peer, the heads that it is known to have. */
+  /** By connected peer, the heads (the ledger's newest statements) that it is known to have. */
   readonly #synced = new Map<PeerId, string>()
   readonly #running = new Map<PeerId, Promise<void>>()
   readonly #retries = new Map<PeerId, { failures: number; dueMs: number }>()
@@ -67,7 +67,7 @@ export class LedgerSync extends WakeableWorker {
     return `has ${counted(this.#deps.ledger.all().length, 'statement')}; ${counted(this.#behind().length, 'connected machine')} may lack some`
   }
 
-  /** A peer has connected or gone. It may come back from a backup, or with another release. */
+  /** Forgets a peer's sync state when it connects or disconnects: it may have been restored or upgraded. */
   reset(peer: PeerId): void {
     this.#synced.delete(peer)
     this.#retries.delete(peer)
@@ -79,7 +79,7 @@ export class LedgerSync extends WakeableWorker {
     return this.#outdated.has(peer)
   }
 
-  // Nothing is waited for: a peer that does not answer must not hold up the others.
+  // Attempts are not awaited, so that an unresponsive peer does not delay the others.
   async step(signal: AbortSignal): Promise<StepResult> {
     const nowMs = this.#deps.clock.monotonicMs()
     let delayMs: number = ledgerTimes.retry.mostMs
@@ -115,7 +115,7 @@ export class LedgerSync extends WakeableWorker {
     throw new CoreError('NOT_ADMITTED', `${peer} and this machine do not agree on who has which rights`)
   }
 
-  /** The sender acts on its statements as soon as it has the answer, so they must be in effect here by then. */
+  /** Answers a request once the received statements are in effect here, because the sender then relies on them. */
   async answer(bytes: Uint8Array, from: PeerId): Promise<Uint8Array> {
     const answer = await this.#answer(bytes, from)
     await this.#deps.ledger.whenApplied()
@@ -134,7 +134,7 @@ export class LedgerSync extends WakeableWorker {
     return answers.encode({ ids: undefined, statements: fitting(ledger.all().filter(({ id }) => wanted.has(id))) })
   }
 
-  /** A former member may read too: that is how it learns what has happened. */
+  /** A former member may read the ledger too, so that it learns of its removal. */
   #mayRead(peer: PeerId): boolean {
     const { ledger, membership } = this.#deps
     if (!ledger.hasRoles) return membership.proven(peer)
@@ -150,7 +150,8 @@ export class LedgerSync extends WakeableWorker {
     const own = admission.proof()
     const isStorage = (state: State): boolean => roleIn(state, network.self) === 'storage'
     if (own && !admission.proves(network.self, own)) return await ledger.learn(given, from, isStorage)
-    // Nor has a machine that slept while roles began, and was forgotten. Without roles, any member that it knows may tell it so.
+    // A machine that was offline when roles were introduced, and was then forgotten, cannot check members either. Its
+    // ledger has no roles, so it accepts that news from any member that it knows.
     const isForgotten = (state: State): boolean => state.machines?.get(network.self)?.standing === 'forgotten'
     if (membership.member(from)?.state === 'joined') await ledger.learn(given, from, isForgotten)
   }
@@ -192,7 +193,7 @@ export class LedgerSync extends WakeableWorker {
   }
 }
 
-/** The first of them that fit into one message. Parents come first, so the receiver can use all that it gets. */
+/** The leading statements that fit in one message. Parents come first, so the receiver can apply all of them. */
 function fitting(all: readonly Statement[]): Uint8Array[] {
   let roomBytes: number = ledgerLimits.exchangeBytesMax
   const end = all.findIndex(({ bytes }) => {

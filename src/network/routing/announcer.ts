@@ -1,76 +1,98 @@
-// Announcing: the DHT is told which roots this peer provides, and told again before it forgets. The announcer keeps the
-// roots in a durable table and works through them region by region (sweep.ts says why); a new root does not wait for that
-// (new-roots.ts). Cost grows with the size of the network, not with the number of roots, and a restart goes on where the last
-// run stopped.
+// Announces to the DHT the roots that this peer provides, and renews the provider records before they expire. The roots
+// are kept in a durable table and processed by region of the keyspace (see sweep.ts); new roots take a faster path
+// (new-roots.ts). The cost grows with the size of the network, not with the number of roots, and a restart resumes
+// where the last run stopped.
 //
-// It does not check that the blocks are here, and withdrawing a root only stops announcing it: what servers have recorded
-// expires by itself, 48 hours after the last announcement.
+// The announcer does not check that the blocks are stored. Withdrawing a root only stops its renewal: the servers'
+// records expire 48 hours after the last announcement.
+
 import type { CID } from 'multiformats/cid'
-import type { Abortable } from '../../base/abort.ts'
+import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
 import { type StepResult, WakeableWorker, type Worker, whileActive } from '../../base/worker.ts'
 import { inlineBytes } from '../../core/block.ts'
-import { dhtKeys } from '../../core/dht-key.ts'
-import { limits } from '../../core/limits.ts'
+import { dhtKeys, isSha256Key } from '../../core/dht-key.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Dht, Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { counted, formatTime } from '../../core/units.ts'
 import { type ExploreDeps, explore, type Region } from './explore.ts'
+import { Follower, type Following } from './follower.ts'
 import { isWithin, positionOf, positionOfPeer, prefixOf, startOf } from './keyspace.ts'
+import { routingLimits, routingTimes } from './limits.ts'
 import { NewRoots, newRootEveryMs } from './new-roots.ts'
 import { Roots } from './roots.ts'
+import { sendProviderRecords } from './send-records.ts'
 import { postponed, type Root, type Server } from './sweep.ts'
-import { tell } from './send-records.ts'
 
 export interface AnnouncerDeps extends ExploreDeps {
-  dht: Pick<Dht, 'size' | 'closest' | 'addProviders'>
+  dht: Pick<Dht, 'size' | 'closest' | 'addProviders' | 'listsSelf'>
   table: Table
+  /** Enables follower.ts. Only the open network needs it: members find holders through the cluster's records. */
+  following?: Following | undefined
   log: Log
 }
 
+/**
+ * Whether a DHT lookup of one of this peer's roots finds this peer. `empty`: there is no root. `waiting`: no sampled
+ * root has been announced yet. `unknown`: the lookup was not possible or took too long.
+ */
+export type Findability = 'found' | 'missing' | 'empty' | 'waiting' | 'unknown'
+
+/** The timeout of `probe`, short because a user is waiting. */
+const probeMs = 5_000
+
 export interface Announcer {
-  /** The worker announces it as soon as there are servers. That is durable with the next commit; after a crash, announce it again. */
+  /**
+   * Queues a root to be announced once there are servers. It is durable only with the next commit, so call this again
+   * after a crash.
+   */
   announce(cid: CID, options?: Abortable): Promise<void>
-  /** Resolves when it is durable that this root is not announced again. */
+  /** Stops announcing a root. Resolves when that is durable. */
   withdraw(cid: CID, options?: Abortable): Promise<void>
-  /** Does the announcing, one region a step. */
+  /** Announces due roots, one region per step. */
   readonly worker: Worker
-  /** Announces what is new, one root a step. */
+  /** Announces new roots, one per step. */
   readonly newRoots: Worker
-  /** For how long the root that waits for longest should have been announced. */
+  /** The delay of the most overdue announcement. */
   lateMs(): number
+  /** Announces again when servers change. */
+  readonly follower: Worker | undefined
+  /** Looks up a random root as another peer would. */
+  probe(options: Abortable): Promise<Findability>
 }
 
 export async function openAnnouncer(ports: AnnouncerDeps): Promise<Announcer> {
-  const deps = { ...ports, known: new Lru<PeerId, Server>(limits.serversKnownMax) }
-  const roots = new Roots(deps.table)
+  const deps = { ...ports, known: new Lru<PeerId, Server>(routingLimits.serversKnownMax) }
+  const roots = new Roots(deps.table, { keepsHolders: deps.following !== undefined })
   const phase = startOf(prefixOf(positionOfPeer(deps.self)))
   const worker = new AnnouncingWorker(deps, { roots, phase })
   const newRoots = new NewRoots(deps, { roots, phase })
   const add = async (key: Uint8Array) => {
     const position = positionOf(key)
     const nowMs = deps.clock.nowMs()
-    // Roots that come in a stream are due together, so that each server is told of many at a time.
-    // Without a server they would pile up under as many times as there are seconds.
-    const periodMs = Math.floor(nowMs / times.newRootMs) * times.newRootMs
+    // Round due times, so that roots added in quick succession reach each server in one batch. Without servers, round
+    // more coarsely, or the backlog would have a separate due time for every second.
+    const periodMs = Math.floor(nowMs / routingTimes.newRootMs) * routingTimes.newRootMs
     const batchMs = deps.dht.size() > 0 ? Math.ceil(nowMs / newRootEveryMs) * newRootEveryMs : periodMs
-    if (newRoots.hasRoom) await newRoots.add(position, roots.add(key, position, periodMs + 2 * times.newRootMs))
+    if (newRoots.hasRoom) await newRoots.add(position, roots.add(key, position, periodMs + 2 * routingTimes.newRootMs))
     else if (await roots.add(key, position, batchMs)) worker.wake()
   }
   return {
     worker,
     newRoots,
+    follower: deps.following && new Follower({ ...deps, ...deps.following, roots, phase }),
+    probe: (options) => probe(deps, roots, options),
     lateMs() {
       const nowMs = deps.clock.nowMs()
       const dueMs = roots.firstDue(nowMs)?.dueMs
-      // Homes of the first release do not say when a root was added.
+      // Roots stored by the first potluck version have a due time of 0.
       return dueMs ? Math.max(0, nowMs - dueMs) : 0
     },
     async announce(cid, { signal } = {}) {
       signal?.throwIfAborted()
-      // An identity CID has its content in itself: nobody looks for it.
+      // An identity CID contains its content, so no peer looks it up.
       if (inlineBytes(cid)) return
       await Promise.all(dhtKeys(cid.multihash).map(add))
     },
@@ -78,6 +100,22 @@ export async function openAnnouncer(ports: AnnouncerDeps): Promise<Announcer> {
       signal?.throwIfAborted()
       await Promise.all(dhtKeys(cid.multihash).map((key) => roots.remove(positionOf(key))))
     },
+  }
+}
+
+async function probe({ dht, random, clock }: AnnouncerDeps, roots: Roots, options: Abortable): Promise<Findability> {
+  if (roots.total === 0) return 'empty'
+  if (!dht.listsSelf || dht.size() === 0) return 'unknown'
+  const sample = [random.bytes(32), undefined].flatMap((position) => roots.after(position, '', 16))
+  const root = sample.find(({ attempt, key }) => attempt !== 1 && isSha256Key(key))
+  if (!root) return 'waiting'
+  try {
+    return (await withDeadline(clock, probeMs, 'a lookup', (signal) => dht.listsSelf!(root.key, { signal }), options))
+      ? 'found'
+      : 'missing'
+  } catch {
+    options.signal?.throwIfAborted()
+    return 'unknown'
   }
 }
 
@@ -108,19 +146,20 @@ class AnnouncingWorker extends WakeableWorker {
     const first = this.#roots.firstDue(nowMs)
     if (!first) {
       const dueMs = this.#roots.nextDueMs(nowMs) ?? Number.POSITIVE_INFINITY
-      // Records live long enough for a renewal to wait for a batch of checks. A retry does not wait.
-      return whileActive(Math.min(dueMs - nowMs, times.announcePollMs), {
-        unless: this.#roots.waiting > 0 || dueMs - nowMs <= times.announceRetryMostMs,
+      // While the peer is idle, a renewal may be delayed, since records live long enough. Roots that await a retry or
+      // are due soon are not delayed.
+      return whileActive(Math.min(dueMs - nowMs, routingTimes.announcePollMs), {
+        unless: this.#roots.waiting > 0 || dueMs - nowMs <= routingTimes.announceRetryMostMs,
       })
     }
-    if (dht.size() === 0) return { next: 'later', delayMs: times.serversPollMs, idleMs: times.idleLookMs }
+    if (dht.size() === 0) return { next: 'later', delayMs: routingTimes.serversPollMs, idleMs: times.idleCheckMs }
     try {
       this.#doing = 'looking for servers'
       const region = await this.#regionAround(first, signal)
-      const roots = this.#roots.dueWithin(region.prefix, clock.nowMs(), limits.sweepRootsMax)
+      const roots = this.#roots.dueWithin(region.prefix, clock.nowMs(), routingLimits.sweepRootsMax)
       await this.#announce(roots, region, signal)
     } catch (error) {
-      // Others get their turn before this one is tried again.
+      // Postpone the failed root, so that it does not block the others.
       if (!signal.aborted) await this.#roots.update([postponed(first, clock.nowMs())])
       throw error
     } finally {
@@ -132,20 +171,20 @@ class AnnouncingWorker extends WakeableWorker {
   async #regionAround({ key, position }: Root, signal: AbortSignal): Promise<Region> {
     const { clock } = this.#deps
     const known = this.#explored
-    const isFresh = known && clock.monotonicMs() - known.atMs < times.regionFreshMs
+    const isFresh = known && clock.monotonicMs() - known.atMs < routingTimes.regionFreshMs
     if (isFresh && isWithin(position, known.region.prefix)) return known.region
     const isAlone = (prefix: string) => this.#roots.dueWithin(prefix, clock.nowMs(), 2).length < 2
     const region = await explore(this.#deps, key, isAlone, { signal })
     // The region of a single root is of no use to any other.
-    if (region.prefix.length <= limits.exploreBitsMax) this.#explored = { region, atMs: clock.monotonicMs() }
+    if (region.prefix.length <= routingLimits.exploreBitsMax) this.#explored = { region, atMs: clock.monotonicMs() }
     return region
   }
 
   async #announce(roots: Root[], region: Region, signal: AbortSignal): Promise<void> {
     this.#doing = `announcing ${roots.length}`
-    const options = { atATime: limits.sweepServersInFlight, phase: this.#phase, signal }
-    const told = await tell(this.#deps, { roots, region }, options)
-    // What is left to announce in this region goes to the next nearest instead, unless most of what we know of it is wrong.
+    const options = { atATime: routingLimits.sweepServersInFlight, phase: this.#phase, signal }
+    const told = await sendProviderRecords(this.#deps, { roots, region }, options)
+    // The region's remaining roots use the next nearest servers. If half of the servers failed, explore it again.
     for (const server of told.failed) region.servers.delete(server.peer)
     if (2 * told.failed.length >= told.servers) this.#explored = undefined
     await this.#roots.update(told.roots)

@@ -1,5 +1,5 @@
-// What can go wrong when names of the open kind are published or looked up, or a hub is asked. Announcing and finding providers
-// never fail towards a user: they have workers that try again, and empty answers.
+// The errors of publishing or resolving IPNS names and of querying hubs. Announcing and provider searches report no
+// errors to the user: workers retry announcements, and a failed search returns no providers.
 import { CodedError } from '../../base/errors.ts'
 
 export type RoutingErrorCode = 'HUB_FAILED' | 'IPNS_NOT_FOUND' | 'LIFETIME_INVALID'

@@ -1,9 +1,9 @@
-// Exploring asks the DHT until all servers of one region are known: the smallest subtree around a key that has enough
-// servers for every key in it. That takes some two to four lookups, whatever the number of keys. A region with a single key
-// to announce takes one: the answer for the key itself is all that is needed.
+// Finds all DHT servers of a region: the smallest subtree around a key that has enough servers for every key in it.
+// That takes about two to four lookups, regardless of the number of keys. A region with a single key to announce needs
+// only the lookup of that key.
 //
-// Answers come from strangers. One that makes up servers can cost a bounded number of lookups and make this peer announce
-// to the wrong ones, as with any Kademlia lookup; it cannot make it ask or compute for ever.
+// Answers are untrusted. A peer that invents servers can misdirect announcements, as in any Kademlia lookup, but can
+// cause only a bounded number of lookups and a bounded amount of computation.
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Lru } from '../../base/lru.ts'
@@ -13,12 +13,13 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Dht } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { type Prefix, positionOf, positionOfPeer, prefixOf, preimageOf, siblingOf } from './keyspace.ts'
+import { routingLimits } from './limits.ts'
 import { countWithin, coveredBy, restOf, type Server } from './sweep.ts'
 
 export interface Region {
-  /** The keys that `servers` is right for. */
+  /** The subtree for whose keys `servers` includes the nearest servers. */
   prefix: Prefix
-  /** The subtree whose slot in the cycle these keys take. */
+  /** The subtree that determines when these keys are renewed (see `nextSlotMs`). */
   slot: Prefix
   servers: Map<PeerId, Server>
 }
@@ -32,7 +33,7 @@ export interface ExploreDeps {
   known?: Lru<PeerId, Server> | undefined
 }
 
-/** The region around a key. `isAlone` says whether no other key of a subtree is to be announced. Throws what a lookup throws. */
+/** Finds the region around a key. `isAlone`: whether a subtree has no other key to announce. Rethrows lookup errors. */
 export async function explore(
   deps: ExploreDeps,
   key: Uint8Array,
@@ -44,7 +45,7 @@ export async function explore(
   let prefix = await exploration.lookUp(key, options)
   while (prefix !== '' && countWithin(servers.values(), prefix) < limits.dhtReplicas) {
     const wider = prefix.slice(0, -1)
-    if (prefix.length > limits.exploreBitsMax || isAlone(wider))
+    if (prefix.length > routingLimits.exploreBitsMax || isAlone(wider))
       return { prefix: prefixOf(positionOf(key)), slot: wider, servers }
     await exploration.cover(siblingOf(prefix), options)
     prefix = wider
@@ -74,17 +75,17 @@ class Exploration {
       this.servers.set(server.peer, server)
       this.#deps.known?.set(server.peer, server)
     }
-    // An answer may be short because some servers did not reply; only a routing table that is small too makes it the whole.
+    // A short answer may be due to silent servers. It is the whole network only if the routing table is small too.
     const whole = found.length < limits.dhtReplicas && dht.size() < limits.dhtReplicas
     return coveredBy(positionOf(key), servers, whole)
   }
 
-  /** Looks up keys of a subtree until all its servers are known, or it has cost enough. */
+  /** Looks up keys in a subtree until all its servers are known or the limit on lookups is reached. */
   async cover(subtree: Prefix, options: Abortable): Promise<void> {
     const waiting = [subtree]
     for (let prefix = waiting.pop(); prefix !== undefined; prefix = waiting.pop()) {
-      if (this.#lookups >= limits.exploreLookupsMax) return
-      if (prefix.length > limits.exploreBitsMax) continue
+      if (this.#lookups >= routingLimits.exploreLookupsMax) return
+      if (prefix.length > routingLimits.exploreBitsMax) continue
       const covered = await this.lookUp(preimageOf(prefix, this.#deps.random), options)
       waiting.push(...restOf(prefix, covered))
     }

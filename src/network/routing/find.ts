@@ -1,8 +1,8 @@
-// Finding who provides a CID. This peer's own store is asked first, then at the same time the members that hold it by the
-// cluster's records, the connected peers and the DHT. Hubs are asked a moment later, or as soon as the others have ended with
-// nothing: a hub is told over HTTP what is looked for, and most searches have ended by then. Answers are given as they come, each
-// provider once from each source. A source that fails or stays silent costs its own answers only, and the search ends after
-// times.lookUpMs whatever they do.
+// Finds the providers of a CID. It checks the local store, then queries the holders in the cluster's records, the
+// connected peers and the DHT in parallel. Hubs are queried slightly later, or once the other sources have found
+// nothing, because the HTTP query reveals the CID to the hub and most searches have ended by then. Providers are
+// yielded as they arrive, once per source. A failing or silent source does not affect the others, and the search always
+// ends after `times.lookUpMs`.
 import type { CID } from 'multiformats/cid'
 import { type Abortable, linkedController } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
@@ -14,13 +14,14 @@ import type { FoundVia, PeerId, PeerInfo, Provider } from '../../core/peer.ts'
 import type { BlockStore, Dht, FindProviders, Network } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import type { HubIndex } from './hub-index.ts'
+import { routingTimes } from './limits.ts'
 
 export interface SearchDeps {
   self: PeerId
   network: Pick<Network, 'addresses'>
   store: Pick<BlockStore, 'has'>
-  dht: Pick<Dht, 'findProviders'>
-  /** Members that hold it, or are about to. */
+  dht: Pick<Dht, 'findProviders' | 'joining'>
+  /** Members that hold the CID, or are about to. */
   holders: (cid: CID, options?: Abortable) => AsyncIterable<PeerInfo>
   /** Connected peers that say they have a block. */
   askConnected: (cid: CID, options?: Abortable) => AsyncIterable<PeerInfo>
@@ -44,9 +45,9 @@ export function providerSearch(deps: SearchDeps): FindProviders {
     try {
       for await (const provider of search(deps, cid, controller.signal)) {
         yield provider
-        // Spread content may have more holders than the limit, and a fetch needs all of them.
+        // Content split into groups may have more holders than the limit, and a fetch needs all of them.
         if (provider.via === 'ring') continue
-        // Several ways may name the same ones, and must not keep others from being heard of by that.
+        // Count distinct peers, so that duplicates from several sources do not use up the limit.
         if (peers.add(provider.peer).size === limits.providersMax) return
       }
       signal?.throwIfAborted()
@@ -58,17 +59,21 @@ export function providerSearch(deps: SearchDeps): FindProviders {
   }
 }
 
-/** What all ways find, as they find it. Ends when all have ended or the signal aborts, whether or not they heed it. */
+/**
+ * Yields providers from all sources as they arrive, until all have ended or the signal aborts, even if they ignore it.
+ */
 async function* search(deps: SearchDeps, cid: CID, signal: AbortSignal): AsyncGenerator<Provider> {
   const found: Provider[] = []
   const isNew = newOnly(deps.self)
   let searching = 0
   let isFound = false
   let news = Promise.withResolvers<void>()
-  const ask = async (via: FoundVia, source: () => AsyncIterable<PeerInfo>) => {
+  const joining = deps.dht.joining?.({ signal })
+  const ask = async (via: FoundVia, source: () => AsyncIterable<PeerInfo>, after?: Promise<void>) => {
     searching++
     let named = 0
     try {
+      if (after) await after
       for await (const { peer, addresses } of source()) {
         if (signal.aborted || named === (via === 'ring' ? limits.membersMax : limits.providersMax)) break
         const provider: Provider = { peer, addresses: addresses.slice(0, limits.addressesPerPeerMax), via }
@@ -88,7 +93,8 @@ async function* search(deps: SearchDeps, cid: CID, signal: AbortSignal): AsyncGe
   const first = [
     ask('ring', () => deps.holders(cid, { signal })),
     ask('peers', () => deps.askConnected(cid, { signal })),
-    ask('dht', () => deps.dht.findProviders(cid, { signal })),
+    ask('dht', () => deps.dht.findProviders(cid, { signal }), joining),
+    ...(joining ? [ask('peers', () => deps.askConnected(cid, { signal }), joining)] : []),
   ]
   if (deps.hubs?.isWorthAsking)
     void ask('hub', () =>
@@ -107,17 +113,17 @@ async function* search(deps: SearchDeps, cid: CID, signal: AbortSignal): AsyncGe
   }
 }
 
-/** Hubs, once the other ways have had their head start, or have ended: `others` says whether with anything. */
+/** Queries hubs after the other sources' head start, or earlier if `others` resolves to false (nothing found). */
 async function* askHubs(deps: SearchDeps, cid: CID, others: Promise<boolean>, signal: AbortSignal) {
   const { controller, detach } = linkedController(signal)
-  const headStart = sleep(deps.clock, times.hubHeadStartMs, controller.signal).catch(() => {})
+  const headStart = sleep(deps.clock, routingTimes.hubHeadStartMs, controller.signal).catch(() => {})
   await Promise.race([headStart, others.then((isFound) => (isFound ? headStart : undefined))])
   detach()
   controller.abort()
   if (!signal.aborted && deps.hubs) yield* deps.hubs.providers(cid, { signal })
 }
 
-/** True for each provider once by each way, and once more if only then an address of it is known. */
+/** A filter that passes each provider once per source, and once more if it first came without addresses. */
 function newOnly(self: PeerId): (provider: Provider) => boolean {
   const dialable = new Map<string, boolean>()
   return ({ peer, addresses, via }) => {

@@ -1,5 +1,5 @@
-// Asks one hub over HTTP who provides a CID (Delegated Routing V1). Nothing is believed of the answer but its form: body,
-// records and time are bounded, and whatever is wrong becomes one sentence about this hub. It keeps no state.
+// A stateless HTTP client that asks one hub for the providers of a CID (Delegated Routing V1). The answer is untrusted:
+// its size, number of records and duration are bounded, and any failure becomes an error that names the hub.
 // Protocol: https://specs.ipfs.tech/routing/http-routing-v1/
 import type { CID } from 'multiformats/cid'
 import { type Abortable, linkedController } from '../../base/abort.ts'
@@ -7,31 +7,34 @@ import type { Clock } from '../../base/clock.ts'
 import { BaseError } from '../../base/errors.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
-import { times } from '../../core/times.ts'
 import { RoutingError } from './errors.ts'
 import { hubFailure } from './hub-failures.ts'
 import { garbage, type IsAddress, peerOfRecord, recordLines, recordsOf } from './hub-records.ts'
+import { routingLimits, routingTimes } from './limits.ts'
 
 export interface HubClientDeps {
-  /** The platform's. */
+  /** The platform's `fetch`. */
   fetch: typeof fetch
   isAddress: IsAddress
-  /** What a hub of a private network wants to see. */
+  /** The bearer token that a hub of a private network requires. */
   token: () => string | undefined
   clock: Clock
 }
 
 const json = 'application/json'
 const lines = 'application/x-ndjson'
-/** Peers that potluck can dial and fetch from; what a hub does not know of one may be so. */
+/**
+ * Asks for peers that potluck can dial and fetch from, and for those whose addresses or protocols the hub does not
+ * know.
+ */
 const filters = 'filter-addrs=unknown,tcp,dnsaddr&filter-protocols=unknown,transport-bitswap'
 
-/** Providers as the hub tells them, at most `limits.hubRecordsMax`. Throws HUB_FAILED, and the caller's reason. */
+/** Yields up to `limits.hubRecordsMax` providers as they arrive. Throws HUB_FAILED or the signal's reason. */
 export function hubProviders(deps: HubClientDeps, hub: string, cid: CID, options?: Abortable) {
   return ask(deps, hub, `providers/${cid.toV1()}?${filters}`, 'Providers', options)
 }
 
-/** What the hub knows about a peer. Throws HUB_FAILED, and the caller's reason. */
+/** Yields the hub's records of a peer. Throws HUB_FAILED or the signal's reason. */
 export function hubPeers(deps: HubClientDeps, hub: string, peer: PeerId, options?: Abortable) {
   return ask(deps, hub, `peers/${peer}`, 'Peers', options)
 }
@@ -45,12 +48,12 @@ async function* ask(
 ): AsyncGenerator<PeerInfo> {
   const { controller, detach } = linkedController(signal)
   const late = new BaseError('TIMED_OUT', 'it took too long')
-  const cancel = deps.clock.timer(times.hubMs, () => controller.abort(late))
+  const cancel = deps.clock.timer(routingTimes.hubMs, () => controller.abort(late))
   try {
     const token = deps.token()
     const response = await deps.fetch(`${hub}/routing/v1/${path}`, {
       headers: { accept: `${lines}, ${json};q=0.9`, ...(token !== undefined && { authorization: `Bearer ${token}` }) },
-      // A hub that sends us elsewhere would send the token along.
+      // Following a redirect could leak the token.
       redirect: 'manual',
       signal: controller.signal,
     })
@@ -61,7 +64,7 @@ async function* ask(
   } finally {
     cancel()
     detach()
-    // Lets go of what is left of the answer.
+    // Discards the rest of the response.
     controller.abort(late)
   }
 }
@@ -88,7 +91,7 @@ async function* bounded(body: AsyncIterable<Uint8Array> | Iterable<Uint8Array>):
   let size = 0
   for await (const piece of body) {
     size += piece.byteLength
-    if (size > limits.hubAnswerBytesMax) throw garbage('its answer is too long')
+    if (size > routingLimits.hubAnswerBytesMax) throw garbage('its answer is too long')
     yield piece
   }
 }

@@ -1,5 +1,5 @@
-// Why a hub could not be asked, as a sentence: what `fetch` throws has the reason in the cause of a cause, as a code. The
-// sentence says which hub, what is wrong and, where somebody can mend it, how.
+// Turns a failed hub request into a message that names the hub, the problem and, where possible, the fix. `fetch` hides
+// the reason in the code of a nested `cause`.
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { RoutingError } from './errors.ts'
 
@@ -28,7 +28,7 @@ const others: Record<string, string> = {
   UND_ERR_SOCKET: 'it hung up in the middle of its answer',
 }
 
-/** Anything that was thrown while a hub was asked, as HUB_FAILED with a whole sentence. */
+/** Wraps any error from a hub request as HUB_FAILED with a complete message. */
 export function hubFailure(hub: string, error: unknown): RoutingError {
   return new RoutingError('HUB_FAILED', `the hub ${hub} ${whatIsWrong(error)}`, { retryable: true, cause: error })
 }
@@ -41,13 +41,13 @@ function whatIsWrong(error: unknown): string {
   if (/SSL|TLS|EPROTO/.test(code)) return `does not speak TLS there (${code}): was http:// meant?`
   if ((deepest(error) as Error | null)?.name === 'HTTPParserError')
     return 'does not speak HTTP there: is the port right?'
-  // Ports of other protocols, to which the platform's fetch sends nothing.
+  // `fetch` blocks the well-known ports of other protocols.
   if (sentenceOf(deepest(error)) === 'bad port')
     return 'is not reachable: nothing is sent over HTTP to that port; is it right?'
   return `is not reachable: ${others[code] ?? sentenceOf(deepest(error))}`
 }
 
-// A name with several addresses fails with one error for each.
+// The innermost cause. A host name with several addresses fails with one error for each; the first is used.
 function deepest(error: unknown): unknown {
   let inner = error
   for (let depth = 0; depth < 4; depth++) {

@@ -1,6 +1,6 @@
-// All hubs that this peer may ask over HTTP: those that the user has set, and connected ones that tell where their index is.
-// They are asked together; one that fails or lies costs its own answers and is left alone for a while. Nothing here keeps a
-// connection, and a peer without hubs loses nothing else.
+// Queries all known hubs over HTTP in parallel: the configured ones, and connected ones that report the port of their
+// index. A hub that fails or sends invalid data is skipped for a while, and does not affect the others. No connection
+// is kept open, and nothing else depends on having hubs.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -10,15 +10,15 @@ import { merged } from '../../base/merged.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { Network } from '../../core/ports.ts'
-import { times } from '../../core/times.ts'
 import { formatTime } from '../../core/units.ts'
 import { type HubClientDeps, hubPeers, hubProviders } from './hub-client.ts'
 import { askHubPort, hubProtocol, hubUrl } from './hub-port.ts'
+import { routingLimits, routingTimes } from './limits.ts'
 
 export interface HubIndexDeps extends HubClientDeps {
   network: Pick<Network, 'self' | 'connected' | 'open'>
   log: Log
-  /** Told where a hub has seen a peer with our identity, which may be another machine. */
+  /** Called with the addresses at which a hub has seen this peer's identity. They may belong to another machine. */
   onSelf?: (addresses: string[]) => void
 }
 
@@ -28,10 +28,10 @@ export interface HubIndexOptions {
   kind: 'private' | 'open'
 }
 
-/** How a hub is, for people. */
+/** The status of a hub, for display. */
 export interface HubState {
   url: string
-  /** Whether the user has set it, or it is connected and told of itself. */
+  /** Whether the hub was configured or discovered through a connection. */
   from: 'config' | 'connection'
   isWell: boolean
   /** One sentence. */
@@ -43,11 +43,11 @@ type Hub = Pick<HubState, 'url' | 'from'>
 export class HubIndex {
   readonly #deps: HubIndexDeps
   readonly #kind: HubIndexOptions['kind']
-  /** Those that the user has set. */
+  /** The URLs of the hubs that the user has configured. */
   configured: readonly string[]
-  readonly #ports = new Lru<PeerId, number>(limits.hubsRemembered)
-  /** Until when a hub that failed is left alone. */
-  readonly #restUntilMs = new Lru<string, number>(limits.hubsRemembered)
+  readonly #ports = new Lru<PeerId, number>(routingLimits.hubsRemembered)
+  /** For each hub that failed, the time until which it is skipped. */
+  readonly #restUntilMs = new Lru<string, number>(routingLimits.hubsRemembered)
 
   constructor(deps: HubIndexDeps, { hubs, kind }: HubIndexOptions) {
     this.#deps = deps
@@ -55,18 +55,18 @@ export class HubIndex {
     this.#kind = kind
   }
 
-  /** True if there may be somebody to ask. */
+  /** True if any hub is configured or connected. */
   get isWorthAsking(): boolean {
     return this.configured.length > 0 || this.#connectedHubs().length > 0
   }
 
-  /** What the hubs say, as they say it. Never throws for a hub's sake. */
+  /** Yields providers from all hubs as they arrive. A hub's failure is logged, and never thrown. */
   async *providers(cid: CID, { signal }: Abortable = {}): AsyncGenerator<PeerInfo> {
     const asked = new Set<string>()
     yield* merged(this.#hubs({ signal }).map((hub) => this.#ask(hub, cid, asked, { signal })))
   }
 
-  /** Asks every hub for this peer itself, and says of each how it is. */
+  /** Tests every hub by looking up this peer, and returns the status of each. */
   async check({ signal }: Abortable = {}): Promise<HubState[]> {
     const { clock, network } = this.#deps
     const hubs = new Map((await Promise.all(this.#hubs({ signal }))).map((hub) => [hub?.url, hub]))
@@ -106,13 +106,13 @@ export class HubIndex {
     } catch (error) {
       if (signal?.aborted) return
       log.debug(sentenceOf(error))
-      this.#restUntilMs.set(url, clock.monotonicMs() + times.hubRestMs)
-      // It may have come back with another port.
+      this.#restUntilMs.set(url, clock.monotonicMs() + routingTimes.hubRestMs)
+      // The hub may have restarted on another port.
       for (const { peer } of this.#connectedHubs()) this.#ports.delete(peer)
     }
   }
 
-  /** Each hub as soon as it is known where it is, those that the user has set first. */
+  /** One promise per hub, which resolves once its URL is known. Configured hubs come first. */
   #hubs({ signal }: Abortable): Promise<Hub | undefined>[] {
     const configured = this.configured.map(async (url): Promise<Hub> => ({ url, from: 'config' }))
     const learnt = this.#connectedHubs().map(async (connected): Promise<Hub | undefined> => {
@@ -134,7 +134,7 @@ export class HubIndex {
     if (known !== undefined) return known
     try {
       const port = await askHubPort(this.#deps, peer, { signal })
-      // One that has just started may serve its index in a moment.
+      // Do not cache a missing port: a hub that has just started may serve its index in a moment.
       if (port !== undefined) this.#ports.set(peer, port)
       return port
     } catch (error) {

@@ -1,6 +1,5 @@
-// How a connected hub tells where its index is: asked on a stream of its own, it answers with a port. The host is the one that
-// the connection goes to, so nobody can send a peer's questions to a third machine. A peer that is no hub does not speak the
-// protocol.
+// The protocol by which a connected hub reports the port of its HTTP index. The host is taken from the connection, so a
+// hub cannot direct a peer's queries to a third machine. Only hubs serve this protocol.
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { ByteReader, varintBytes } from '../../base/frames.ts'
@@ -12,14 +11,14 @@ import { garbage } from './hub-records.ts'
 
 export const hubProtocol = '/potluck/hub/1.0.0'
 
-/** Where a hub serves its index: known once it listens, and the same when the peer joins another cluster. */
+/** The port of a hub's index. It is set once the hub listens, and is kept when the peer joins another cluster. */
 export interface HubPort {
   port: number | undefined
 }
 
 const portMax = 65_535
 
-/** Answers everybody who asks, with nothing as long as there is no port. Returns the way to stop. */
+/** Sends the port to any peer that asks, or 0 while there is none. Returns a function that stops serving. */
 export function serveHubPort(network: Pick<Network, 'handle'>, hubPort: HubPort): Promise<() => Promise<void>> {
   return network.handle(hubProtocol, { streamsMax: limits.hubStreamsMax }, async (channel) => {
     await channel.write([varintBytes(hubPort.port ?? 0)])
@@ -47,11 +46,12 @@ export async function askHubPort(
 }
 
 /**
- * The URL of a connected hub's index. Questions and the token travel in the clear over HTTP, so in a private network only a
- * hub on this machine or the local network is asked so; one that is further away has to be configured, with https.
+ * The URL of a connected hub's index. Plain HTTP exposes the queries and the token, so in a private network this is
+ * undefined unless the hub is on this machine or the local network. A remote hub must be configured with an https URL,
+ * as must a hub reached over WebSocket, whose other ports may be closed.
  */
 export function hubUrl({ remote }: Pick<Connected, 'remote'>, port: number, network: 'private' | 'open') {
-  const [, family, host = ''] = /^\/(ip4|ip6|dns|dns4|dns6)\/([^/]+)\/tcp\//.exec(remote) ?? []
+  const [, family, host = ''] = /^\/(ip4|ip6|dns|dns4|dns6)\/([^/]+)\/tcp\/\d+$/.exec(remote) ?? []
   if (family === undefined || (network === 'private' && !localHost.test(host))) return undefined
   return `http://${family === 'ip6' ? `[${host}]` : host}:${port}`
 }

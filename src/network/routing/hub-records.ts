@@ -1,15 +1,17 @@
-// Reading what a hub answers: records of the Delegated Routing V1 HTTP API, as one JSON document or one a line. The hub is
-// a stranger: whatever it sends, reading it takes bounded time and memory, and gives well-formed peers or nothing.
+// Parses a hub's response: records of the Delegated Routing V1 HTTP API, as JSON or newline-delimited JSON. The hub is
+// untrusted, so parsing takes bounded time and memory, and returns only well-formed peers.
 // Format: https://specs.ipfs.tech/routing/http-routing-v1/
+
 import { limits } from '../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import { readPeerId } from '../../core/peer-id.ts'
 import { RoutingError } from './errors.ts'
+import { routingLimits } from './limits.ts'
 
 /** True for a multiaddr that this peer could dial. */
 export type IsAddress = (text: string) => boolean
 
-/** The document of a JSON answer: its records, unread. Throws HUB_FAILED. */
+/** The records of a JSON response, not yet validated. Throws HUB_FAILED. */
 export function recordsOf(text: string, list: 'Providers' | 'Peers'): unknown[] {
   const document = parse(text)
   const records = (document as Record<string, unknown> | null)?.[list]
@@ -19,7 +21,7 @@ export function recordsOf(text: string, list: 'Providers' | 'Peers'): unknown[] 
   return records.slice(0, limits.hubRecordsMax)
 }
 
-/** The records of an answer with one on each line, as the bytes come. Throws HUB_FAILED. */
+/** Yields the records of a newline-delimited response as they arrive. Throws HUB_FAILED. */
 export async function* recordLines(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<unknown> {
   const decoder = new TextDecoder()
   let rest = ''
@@ -27,12 +29,12 @@ export async function* recordLines(pieces: AsyncIterable<Uint8Array>): AsyncGene
     const lines = (rest + decoder.decode(piece, { stream: true })).split('\n')
     rest = lines.pop() ?? ''
     for (const line of lines) if (line.trim() !== '') yield parseLine(line)
-    if (rest.length > limits.hubRecordCharactersMax) throw garbage('it sends a record without end')
+    if (rest.length > routingLimits.hubRecordCharactersMax) throw garbage('it sends a record without end')
   }
   if (rest.trim() !== '') yield parseLine(rest)
 }
 
-/** The peer that a record names; undefined for a record of another kind or without a PeerId. Addresses that are none are left out. */
+/** The peer that a record names, without its invalid addresses; undefined if the record has no valid PeerId. */
 export function peerOfRecord(record: unknown, isAddress: IsAddress): PeerInfo | undefined {
   const { ID: id, Addrs: addresses } = (record ?? {}) as Record<string, unknown>
   const peer = typeof id === 'string' ? readPeerId(id) : undefined
@@ -42,7 +44,7 @@ export function peerOfRecord(record: unknown, isAddress: IsAddress): PeerInfo | 
   return { peer, addresses: [...new Set(bare)] }
 }
 
-// An address may name its peer at its end; one that names another is of another.
+// Removes the `/p2p/…` suffix, and rejects the address if the suffix names a different peer.
 function bareFor(peer: PeerId, text: string, isAddress: IsAddress): string | undefined {
   if (text.length > limits.addressCharactersMax || !isAddress(text)) return undefined
   const [, bare = text, named] = /^(.*)\/p2p\/([^/]+)$/.exec(text) ?? []
@@ -50,7 +52,7 @@ function bareFor(peer: PeerId, text: string, isAddress: IsAddress): string | und
 }
 
 function parseLine(line: string): unknown {
-  if (line.length > limits.hubRecordCharactersMax) throw garbage('it sends a record that is too long')
+  if (line.length > routingLimits.hubRecordCharactersMax) throw garbage('it sends a record that is too long')
   return parse(line)
 }
 
@@ -66,7 +68,7 @@ function isEmptyObject(value: unknown): boolean {
   return typeof value === 'object' && value !== null && !Array.isArray(value) && Object.keys(value).length === 0
 }
 
-/** What makes somebody no hub. */
+/** The error for a response that does not follow the protocol. */
 export function garbage(why: string, cause?: unknown): RoutingError {
   return new RoutingError('HUB_FAILED', `does not answer as a hub does: ${why}; is the URL right?`, { cause })
 }

@@ -1,8 +1,9 @@
-// IPNS: this peer's name points at what its user says, and the names of others are looked up, both through the DHT. What is
-// published is durable before anybody hears of it, and its sequence never goes back, on this disk or, as far as the DHT
-// remembers, on another one with the same key. Servers of the DHT forget a value after 48 hours, and some let an older record replace a newer
-// one, so a worker signs and publishes the record again long before, as long as this peer runs; a record is valid for
-// its lifetime after that. One name per peer: keys without a peer are not kept here.
+// Publishes this peer's IPNS name and resolves other names through the DHT. A value is stored durably before it is
+// sent. Its sequence number never decreases, even on a new disk with the same key, as long as the DHT has the record.
+// DHT servers drop a value after 48 hours, and some let an older record replace a newer one, so a worker signs and
+// republishes the record much more often. After the peer stops, the last record is valid for its lifetime. Each peer
+// has one name; additional keys are not supported.
+
 import { decode, encode } from '@ipld/dag-cbor'
 import type { IpnsInfo } from '../../api/names.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -27,9 +28,12 @@ import type { Dht, Signer, Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { formatTime } from '../../core/units.ts'
 import { RoutingError } from './errors.ts'
+import { positionOfPeer } from './keyspace.ts'
+import { routingLimits, routingTimes } from './limits.ts'
+import { lacksHolders, tagOf } from './sweep.ts'
 
 export interface IpnsDeps {
-  dht: Pick<Dht, 'size' | 'putValue' | 'getValues'>
+  dht: Pick<Dht, 'size' | 'closest' | 'putValue' | 'getValues'>
   /** The record that this peer publishes. */
   table: Table
   signer: Signer
@@ -39,23 +43,45 @@ export interface IpnsDeps {
 
 export interface Publication {
   record: IpnsRecord
-  /** Servers of the DHT that took it; with none the worker goes on trying. */
+  /** The number of DHT servers that accepted the record. If it is 0, the worker keeps trying. */
   servers: number
 }
 
-/** What is published, as the table has it. */
+/** This peer's published value, as stored in the table. */
 interface Own {
   value: string
   sequence: bigint
   lifetimeMs: number
+  /** When the user published the value. potluck versions before 0.5.0 did not store this. */
+  publishedAtMs?: number
+  /** No server has taken it yet. */
+  isPending?: boolean
+}
+
+/**
+ * Decides what to publish, given a record found in the DHT. A restored home directory has an old sequence number, so
+ * the value that the user published later wins and gets the higher number. Pure.
+ */
+function reconciled(own: Own, known: IpnsRecord): Own {
+  const { value, publishedAtMs } = known
+  if (known.sequence <= own.sequence && (value === own.value || publishedAtMs === (own.publishedAtMs ?? 0))) return own
+  const isOwnLater =
+    publishedAtMs === undefined
+      ? own.isPending || own.sequence > known.sequence
+      : (own.publishedAtMs ?? 0) > publishedAtMs
+  if (isOwnLater) return own.sequence > known.sequence ? own : { ...own, sequence: known.sequence + 1n }
+  const sequence = known.sequence > own.sequence ? known.sequence : own.sequence + 1n
+  return { value, sequence, lifetimeMs: own.lifetimeMs, ...(publishedAtMs !== undefined && { publishedAtMs }) }
 }
 
 export class Ipns extends WakeableWorker {
   readonly name = 'publishing'
   readonly #deps: IpnsDeps
-  readonly #seen = new Lru<PeerId, IpnsRecord>(limits.ipnsRemembered)
+  readonly #seen = new Lru<PeerId, IpnsRecord>(routingLimits.ipnsRemembered)
   #own: Own | undefined
   #published: { servers: number; atMs: number; dueMs: number } | undefined
+  /** The nearest servers when `follow` last had the record published, each by `tagOf`. */
+  #holders: number[] = []
   /** Publishing happens one at a time, so that no older record follows a newer one. */
   readonly #turns = new Turns()
 
@@ -70,7 +96,10 @@ export class Ipns extends WakeableWorker {
    * Points this peer's name at `/ipfs/…` or `/ipns/…`. Resolves when that is durable and the servers of the DHT that can be reached
    * have it. Throws LIFETIME_INVALID, IPNS_INVALID and what the table throws.
    */
-  publish(value: string, { lifetimeMs = times.ipnsLifetimeMs, signal }: Abortable & { lifetimeMs?: number } = {}) {
+  publish(
+    value: string,
+    { lifetimeMs = routingTimes.ipnsLifetimeMs, signal }: Abortable & { lifetimeMs?: number } = {},
+  ) {
     requireLifetime(lifetimeMs)
     return this.#turns.run(async (): Promise<Publication> => {
       const known = await this.#newest(this.#deps.signer.self, { signal }).catch((error) => {
@@ -80,18 +109,20 @@ export class Ipns extends WakeableWorker {
       })
       // Both may be missing: then this is the first record of the name.
       const [last] = [this.#own?.sequence ?? -1n, known?.sequence ?? -1n].toSorted(descending)
-      const own = { value, sequence: last! + 1n, lifetimeMs }
+      // The new value must count as later even if the clock was set back.
+      const earlierMs = Math.max(this.#own?.publishedAtMs ?? 0, known?.publishedAtMs ?? 0)
+      const publishedAtMs = Math.max(Math.floor(this.#deps.clock.nowMs()), earlierMs + 1)
+      const own = { value, sequence: last! + 1n, lifetimeMs, publishedAtMs, isPending: true }
       const record = await this.#sign(own)
-      await this.#deps.table.write([{ put: this.#deps.signer.self, value: encode(own) }])
-      this.#own = own
+      await this.#store(own)
       this.#published = undefined
-      // From here on it will be published, whatever becomes of this try.
+      // The value is stored, so the worker publishes it even if this attempt fails.
       this.wake()
       return { record, servers: await this.#put(record, own, { signal }) }
     })
   }
 
-  /** The newest good record of a name. Throws IPNS_NOT_FOUND, and IPNS_EXPIRED when all that is left has expired. */
+  /** The newest valid record of a name. Throws IPNS_NOT_FOUND, or IPNS_EXPIRED if only expired records are found. */
   async resolve(peer: PeerId, { signal }: Abortable = {}): Promise<IpnsRecord> {
     const record = await this.#newest(peer, { signal })
     if (record) return record
@@ -101,8 +132,8 @@ export class Ipns extends WakeableWorker {
   }
 
   /**
-   * Passes on a record that its publisher has signed, for one who cannot reach the DHT; the newest known counts. Throws
-   * IPNS_INVALID, IPNS_EXPIRED.
+   * Puts a signed record in the DHT for a publisher that cannot reach it. If a newer record is known, that one is put
+   * instead. Throws IPNS_INVALID, IPNS_EXPIRED.
    */
   async republish(name: PeerId, bytes: Uint8Array, { signal }: Abortable = {}): Promise<void> {
     const { dht, signer, clock } = this.#deps
@@ -112,6 +143,22 @@ export class Ipns extends WakeableWorker {
     const newest = known && compareIpnsRecords(known, given) < 0 ? known : given
     this.#seen.set(name, newest)
     await dht.putValue(ipnsKeyOf(name), newest.bytes, { signal })
+  }
+
+  /** Republishes the record if too many of its nearest servers are new. Returns the nearest servers. */
+  async follow(signal: AbortSignal): Promise<PeerId[]> {
+    const { dht, signer } = this.#deps
+    if (!this.#own) return []
+    const peers = (await dht.closest(ipnsKeyOf(signer.self), { signal })).map(({ peer }) => peer)
+    const servers = peers.map((peer) => ({ position: positionOfPeer(peer) }))
+    await this.#turns.run(async () => {
+      // Always republish if only a few servers have the record, since all of them may have lost it in a restart.
+      const isWidespread = 4 * (this.#published?.servers ?? 0) >= 3 * limits.dhtReplicas
+      if (isWidespread && !lacksHolders(this.#holders, servers)) return
+      await this.#renew({ signal })
+      this.#holders = servers.map(tagOf)
+    })
+    return peers
   }
 
   status(): string {
@@ -124,18 +171,32 @@ export class Ipns extends WakeableWorker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { dht } = this.#deps
-    if (!this.#own) return later(times.announcePollMs)
+    if (!this.#own) return later(routingTimes.announcePollMs)
     const waitMs = this.#waitMs()
     if (waitMs > 0) return later(waitMs)
-    if (dht.size() === 0) return later(times.serversPollMs)
+    if (dht.size() === 0) return later(routingTimes.serversPollMs)
     await this.#turns.run(async () => {
-      const own = this.#own
-      if (own && this.#waitMs() === 0) await this.#put(await this.#sign(own), own, { signal })
+      if (this.#waitMs() === 0) await this.#renew({ signal })
     })
     return { next: 'now' }
   }
 
-  /** Wall time may jump back: then what was published in the future is published again. */
+  async #renew(options: Abortable): Promise<void> {
+    const { dht, signer, clock } = this.#deps
+    const verify = (bytes: Uint8Array): Promise<IpnsRecord | never[]> =>
+      verifyIpnsRecord(bytes, signer.self, { signer, nowMs: clock.nowMs() }).catch(() => [])
+    const known = await Promise.all((await dht.getValues(ipnsKeyOf(signer.self), options)).map(verify))
+    const own = known.flat().reduce(reconciled, this.#own!)
+    if (own !== this.#own) await this.#store(own)
+    await this.#put(await this.#sign(own), own, options)
+  }
+
+  async #store(own: Own): Promise<void> {
+    await this.#deps.table.write([{ put: this.#deps.signer.self, value: encode(own) }])
+    this.#own = own
+  }
+
+  /** The time until the next renewal; 0 if the wall clock was set back to before the last one. */
   #waitMs(): number {
     if (!this.#published) return 0
     const nowMs = this.#deps.clock.nowMs()
@@ -143,16 +204,18 @@ export class Ipns extends WakeableWorker {
     return Math.max(0, this.#published.dueMs - nowMs)
   }
 
-  #sign({ value, sequence, lifetimeMs }: Own): Promise<IpnsRecord> {
+  #sign({ value, sequence, lifetimeMs, publishedAtMs }: Own): Promise<IpnsRecord> {
     const { signer, clock } = this.#deps
     const ttlMs = Math.min(times.ipnsTtlMs, lifetimeMs)
-    return makeIpnsRecord({ value, sequence, validUntilMs: clock.nowMs() + lifetimeMs, ttlMs }, signer)
+    return makeIpnsRecord({ value, sequence, validUntilMs: clock.nowMs() + lifetimeMs, ttlMs, publishedAtMs }, signer)
   }
 
-  async #put(record: IpnsRecord, { lifetimeMs }: Own, options: Abortable): Promise<number> {
+  async #put(record: IpnsRecord, own: Own, options: Abortable): Promise<number> {
     const { dht, signer, clock } = this.#deps
     const servers = await dht.putValue(ipnsKeyOf(signer.self), record.bytes, options)
-    const everyMs = servers === 0 ? times.announceRetryFirstMs : Math.min(times.ipnsEveryMs, lifetimeMs / 3)
+    if (servers > 0 && own.isPending) await this.#store({ ...own, isPending: false })
+    const everyMs =
+      servers === 0 ? routingTimes.announceRetryFirstMs : Math.min(routingTimes.ipnsEveryMs, own.lifetimeMs / 3)
     const atMs = clock.nowMs()
     if (servers > 0 || dht.size() > 0) this.#published = { servers, atMs, dueMs: atMs + everyMs }
     return servers
@@ -186,8 +249,8 @@ export class Ipns extends WakeableWorker {
 
 /** Throws LIFETIME_INVALID. */
 function requireLifetime(lifetimeMs: number): void {
-  const least = times.ipnsLifetimeMinMs
-  if (!(lifetimeMs >= least && lifetimeMs <= times.ipnsLifetimeMostMs))
+  const least = routingTimes.ipnsLifetimeMinMs
+  if (!(lifetimeMs >= least && lifetimeMs <= routingTimes.ipnsLifetimeMostMs))
     throw new RoutingError(
       'LIFETIME_INVALID',
       `a record is valid for ${formatTime(least)} at least and 100 years at most`,
@@ -195,15 +258,16 @@ function requireLifetime(lifetimeMs: number): void {
 }
 
 function ownOf(row: Uint8Array): Own {
-  const { value, sequence, lifetimeMs } = decode<{ value: string; sequence: number | bigint; lifetimeMs: number }>(row)
-  return { value, sequence: BigInt(sequence), lifetimeMs }
+  const own = decode<Own>(row)
+  // A small sequence is decoded as a number instead of a bigint.
+  return { ...own, sequence: BigInt(own.sequence) }
 }
 
 function later(delayMs: number): StepResult {
-  return { next: 'later', delayMs: Math.min(delayMs, times.announcePollMs) }
+  return { next: 'later', delayMs: Math.min(delayMs, routingTimes.announcePollMs) }
 }
 
-/** The record for people: a sequence past 2^53 is rounded. */
+/** The record for display. A sequence above 2^53 is rounded. */
 export function ipnsInfo(peer: PeerId, record: IpnsRecord): IpnsInfo {
   return {
     name: `/ipns/${formatIpnsName(peer)}`,

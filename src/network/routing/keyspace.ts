@@ -1,6 +1,6 @@
-// Kademlia's keyspace: 256-bit positions compared by XOR, and its subtrees, written as the bits that their positions begin
-// with ('' is everything, '01' a quarter). Keys and servers have positions: SHA-256 of a key's bytes, of a peer's id.
-// Pure, apart from the chance that a preimage needs.
+// Kademlia's keyspace: 256-bit positions compared by XOR. A subtree is written as the common bit prefix of its
+// positions ('' is everything, '01' a quarter). The position of a key or a server is the SHA-256 of the key or the
+// PeerId. Pure, except that `preimageOf` uses randomness.
 import { base58btc } from 'multiformats/bases/base58'
 import type { Random } from '../../base/random.ts'
 import { sha256 } from '../../core/block.ts'
@@ -28,7 +28,7 @@ export function prefixOf(position: Uint8Array, count = position.byteLength * 8):
   return bits.slice(0, count)
 }
 
-/** The other half of the subtree one bit wider. Not for '' . */
+/** The other half of the parent subtree. The prefix must not be empty. */
 export function siblingOf(prefix: Prefix): Prefix {
   return prefix.slice(0, -1) + (prefix.endsWith('0') ? '1' : '0')
 }
@@ -40,7 +40,7 @@ export function isWithin(position: Uint8Array, prefix: Prefix): boolean {
   return true
 }
 
-/** Where the positions of a subtree lie among hexadecimal texts: from the first, up to but without the second. */
+/** The range of a subtree's positions as hex strings: `from` is inclusive and `to` exclusive. */
 export function hexRange(prefix: Prefix): { from: string; to: string } {
   const digits = Math.ceil(prefix.length / 4)
   const hex = (fill: string) =>
@@ -49,12 +49,16 @@ export function hexRange(prefix: Prefix): { from: string; to: string } {
   return { from: hex('0'), to: `${hex('1')}g` }
 }
 
+export function lastPositionIn(prefix: Prefix): Uint8Array {
+  return Uint8Array.from(prefix.padEnd(256, '1').match(/.{8}/g)!, (bits) => Number.parseInt(bits, 2))
+}
+
 /** Where a subtree begins, as a part of the keyspace: 0 <= start < 1. */
 export function startOf(prefix: Prefix): number {
   return Number.parseInt(prefix.slice(0, 32).padEnd(32, '0'), 2) / 2 ** 32
 }
 
-/** Some bytes whose position lies in a subtree: found by trying, about 2^length times. */
+/** Finds a key whose position is in the subtree by brute force, in about 2^length attempts. */
 export function preimageOf(prefix: Prefix, random: Random): Uint8Array {
   const candidate = random.bytes(16)
   const counter = new DataView(candidate.buffer, candidate.byteOffset)

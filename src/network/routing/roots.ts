@@ -1,16 +1,19 @@
-// The roots that are ours to announce, in a durable table: two small rows each, nothing in memory. `root/POSITION` says when
-// a root is due; `due/TIME/POSITION` lists them by that time, those of one time by their place in the keyspace. All roots of
-// a region are due together, so finding the due ones of a region is a range scan per time. Changes are made one after the
-// other, so that each decides by what the one before left.
+// The durable table of roots that this peer announces: two small rows each, and nothing in memory. `root/POSITION`
+// stores when a root is due, and `due/TIME/POSITION` indexes roots by that time and their position. A region's roots
+// are due together, so finding them takes one range scan per due time. Changes are serialized, since each reads the
+// result of the previous one. If follower.ts is in use, `held/POSITION` lists the servers that have a root's record.
+import { decode, encode } from '@ipld/dag-cbor'
 import { Turns } from '../../base/turns.ts'
 import type { Deferrable, Table, TableOperation } from '../../core/ports.ts'
-import { times } from '../../core/times.ts'
 import { hexOf, hexRange, type Prefix } from './keyspace.ts'
+import { routingTimes } from './limits.ts'
 import type { Root } from './sweep.ts'
 
 const countsRow = 'counts'
 
 export class Roots {
+  /** Counts the calls of `update`. */
+  updates = 0
   readonly #table: Table
   #total: number
   #waiting: number
@@ -18,7 +21,10 @@ export class Roots {
   /** Roots that the next write adds; while it waits for its turn, more may join. */
   #adding: { roots: Root[]; done: Promise<boolean> } | undefined
 
-  constructor(table: Table) {
+  readonly #keepsHolders: boolean
+
+  constructor(table: Table, { keepsHolders = false } = {}) {
+    this.#keepsHolders = keepsHolders
     this.#table = table
     const counts = table.get(countsRow)
     const { total, waiting } = counts ? JSON.parse(Buffer.from(counts).toString()) : { total: 0, waiting: 0 }
@@ -36,8 +42,8 @@ export class Roots {
   }
 
   /**
-   * A new root. Nothing happens if it is known. Gives whether any of those added with it was new. Roots of one time are found
-   * together, so the caller rounds `dueMs`.
+   * Adds a root unless it is known. Returns whether any root in the same batch was new. Roots with the same due time
+   * are read together, so the caller should round `dueMs`.
    */
   add(key: Uint8Array, position: Uint8Array, dueMs: number): Promise<boolean> {
     this.#adding ??= this.#addTogether()
@@ -48,11 +54,15 @@ export class Roots {
   remove(position: Uint8Array): Promise<void> {
     return this.#inTurn(async () => {
       const present = this.find(position)
-      if (present) await this.#write(dropRoot(present), { total: -1, waiting: present.attempt > 0 ? -1 : 0 })
+      if (present)
+        await this.#write([...dropRoot(present), { delete: heldRow(position) }], {
+          total: -1,
+          waiting: present.attempt > 0 ? -1 : 0,
+        })
     })
   }
 
-  /** Notes what has become of roots; those removed meanwhile stay removed. */
+  /** Stores the results of announcing these roots. Roots that were removed meanwhile stay removed. */
   update(roots: Root[]): Promise<void> {
     return this.#inTurn(async () => {
       const operations: TableOperation[] = []
@@ -60,10 +70,29 @@ export class Roots {
       for (const root of roots) {
         const present = this.find(root.position)
         if (!present) continue
-        operations.push(...dropRoot(present), ...putRoot(root))
+        operations.push(...dropRoot(present), ...putRoot(root), ...(this.#keepsHolders ? putHolders(root) : []))
         waiting += (root.attempt > 0 ? 1 : 0) - (present.attempt > 0 ? 1 : 0)
       }
       await this.#write(operations, { total: 0, waiting })
+      this.updates++
+    })
+  }
+
+  /** Stores which servers have these roots, without changing their due times. */
+  noteHolders(roots: Root[]): Promise<void> {
+    return this.#inTurn(() =>
+      this.#table.write(roots.filter(({ position }) => this.find(position)).flatMap(putHolders)),
+    )
+  }
+
+  /** Up to `limit` roots of a subtree that follow `position`, each with the DHT servers that have it (`holders`). */
+  after(position: Uint8Array | undefined, prefix: Prefix, limit: number): Root[] {
+    const [{ from, to }, next] = [hexRange(prefix), position ? `${hexOf(position)}0` : '']
+    const rows = [...this.#table.range({ from: `root/${[next, from].sort()[1]}`, to: `root/${to}`, limit })]
+    const roots = rows.flatMap(([row]) => this.find(Buffer.from(row.slice('root/'.length), 'hex')) ?? [])
+    return roots.map((root) => {
+      const held = this.#table.get(heldRow(root.position))
+      return { ...root, holders: held && decode<number[]>(held) }
     })
   }
 
@@ -88,11 +117,11 @@ export class Roots {
     return this.#firstTime(nowMs + 1, Number.POSITIVE_INFINITY)
   }
 
-  /** Every time at which roots were or are due. One more than a cycle ahead is from before the clock was set back. */
+  /** Yields the due times that have passed, and those over a cycle ahead, which mean that the clock was set back. */
   *#dueTimes(nowMs: number): Generator<number> {
     const spans = [
       { from: 0, to: nowMs + 1 },
-      { from: nowMs + times.announceEveryMs + 1, to: Number.POSITIVE_INFINITY },
+      { from: nowMs + routingTimes.announceEveryMs + 1, to: Number.POSITIVE_INFINITY },
     ]
     for (const { from, to } of spans) {
       let dueMs = this.#firstTime(from, to)
@@ -156,20 +185,28 @@ export class Roots {
     this.#waiting = waiting
   }
 
-  /** A change that comes after all before it: roots added from now on wait for a turn after this one. */
+  /** Queues a change and closes the current batch of additions, so that later additions are applied after it. */
   #inTurn<T>(change: () => Promise<T>): Promise<T> {
     this.#adding = undefined
     return this.#turns.run(change)
   }
 }
 
-// Twelve digits last for 8,900 years and keep the texts of times in the order of the times.
+// Twelve hex digits last for 8,900 years, and the fixed width makes keys sort by time.
 function stamp(timeMs: number): string {
   return Math.floor(timeMs).toString(16).padStart(12, '0')
 }
 
 function rootRow(position: Uint8Array): string {
   return `root/${hexOf(position)}`
+}
+
+function heldRow(position: Uint8Array): string {
+  return `held/${hexOf(position)}`
+}
+
+function putHolders({ position, holders }: Root): TableOperation[] {
+  return holders ? [{ put: heldRow(position), value: encode(holders) }] : []
 }
 
 function dueRow({ dueMs, position }: Root): string {

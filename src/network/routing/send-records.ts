@@ -1,5 +1,5 @@
-// Announces roots to servers of the DHT: what both ways of announcing have in common, the sweep over regions and the quick one
-// for what is new. Each server is told of all its roots over one stream, and one that fails costs its own share only.
+// Sends provider records to DHT servers, for announcer.ts, new-roots.ts and follower.ts. Each server receives all its
+// roots in one call, and a failing server does not affect the others.
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -7,52 +7,57 @@ import type { Log } from '../../base/log.ts'
 import { eachOf } from '../../base/parallel.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Dht } from '../../core/ports.ts'
-import { times } from '../../core/times.ts'
 import type { Region } from './explore.ts'
-import { type Announced, afterAnnouncing, assign, nextSlotMs, type Root, type Server } from './sweep.ts'
+import { routingTimes } from './limits.ts'
+import { type Announced, afterAnnouncing, assign, nextSlotMs, type Root, type Server, tagOf } from './sweep.ts'
 
-export interface TellingDeps {
+export interface SendDeps {
   dht: Pick<Dht, 'addProviders'>
   clock: Clock
   log: Log
 }
 
-export interface TellingOptions {
-  /** Servers told at the same time. */
+export interface SendOptions {
+  /** The number of servers contacted concurrently. */
   atATime: number
-  /** Where in its cycle this peer is, as for `nextSlotMs`. */
+  /** This peer's offset in the renewal cycle (see `nextSlotMs`). */
   phase: number
   signal: AbortSignal
-  /** Servers that have been told already, or are being told: none is told twice. */
+  /** Servers to skip, because another call has sent or is sending them these roots. */
   told?: Set<PeerId>
 }
 
-export interface Told {
+export interface SendResult {
   /** The roots, with when they are due again. */
   roots: Root[]
-  /** How many servers there were for them, and those that failed. */
+  /** The number of servers assigned to the roots, including the failed ones. */
   servers: number
   failed: Server[]
+  /** Records that servers have taken. */
+  records: number
 }
 
-/** Tells the servers of a region of roots in it. Rejects only when the signal aborts. */
-export async function tell(
-  { dht, clock, log }: TellingDeps,
+/** Announces roots to their nearest servers in the region. Rejects only when the signal aborts. */
+export async function sendProviderRecords(
+  { dht, clock, log }: SendDeps,
   { roots, region }: { roots: Root[]; region: Region },
-  { atATime, phase, signal, told = new Set() }: TellingOptions,
-): Promise<Told> {
+  { atATime, phase, signal, told = new Set() }: SendOptions,
+): Promise<SendResult> {
   const { rootsOf, wanted } = assign(roots, [...region.servers.values()])
-  const reached = new Map<Root, number>()
+  const reached = new Map<Root, number[]>(roots.map((root) => [root, []]))
+  let records = 0
   const failed: Server[] = []
   await eachOf(rootsOf, atATime, async ([server, roots]) => {
-    const keys = roots.map(({ key }) => key)
+    const tag = tagOf(server)
+    const keys = roots.filter(({ holders }) => !holders?.includes(tag)).map(({ key }) => key)
     const add = (signal: AbortSignal) => dht.addProviders(server, keys, { signal })
     try {
-      if (!told.has(server.peer)) {
+      if (keys.length > 0 && !told.has(server.peer)) {
         told.add(server.peer)
-        await withDeadline(clock, times.announceServerMs, `announcing to ${server.peer}`, add, { signal })
+        await withDeadline(clock, routingTimes.announceServerMs, `announcing to ${server.peer}`, add, { signal })
+        records += keys.length
       }
-      for (const root of roots) reached.set(root, (reached.get(root) ?? 0) + 1)
+      for (const root of roots) reached.get(root)!.push(tag)
     } catch (error) {
       signal.throwIfAborted()
       log.debug(`${server.peer} was not told of ${keys.length} roots: ${sentenceOf(error)}`)
@@ -64,8 +69,9 @@ export async function tell(
   const announced: Announced = { nowMs, wanted, slotMs: nextSlotMs(region.slot, phase, nowMs) }
   log.debug(`announced ${roots.length} roots to ${rootsOf.size - failed.length} servers`)
   return {
-    roots: roots.map((root) => afterAnnouncing(root, reached.get(root) ?? 0, announced)),
+    roots: Array.from(reached, ([root, holders]) => ({ ...afterAnnouncing(root, holders.length, announced), holders })),
     servers: rootsOf.size,
     failed,
+    records,
   }
 }

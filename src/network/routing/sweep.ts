@@ -1,33 +1,49 @@
-// What announcing decides, without doing any of it: which part of the keyspace an answer has told everything about, which
-// servers get which keys, and when the keys of a region are due again. A provider record belongs on the k servers nearest
-// to its key. One answer lists the k nearest to one key; from a few of them, all servers of a small subtree are known, and
-// with them the right servers for every key of that subtree, however many there are. (Kubo's sweeping reprovider does the
-// same: https://github.com/ipfs/kubo/blob/master/docs/provide-stats.md; here regions are found anew at every visit.)
+// The pure decisions behind announcing: which subtree a lookup has fully covered, which servers get which keys, and
+// when a region is due again. A provider record belongs on the k servers nearest to its key, and one lookup returns
+// those for one key. A few lookups reveal all servers of a small subtree, and so the right servers for any number of
+// keys in it. Kubo's sweeping reprovider does the same
+// (https://github.com/ipfs/kubo/blob/master/docs/provide-stats.md); here regions are explored again at every visit.
 import { backOffMs } from '../../base/backoff.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerInfo } from '../../core/peer.ts'
-import { times } from '../../core/times.ts'
 import { compareDistance, sharedBits } from '../../core/xor-distance.ts'
 import { isWithin, type Prefix, prefixOf, siblingOf, startOf } from './keyspace.ts'
+import { routingTimes } from './limits.ts'
 
 export interface Server extends PeerInfo {
   position: Uint8Array
 }
 
-/** A key of the DHT that is ours to announce. */
+/** A DHT key that this peer announces. */
 export interface Root {
   /** The multihash that the DHT knows it by. */
   key: Uint8Array
   position: Uint8Array
   /** Wall time at which it is due. */
   dueMs: number
-  /** 0 if the last announcement held, else the number of the attempt to come. */
+  /** 0 if the last announcement succeeded, otherwise the number of the next attempt. */
   attempt: number
+  /** The tags (`tagOf`) of the servers that have accepted it. It is not sent to them again. */
+  holders?: readonly number[] | undefined
+}
+
+/** Identifies a server by the last 32 bits of its position, since its neighbors share the leading bits. */
+export function tagOf({ position }: Pick<Server, 'position'>): number {
+  return new DataView(position.buffer, position.byteOffset).getUint32(position.byteLength - 4)
+}
+
+/** True if more than a quarter of a record's nearest servers lack it. */
+export function lacksHolders(
+  holders: readonly number[] | undefined,
+  servers: readonly Pick<Server, 'position'>[],
+): boolean {
+  return 4 * servers.filter((server) => !holders?.includes(tagOf(server))).length > servers.length
 }
 
 /**
- * The subtree around `position` whose servers are all in the answer: every server nearer than the farthest one found is,
- * so those that share more bits with the position than the farthest does. `whole`: the answer is the whole network.
+ * The subtree around `position` whose servers are all in `found`. A lookup returns every server nearer than its
+ * farthest result, which includes all that share a longer prefix with the position. `whole`: `found` is the whole
+ * network.
  */
 export function coveredBy(position: Uint8Array, found: Server[], whole: boolean): Prefix {
   if (whole) return ''
@@ -35,7 +51,7 @@ export function coveredBy(position: Uint8Array, found: Server[], whole: boolean)
   return prefixOf(position, fewest + 1)
 }
 
-/** What is left of a subtree without the part that is covered, as subtrees that do not overlap. */
+/** The subtree `prefix` minus the subtree `covered`, as disjoint subtrees. */
 export function restOf(prefix: Prefix, covered: Prefix): Prefix[] {
   const rest: Prefix[] = []
   for (let bits = covered.length; bits > prefix.length; bits--) rest.push(siblingOf(covered.slice(0, bits)))
@@ -54,9 +70,9 @@ export function nearest(servers: Server[], position: Uint8Array): Server[] {
 }
 
 export interface Assignment {
-  /** What each server is to be told. */
+  /** The roots to announce to each server. */
   rootsOf: Map<Server, Root[]>
-  /** How many servers each root is for. */
+  /** The number of servers assigned to each root. */
   wanted: number
 }
 
@@ -79,19 +95,19 @@ export function assign(roots: Root[], servers: Server[]): Assignment {
  * servers at the same time. After `nowMs`, and at most one cycle after.
  */
 export function nextSlotMs(prefix: Prefix, phase: number, nowMs: number): number {
-  const cycleMs = times.announceEveryMs
+  const cycleMs = routingTimes.announceEveryMs
   const slotMs = Math.floor(((startOf(prefix) + phase) % 1) * cycleMs)
   return (Math.floor((nowMs - slotMs) / cycleMs) + 1) * cycleMs + slotMs
 }
 
-/** How an announcement went: when, how many servers each root was for, and when its region has its next slot. */
+/** The time of an announcement, the number of servers assigned to each root, and the region's next renewal time. */
 export interface Announced {
   nowMs: number
   wanted: number
   slotMs: number
 }
 
-/** A root after `reached` servers took it: half of them hold a record well enough until its next slot. */
+/** Reschedules a root that `reached` servers accepted. Half of the assigned servers suffice until the next renewal. */
 export function afterAnnouncing(root: Root, reached: number, { nowMs, wanted, slotMs }: Announced): Root {
   return reached > 0 && 2 * reached >= wanted ? { ...root, attempt: 0, dueMs: slotMs } : postponed(root, nowMs)
 }
@@ -99,6 +115,9 @@ export function afterAnnouncing(root: Root, reached: number, { nowMs, wanted, sl
 /** A root whose announcement failed: due again after a wait that doubles with each failure. */
 export function postponed(root: Root, nowMs: number): Root {
   const attempt = Math.max(1, root.attempt)
-  const delayMs = backOffMs(attempt, { firstMs: times.announceRetryFirstMs, mostMs: times.announceRetryMostMs })
+  const delayMs = backOffMs(attempt, {
+    firstMs: routingTimes.announceRetryFirstMs,
+    mostMs: routingTimes.announceRetryMostMs,
+  })
   return { ...root, attempt: Math.min(attempt + 1, 255), dueMs: nowMs + delayMs }
 }

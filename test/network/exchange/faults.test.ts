@@ -1,17 +1,17 @@
-// Fetching in virtual time, continued: over Bitswap, and from any mixture of peers that fail in any way, beside a good one.
+// Fetching in virtual time over Bitswap, and from one good provider among any mix of faulty ones.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { limits } from '../../../src/core/limits.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
 import { times } from '../../../src/core/times.ts'
 import { bitswapProtocol, blockPart, messageOf } from '../../../src/network/exchange/bitswap-message.ts'
+import { exchangeLimits } from '../../../src/network/exchange/limits.ts'
 import { type Dag, dagOf, largeDag, leafOf } from './dags.ts'
 import { assertHas, bytesFrom, failureOf, fetchAll, World, type WorldPeer } from './world.ts'
 
 const MiB = 1024 * 1024
 
-test('Bitswap alone brings a DAG too, beside a peer of our own protocol or not', async () => {
+test('a DAG is fetched over Bitswap, with or without a block protocol supplier', async () => {
   for (const others of [0, 1]) {
     await using world = new World()
     const dag = largeDag()
@@ -25,7 +25,7 @@ test('Bitswap alone brings a DAG too, beside a peer of our own protocol or not',
   }
 })
 
-test('Bitswap over a slow line brings it too', async () => {
+test('a DAG is fetched over Bitswap on a slow link', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 3, leafBytes: MiB })
   await world.provider('modem', dag.blocks, { onlyBitswap: true, bytesPerSecond: 60_000 })
@@ -34,7 +34,7 @@ test('Bitswap over a slow line brings it too', async () => {
   await assertHas(fetcher, dag)
 })
 
-test('one that sends block after block that nobody asked for is given up', async () => {
+test('a fetch gives up on a supplier that keeps sending unrequested blocks', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 3 })
   const chatterer = await world.provider('chatterer', [], { onlyBitswap: true, bytesPerSecond: 100_000 })
@@ -46,11 +46,11 @@ test('one that sends block after block that nobody asked for is given up', async
   const fetcher = await world.peer('fetcher')
   const failure = await failureOf(fetchAll(world, fetcher, dag))
   assert.equal(failure.code, 'NO_PROVIDERS')
-  const noiseMs = (limits.fetchBytesMax / 100_000) * 1_000
+  const noiseMs = (exchangeLimits.fetchBytesMax / 100_000) * 1_000
   assert.ok(world.clock.monotonicMs() < noiseMs + 2 * (times.stallMs + times.lookUpMs))
 })
 
-test('a block that has rotted where only Bitswap is spoken holds up no other, and is given up', async () => {
+test('a corrupt block at a Bitswap-only provider fails without delaying the other blocks', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 20, leafBytes: 50_000 })
   await world.provider('rotten', dag.blocks, { onlyBitswap: true, lies: [dag.leaves[3]!] })
@@ -61,7 +61,7 @@ test('a block that has rotted where only Bitswap is spoken holds up no other, an
   assert.ok(world.clock.monotonicMs() < 2 * (times.stallMs + times.lookUpMs), `${world.clock.monotonicMs()} ms`)
 })
 
-test('many useless providers that are found before a good one cost moments', async () => {
+test('many useless providers found before a good one add little delay', async () => {
   const useless: [string, (peer: WorldPeer) => void][] = [
     ['says nothing', ({ network }) => (network.uplink.isStalled = true)],
     ['is never reached', ({ network }) => (network.machine.isOn = false)],
@@ -131,7 +131,7 @@ async function addFaulty(world: World, name: string, dag: Dag, plan: FaultPlan):
   })
 }
 
-test('whatever goes wrong with the others, one good provider is enough', async () => {
+test('one good provider is enough, however the others fail', async () => {
   const shape = fc.record({ leaves: fc.integer({ min: 1, max: 60 }), leafBytes: fc.constantFrom(100, 40_000, 300_000) })
   await fc.assert(
     fc.asyncProperty(

@@ -1,4 +1,4 @@
-// What a fetch has still to follow: a DAG may be wide, and may not be without end.
+// The frontier of links that a fetch has yet to follow: it accepts wide DAGs and refuses unbounded ones.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Block, codecs } from '../../../src/core/block.ts'
@@ -13,7 +13,7 @@ function afterManyNodes(linksOfEach: number): Frontier {
   return frontier
 }
 
-test('thousands of nodes that come side by side are followed, unless they have millions of links', () => {
+test('thousands of concurrently fetched nodes are followed, unless they have millions of links', () => {
   assert.equal(afterManyNodes(12).next(), node.cid)
   assert.throws(() => afterManyNodes(1_000).next(), { code: 'PEER_BROKEN' })
 })

@@ -1,14 +1,14 @@
-// Peers that try to fill the memory of another: they ask and do not read, or begin and do not go on. What they make it keep is
-// counted and bounded, they are dropped after a while, and honest ones are served meanwhile, slow ones too.
+// Peers that try to exhaust a server's memory by not reading answers or not finishing messages. Their memory use is
+// bounded, they are eventually dropped, and honest peers, including slow ones, are still served.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { varintBytes } from '../../../src/base/frames.ts'
-import { limits } from '../../../src/core/limits.ts'
 import { PeerBudget } from '../../../src/core/peer-budget.ts'
 import { times } from '../../../src/core/times.ts'
 import { bitswapProtocol, messageOf, wantPart } from '../../../src/network/exchange/bitswap-message.ts'
 import { blocksProtocol, encodeQuestion } from '../../../src/network/exchange/blocks-protocol.ts'
 import { Incoming } from '../../../src/network/exchange/incoming.ts'
+import { exchangeLimits } from '../../../src/network/exchange/limits.ts'
 import { type Dag, dagOf, largeDag, leafOf } from './dags.ts'
 import { assertHas, fetchAll, World, type WorldPeer } from './world.ts'
 
@@ -27,7 +27,7 @@ async function watched(world: World, { exchange }: WorldPeer): Promise<{ most: n
 const wantsOf = ({ leaves }: Dag) =>
   messageOf(leaves.map(({ cid }) => wantPart({ cid, cancel: false, type: 'block', sendDontHave: true })))
 
-test('peers that ask on many streams and never read are given little, and dropped', async () => {
+test('peers that request on many streams and never read get little memory, and are dropped', async () => {
   await using world = new World()
   const dag = largeDag()
   const victim = await world.provider('victim', dag.blocks)
@@ -37,7 +37,7 @@ test('peers that ask on many streams and never read are given little, and droppe
   )
   for (let peer = 0; peer < 4; peer++) {
     const hostile = world.network.join(`hostile ${peer}`)
-    for (let stream = 0; stream < limits.blocksStreamsMax / 2; stream++)
+    for (let stream = 0; stream < exchangeLimits.blocksStreamsMax / 2; stream++)
       void (await hostile.open(victim.network.info, [blocksProtocol])).write([question]).catch(() => {})
     const message = wantsOf(dag)
     for (let stream = 0; stream < 8; stream++)
@@ -45,13 +45,13 @@ test('peers that ask on many streams and never read are given little, and droppe
     await hostile.handle(bitswapProtocol, { streamsMax: 9 }, () => new Promise(() => {}))
   }
   const { most, left } = await watched(world, victim)
-  assert.ok(most > MiB && most <= 4 * limits.heldBytesPerPeer, `${most} bytes were kept`)
+  assert.ok(most > MiB && most <= 4 * exchangeLimits.heldBytesPerPeer, `${most} bytes were kept`)
   assert.equal(left, 0)
   const served = [...victim.network.channels].filter(({ protocol }) => protocol === blocksProtocol)
   assert.equal(served.length, 0, 'streams are left')
 })
 
-test('however many there are, an honest peer is served beside them', async () => {
+test('an honest peer is served however many hostile peers there are', async () => {
   await using world = new World()
   const dag = largeDag()
   const victim = await world.provider('victim', dag.blocks)
@@ -64,10 +64,10 @@ test('however many there are, an honest peer is served beside them', async () =>
   const fetcher = await world.peer('fetcher')
   await fetchAll(world, fetcher, dag)
   await assertHas(fetcher, dag)
-  assert.ok(victim.exchange.status().heldBytes <= limits.heldBytesMax)
+  assert.ok(victim.exchange.status().heldBytes <= exchangeLimits.heldBytesMax)
 })
 
-test('long want-lists are worked off little by little, whether their blocks are here or not', async () => {
+test('long want-lists are processed gradually, whether or not their blocks are stored', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 2_000, leafBytes: 2_000, width: 1_000 })
   const victim = await world.provider('victim', dag.blocks)
@@ -80,11 +80,11 @@ test('long want-lists are worked off little by little, whether their blocks are 
       .write(stream % 2 ? here : elsewhere)
       .catch(() => {})
   const { most, left } = await watched(world, victim)
-  assert.ok(most <= 2 * limits.heldBytesPerPeer, `${most} bytes were kept`)
+  assert.ok(most <= 2 * exchangeLimits.heldBytesPerPeer, `${most} bytes were kept`)
   assert.equal(left, 0)
 })
 
-test('no more wants are taken of a peer than it reads answers', async () => {
+test('wants are accepted only as fast as the peer reads the answers', async () => {
   await using world = new World()
   const victim = await world.provider('victim', [leafOf(10)])
   const hostile = world.network.join('hostile')
@@ -97,7 +97,7 @@ test('no more wants are taken of a peer than it reads answers', async () => {
   assert.ok(victim.exchange.status().heldBytes > 0.9 * bytes)
 })
 
-test('of a long want-list some is looked at at a time, and little of it is remembered', async () => {
+test('a long want-list is read in batches, and few of its wants are kept', async () => {
   await using world = new World()
   const { store, network } = await world.provider('victim', [leafOf(10)])
   let looked = 0
@@ -116,24 +116,24 @@ test('of a long want-list some is looked at at a time, and little of it is remem
   assert.equal(looked, leaves.length)
   // Those that wait for their blocks are looked at again every second.
   await world.clock.advance(1_000)
-  assert.equal(looked - leaves.length, limits.bitswapWantsMax)
+  assert.equal(looked - leaves.length, exchangeLimits.bitswapWantsMax)
 })
 
-test('messages that are begun and not ended take no room for long', async () => {
+test('unfinished messages do not hold memory for long', async () => {
   await using world = new World()
   const victim = await world.provider('victim', [leafOf(10)])
   const hostile = world.network.join('hostile')
   for (let stream = 0; stream < 100; stream++) {
     const channel = await hostile.open(victim.network.info, [bitswapProtocol])
-    await channel.write([varintBytes(limits.bitswapMessageBytesMax), new Uint8Array(1_000)])
+    await channel.write([varintBytes(exchangeLimits.bitswapMessageBytesMax), new Uint8Array(1_000)])
   }
   const { most, left } = await watched(world, victim)
-  assert.ok(most > 0 && most <= limits.heldBytesPerPeer, `${most} bytes were kept`)
+  assert.ok(most > 0 && most <= exchangeLimits.heldBytesPerPeer, `${most} bytes were kept`)
   assert.equal(left, 0)
   assert.equal(victim.network.channels.size, 0, 'streams are left')
 })
 
-test('between thousands of empty messages others have their turn', async () => {
+test('thousands of empty messages do not block the event loop', async () => {
   await using world = new World()
   const victim = world.network.join('victim')
   let dealt = 0
@@ -151,7 +151,7 @@ test('between thousands of empty messages others have their turn', async () => {
   assert.equal(dealt, 10_000)
 })
 
-test('who reads slowly and steadily gets all of it', async () => {
+test('a peer that reads slowly but steadily receives everything', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 2, leafBytes: MiB })
   const victim = await world.provider('victim', dag.blocks)

@@ -7,12 +7,12 @@ import { PeerBudget } from '../../../src/core/peer-budget.ts'
 import { times } from '../../../src/core/times.ts'
 import { bitswapProtocol, readMessage } from '../../../src/network/exchange/bitswap-message.ts'
 import { BitswapPeer, BitswapSupplier } from '../../../src/network/exchange/bitswap-peer.ts'
-import { newHeld } from '../../../src/network/exchange/memory-budgets.ts'
+import { newMemoryBudgets } from '../../../src/network/exchange/memory-budgets.ts'
 import { dagOf, leafOf, nodeOf } from './dags.ts'
 import { KuboTwin } from './kubo.ts'
 import { assertHas, fetchAll, World } from './world.ts'
 
-test('a folder with an empty file comes from Kubo, which sends no empty block', async () => {
+test('a folder with an empty file is fetched from Kubo, which sends no empty block', async () => {
   await using world = new World()
   const leaves = [leafOf(1_000), Block.of(codecs.raw, new Uint8Array(0)), leafOf(1_000)]
   const root = nodeOf(leaves.map(({ cid }) => cid))
@@ -25,7 +25,7 @@ test('a folder with an empty file comes from Kubo, which sends no empty block', 
   assert.ok(world.clock.monotonicMs() < times.stallMs)
 })
 
-test('a want is withdrawn when the answer is "don\'t have", so that the block does not come later for nothing', async () => {
+test('a want is canceled after DONT_HAVE, so that the block is not sent needlessly later', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 50 })
   const [late, ...others] = dag.blocks
@@ -41,7 +41,7 @@ test('a want is withdrawn when the answer is "don\'t have", so that the block do
   assert.equal(kubo.blocksSent, blocksSent)
 })
 
-test('what is withdrawn and wanted again at once is wanted: in one message Kubo would take it for withdrawn', async () => {
+test('a want that is canceled and repeated at once does not reach Kubo as canceled', async () => {
   await using world = new World()
   const { cid } = leafOf(1_000)
   const said: boolean[] = []
@@ -58,7 +58,7 @@ test('what is withdrawn and wanted again at once is wanted: in one message Kubo 
       network,
       store,
       clock: world.clock,
-      held: newHeld(),
+      held: newMemoryBudgets(),
       unmet,
       upload: { bytesPerSecond: Number.POSITIVE_INFINITY },
       onSent: () => {},

@@ -1,9 +1,8 @@
-// The twin of a Kubo that speaks Bitswap: it opens a stream for each message, sends no block without bytes, and remembers
-// what others want until it has sent it or they withdraw, also after it said that it does not have it.
+// Simulates Kubo's Bitswap: it opens a stream for each message, never sends an empty block, and keeps a want until it
+// is served or canceled, even after answering DONT_HAVE.
 import { ByteReader } from '../../../src/base/frames.ts'
 import type { Block } from '../../../src/core/block.ts'
 import { keyOfBlock } from '../../../src/core/block.ts'
-import { limits } from '../../../src/core/limits.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
 import type { Channel } from '../../../src/core/ports.ts'
 import {
@@ -14,6 +13,7 @@ import {
   presencePart,
   readMessage,
 } from '../../../src/network/exchange/bitswap-message.ts'
+import { exchangeLimits } from '../../../src/network/exchange/limits.ts'
 import type { Line, PeerTwin } from '../../twins/network.ts'
 import type { World } from './world.ts'
 
@@ -47,7 +47,7 @@ export class KuboTwin {
   async #hear(channel: Channel): Promise<void> {
     const reader = new ByteReader((options) => channel.read(options))
     for (;;) {
-      const frame = await reader.frame(limits.bitswapMessageBytesMax)
+      const frame = await reader.frame(exchangeLimits.bitswapMessageBytesMax)
       if (!frame) return await channel.close()
       for (const said of readMessage(frame)) {
         if (!('want' in said)) continue

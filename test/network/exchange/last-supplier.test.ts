@@ -1,7 +1,6 @@
-// A series of small reads from one peer skips the search, and gives way to it at the first obstacle.
+// A series of small reads from one peer skips the search, and falls back to it at the first failure.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { limits } from '../../../src/core/limits.ts'
 import { exchangeLimits } from '../../../src/network/exchange/limits.ts'
 import { contentOf } from '../../../src/peer/operations/content.ts'
 import { leafOf } from './dags.ts'
@@ -92,5 +91,36 @@ test('more reads than a server has streams for wait their turn', async (t) => {
     return channel
   })
   assert.equal((await read(many)).searches, many.length)
-  assert.equal(streams.most, limits.blocksStreamsMax)
+  assert.equal(streams.most, exchangeLimits.blocksStreamsMax)
+})
+
+test('a peer that may not query connected peers does not use the shortcut', async () => {
+  await using world = new World()
+  await world.provider('usual', [...first, ...many])
+  let isMember = true
+  const { read, beginSeries } = await readerIn(world, { asksConnected: () => isMember })
+  await beginSeries()
+  assert.equal((await read([many[0]])).searches, 0)
+  isMember = false
+  assert.equal((await read([many[1]])).searches, 1)
+})
+
+test('a stream is not kept idle while another waits for its slot', async () => {
+  await using world = new World()
+  await world.provider('usual', many)
+  const { exchange } = (await readerIn(world)).peer
+  const begin = async ({ cid }) => {
+    const session = exchange.session(cid, undefined)
+    await session.get(cid)
+    return session
+  }
+  const { blocksStreamsMax: most } = exchangeLimits
+  const running = await world.clock.until(Promise.all(many.slice(0, most).map(begin)))
+  const waiting = Promise.all(many.slice(most, 2 * most).map(begin))
+  await world.clock.advance(100)
+  const startMs = world.clock.monotonicMs()
+  const end = (sessions) => world.clock.until(Promise.all(sessions.map((one) => one[Symbol.asyncDispose]())))
+  await end(running)
+  await end(await world.clock.until(waiting))
+  assert.ok(world.clock.monotonicMs() - startMs < 1_000)
 })

@@ -1,13 +1,13 @@
-// Blocks come into memory that is used again. Whatever happens to them, refused, present already, cut off or read by others
-// at the same time, no byte of one ends up in another, and the memory is back when the fetch is over.
+// Blocks are received into reused buffers. Whether a block is refused, already stored, truncated or read concurrently,
+// its bytes never end up in another block, and all buffers are returned when the fetch ends.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { sleep } from '../../../src/base/clock.ts'
+import { lentInMemoryMax } from '../../../src/content/store/memory-disk.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
 import { Loans } from '../../../src/network/exchange/loans.ts'
-import { lentInMemoryMax } from '../../../src/content/store/memory-disk.ts'
 import { keptBytes } from '../../twins/kept-bytes.ts'
 import { dagOf } from './dags.ts'
 import { assertHas, fetchAll, World, type WorldPeer } from './world.ts'
@@ -25,7 +25,7 @@ const scene = fc.record({
   cutMs: fc.nat(500),
 })
 
-test('memory that is used again never mixes blocks', async () => {
+test('reused buffers never mix the bytes of different blocks', async () => {
   await fc.assert(fc.asyncProperty(scene, play), { numRuns: 60 })
 })
 
@@ -64,7 +64,7 @@ async function play({ leaves, leafBytes, lies, diskMs, present, read, uses, cutM
   assert.ok(lent.every(Boolean), 'all memory is back')
 }
 
-test('what is read again before it counts as held gives its memory back', async () => {
+test('rereading stored blocks returns their buffers', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 5, leafBytes: 100 })
   const { store, exchange } = await world.peer('holder', { blocks: dag.blocks })
@@ -75,7 +75,7 @@ test('what is read again before it counts as held gives its memory back', async 
     if (!options?.isPassing || cid.code !== codecs.raw) return block
     read++
     held++
-    return Block.known(cid, block.bytes, { bytes: block.bytes, hold: () => void held++, letGo: () => void held-- })
+    return Block.known(cid, block.bytes, { bytes: block.bytes, hold: () => void held++, release: () => void held-- })
   }
   using lease = store.lease('test')
   await using session = exchange.session(dag.root, lease)
@@ -93,7 +93,7 @@ async function put({ store }: WorldPeer, blocks: ReturnType<typeof dagOf>['leave
 }
 
 // A race with a promise that never settles keeps them on Node.js 24, and not on 26.
-test('a session keeps no block that it has given away', async () => {
+test('a session does not retain blocks that it has returned', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 40, leafBytes: MiB, width: 40 })
   await world.provider('near', dag.blocks)
@@ -106,7 +106,7 @@ test('a session keeps no block that it has given away', async () => {
   assert.ok(kept < 10 * MiB, `${kept} bytes are kept`)
 })
 
-test('memory for serving is back when a block is sent, or the stream ends, also while it is being read', async () => {
+test('a server returns a buffer once its block is sent or the stream ends, even during the read', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 3, leafBytes: 100_000 })
   const { store } = await world.provider('near', dag.blocks)
@@ -114,7 +114,7 @@ test('memory for serving is back when a block is sent, or the stream ends, also 
   store.lendUnverified = async (cid) => {
     const bytes = await store.unverified(cid)
     lent++
-    return { bytes, hold: () => void lent++, letGo: () => void lent-- }
+    return { bytes, hold: () => void lent++, release: () => void lent-- }
   }
   const read = (loans: Loans, at: number) => loans.read(dag.leaves[at]!.cid, 100_000)
   await read(new Loans(store, {}), 0)

@@ -1,5 +1,5 @@
-// Background fetches in virtual time: they keep to their budget whatever its size, share it fairly, let the fetches of people
-// go first, and run at full speed when they are alone.
+// Background fetches in virtual time: they keep to a budget of any size, share it fairly, yield to foreground fetches,
+// and run at full speed when they are alone.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -19,7 +19,7 @@ async function timed(world: World, peer: WorldPeer, dag: Dag, options: { backgro
   return world.clock.monotonicMs() - startMs
 }
 
-test('a bucket never gives more than its rate and what it saved, however often it is asked', () => {
+test('a bucket never grants more than its rate plus its capacity, however often it is used', () => {
   const step = fc.record({ waitMs: fc.nat(5_000), takes: fc.nat(3_000_000) })
   fc.assert(
     fc.property(fc.array(step), fc.integer({ min: 1, max: 10_000_000 }), (steps, rate) => {
@@ -99,7 +99,7 @@ test('background fetches share one budget, and each has its turn', async () => {
   assert.ok(first > 0.8 * last, `${first} ms for the one, ${last} ms for the other`)
 })
 
-test('one that asks all the time does not keep another from its turn', async () => {
+test('a fetch that requests constantly does not starve another', async () => {
   const clock = new VirtualClock()
   const pacing = new Pacing({ clock, download: new Throttle({ clock }) }, { bytesPerSecond: 100_000 })
   const got = { greedy: 0, patient: 0 }
@@ -139,7 +139,7 @@ test('without a budget and alone, a background fetch is as fast as any', async (
   assert.equal(took[0], took[1])
 })
 
-test('without a budget it leaves a fetch of people most of the line, and then takes all of it', async () => {
+test('without a budget, a background fetch yields to a foreground one, then uses the whole link', async () => {
   const line = { delayMs: 10, bytesPerSecond: 20 * MiB }
   const wanted = dagOf({ leaves: 96, leafBytes: MiB, width: 100 })
   const rest = dagOf({ leaves: 96, leafBytes: MiB, width: 100 })
@@ -157,7 +157,7 @@ test('without a budget it leaves a fetch of people most of the line, and then ta
   assert.ok(beside.restMs! < 2 * alone.wantedMs + 1_500, `${beside.restMs} ms, of ${2 * alone.wantedMs} ms for both`)
 })
 
-test('its signal ends a fetch that is held by its budget, and nothing is left behind', async () => {
+test('aborting a fetch that waits for its budget ends it and leaks nothing', async () => {
   await using world = new World()
   const dag = largeDag()
   const provider = await world.provider('provider', dag.blocks)

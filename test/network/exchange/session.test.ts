@@ -1,18 +1,18 @@
-// Fetching in virtual time: from one provider and from several, from slow, lying, stalling and vanishing ones; what is here
-// already; and how a fetch ends when it cannot go on. What counts is what its caller sees: content, report, error, time.
+// Fetching in virtual time: from one or several providers, from slow, corrupt, stalling and vanishing ones, with blocks
+// already stored, and when a fetch must fail. The tests check what the caller sees: content, report, error and time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { CID } from 'multiformats/cid'
+import { linksOf } from '../../../src/content/files/unixfs/links.ts'
 import { type Block, codecs } from '../../../src/core/block.ts'
 import type { Progress } from '../../../src/core/progress.ts'
 import { times } from '../../../src/core/times.ts'
-import { linksOf } from '../../../src/content/files/unixfs/links.ts'
 import { dagOf, largeDag, leafOf } from './dags.ts'
 import { assertHas, bytesFrom, failureOf, fetchAll, putAll, World, type WorldPeer } from './world.ts'
 
 const MiB = 1024 * 1024
 
-test('a whole DAG comes from one provider, every block once, and is durable', async () => {
+test('a whole DAG is fetched from one provider, each block once, and is durable', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 500 })
   const provider = await world.provider('provider', dag.blocks)
@@ -25,7 +25,7 @@ test('a whole DAG comes from one provider, every block once, and is durable', as
   assert.equal(fetcher.exchange.status().bytesReceived, dag.bytes)
 })
 
-test('links that are not to be followed are left out, with all below them', async () => {
+test('excluded links are skipped, with everything below them', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 40 })
   await world.provider('provider', dag.blocks)
@@ -40,7 +40,7 @@ test('links that are not to be followed are left out, with all below them', asyn
   await world.clock.until(session[Symbol.asyncDispose]())
 })
 
-test('what is used and need not be kept is stored only if somebody else wants that', async () => {
+test('a block used without `isKept` is stored only if another caller keeps it', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 3, leafBytes: 100_000 })
   await world.provider('provider', dag.blocks)
@@ -71,7 +71,7 @@ test('a fetch leaves no stream and no timer behind', async () => {
   assert.equal(world.clock.pendingTimers, 0)
 })
 
-test('a hint is enough, before any search has found anybody', async () => {
+test('a hint is enough before any search has found a provider', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 10 })
   const provider = await world.peer('provider', { blocks: dag.blocks })
@@ -86,7 +86,7 @@ test('a hint is enough, before any search has found anybody', async () => {
   await assertHas(fetcher, dag)
 })
 
-test('three providers all contribute, and little comes twice', async () => {
+test('three providers all contribute, with few duplicates', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 64, leafBytes: MiB, width: 64 })
   const line = { delayMs: 10, bytesPerSecond: 20 * MiB }
@@ -103,7 +103,7 @@ test('three providers all contribute, and little comes twice', async () => {
   assert.ok(sentBytes < 1.2 * dag.bytes, `${sentBytes} of ${dag.bytes} bytes were sent`)
 })
 
-test('providers that have a half of the blocks each make a whole', async () => {
+test('a DAG is assembled from providers that each have half of the blocks', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 600 })
   const nodes = dag.blocks.slice(dag.leaves.length)
@@ -135,7 +135,7 @@ test('a slow provider does not decide when a fetch ends', async () => {
   assert.ok(withSlow < 1.5 * alone + 500, `${withSlow} ms with a slow one, ${alone} ms without`)
 })
 
-test('a provider that sends something else is asked no more, and nothing of it is kept', async () => {
+test('a provider that sends corrupt blocks is dropped, and they are not stored', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 100, leafBytes: 10_000 })
   const liar = await world.provider('liar', dag.blocks, { lies: true })
@@ -148,7 +148,7 @@ test('a provider that sends something else is asked no more, and nothing of it i
   assert.deepEqual((await fetcher.store.verify()).problems, [])
 })
 
-test('with nobody but a liar it fails, says so, and keeps nothing', async () => {
+test('if the only provider sends corrupt blocks, the fetch reports that and stores nothing', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 10 })
   const liar = await world.provider('liar', dag.blocks, { lies: true })
@@ -161,7 +161,7 @@ test('with nobody but a liar it fails, says so, and keeps nothing', async () => 
   assert.ok(wastedBytes < 20 * dag.blocks.at(-1)!.bytes.byteLength, `${wastedBytes} bytes were wasted on it`)
 })
 
-test('where some blocks of the only provider have rotted, the others come, and the fetch ends', async () => {
+test('if some blocks of the only provider are corrupt, the others arrive and the fetch ends', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 60, leafBytes: 100_000 })
   const rotten = [dag.leaves[3]!, dag.leaves[40]!]
@@ -175,7 +175,7 @@ test('where some blocks of the only provider have rotted, the others come, and t
   assert.ok(provider.exchange.status().bytesSent < 2 * dag.bytes)
 })
 
-test('bytes that are garbled on their way do not get through either', async () => {
+test('bytes that are corrupted in transit are rejected', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 50, leafBytes: 50_000 })
   const garbler = await world.provider('garbler', dag.blocks)
@@ -186,7 +186,7 @@ test('bytes that are garbled on their way do not get through either', async () =
   await assertHas(fetcher, dag)
 })
 
-test('a provider that vanishes midway is made up for by the other', async () => {
+test('a second provider takes over when the first vanishes midway', async () => {
   await using world = new World()
   const dag = largeDag()
   const line = { delayMs: 10, bytesPerSecond: 10 * MiB }
@@ -213,7 +213,7 @@ test('the only provider may vanish and come back', async () => {
   assert.equal(report.blocks, dag.blocks.length, 'no block was fetched again')
 })
 
-test('a provider that stalls is made up for by the other', async () => {
+test('a second provider takes over when the first stalls', async () => {
   await using world = new World()
   const dag = largeDag()
   const line = { delayMs: 10, bytesPerSecond: 10 * MiB }
@@ -230,7 +230,7 @@ test('a provider that stalls is made up for by the other', async () => {
   assert.ok(tookMs < times.stallMs, `${tookMs} ms: it waited for the one that stalls`)
 })
 
-test('two that stall with the same blocks are given up for a third', async () => {
+test('a third provider takes over when two stall on the same blocks', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 3 })
   for (const name of ['one', 'two']) (await world.provider(name, dag.blocks)).network.uplink.isStalled = true
@@ -240,7 +240,7 @@ test('two that stall with the same blocks are given up for a third', async () =>
   await assertHas(fetcher, dag)
 })
 
-test('however many hold up a block, a good provider that is there brings it', async () => {
+test('a good provider delivers a block however many others stall on it', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 1, leafBytes: 300_000 })
   for (const name of ['one', 'two', 'three', 'four']) {
@@ -255,7 +255,7 @@ test('however many hold up a block, a good provider that is there brings it', as
   assert.ok(tookMs < times.stallMs + 5_000, `${tookMs} ms`)
 })
 
-test('a slow line is not a stall: bytes count, not only blocks', async () => {
+test('a slow link is not a stall: bytes count, not only blocks', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 3, leafBytes: MiB })
   const modem = await world.provider('modem', dag.blocks, { bytesPerSecond: 20_000 })
@@ -265,7 +265,7 @@ test('a slow line is not a stall: bytes count, not only blocks', async () => {
   assert.equal(modem.exchange.status().bytesSent, dag.bytes, 'nothing was sent again')
 })
 
-test('one that dribbles is given up all the same', async () => {
+test('a fetch gives up on a provider that sends only a trickle', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 1, leafBytes: MiB })
   await world.provider('dribbler', dag.blocks, { bytesPerSecond: 900 })
@@ -275,7 +275,7 @@ test('one that dribbles is given up all the same', async () => {
   assert.ok(world.clock.monotonicMs() < 2 * (times.stallMs + times.lookUpMs))
 })
 
-test('with nobody but one that stalls it gives up in bounded time, and says so', async () => {
+test('if the only provider stalls, the fetch fails in bounded time and reports why', async () => {
   await using world = new World()
   const dag = largeDag()
   const staller = await world.provider('staller', dag.blocks)
@@ -289,7 +289,7 @@ test('with nobody but one that stalls it gives up in bounded time, and says so',
   assert.ok(tookMs < times.dialMs + times.stallMs + times.lookUpMs, `${tookMs} ms`)
 })
 
-test('when the only provider goes for good, the waiting is shown, and the end says what came and how to go on', async () => {
+test('if the only provider is lost, the fetch reports the wait, its progress and how to resume', async () => {
   await using world = new World()
   const dag = largeDag()
   const { network } = await world.provider('only', dag.blocks, { bytesPerSecond: 10 * MiB })
@@ -308,7 +308,7 @@ test('when the only provider goes for good, the waiting is shown, and the end sa
   assert.ok(Math.max(...gaps) <= 3_000, `${Math.max(...gaps)} ms of silence`)
 })
 
-test('without any provider it says so, when it has looked for long enough', async () => {
+test('a fetch that finds no provider reports that after its timeout', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 3 })
   const fetcher = await world.peer('fetcher')
@@ -320,7 +320,7 @@ test('without any provider it says so, when it has looked for long enough', asyn
   assert.ok(tookMs >= times.lookUpMs && tookMs < times.lookUpMs + times.dialMs, `${tookMs} ms`)
 })
 
-test('providers that are dead or have nothing are named or counted in the reason', async () => {
+test('the error names or counts the providers that are dead or lack the content', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 3 })
   const dead = await world.provider('dead', dag.blocks)
@@ -358,7 +358,7 @@ test('a provider that comes late is found, and one that gets the missing block l
   await assertHas(fetcher, dag)
 })
 
-test('a signal ends it with its reason; what had come is kept and not fetched again', async () => {
+test('an aborted fetch throws the reason, and received blocks are not fetched again', async () => {
   await using world = new World()
   const dag = largeDag()
   const provider = await world.provider('provider', dag.blocks, { bytesPerSecond: 10 * MiB })
@@ -376,7 +376,7 @@ test('a signal ends it with its reason; what had come is kept and not fetched ag
   await assertHas(fetcher, dag)
 })
 
-test('after a crash of the fetcher the next fetch brings what is missing', async () => {
+test('after a crash, the next fetch gets the missing blocks', async () => {
   await using world = new World()
   const dag = largeDag()
   await world.provider('provider', dag.blocks)
@@ -392,7 +392,7 @@ test('after a crash of the fetcher the next fetch brings what is missing', async
   await assertHas(after, dag)
 })
 
-test('a crash in the middle of a slow fetch costs a second of it', async () => {
+test('a crash during a slow fetch loses only a second of transfer', async () => {
   await using world = new World()
   const dag = largeDag()
   await world.provider('provider', dag.blocks, { bytesPerSecond: 10 * MiB })
@@ -410,7 +410,7 @@ test('a crash in the middle of a slow fetch costs a second of it', async () => {
   await assertHas(after, dag)
 })
 
-test('one block is given verified, one that nobody has does not hold up the others', async () => {
+test('a single block is returned verified, and an unavailable one does not delay others', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 3 })
   await world.provider('provider', dag.blocks)
@@ -427,7 +427,7 @@ test('one block is given verified, one that nobody has does not hold up the othe
   await world.clock.until(session[Symbol.asyncDispose]())
 })
 
-test('a block that somebody waits for does not wait behind the rest of a large fetch', async () => {
+test('a block that a caller waits for overtakes the rest of a large fetch', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 64, leafBytes: MiB, width: 64 })
   await world.provider('provider', dag.blocks, { bytesPerSecond: 8 * MiB })
@@ -444,7 +444,7 @@ test('a block that somebody waits for does not wait behind the rest of a large f
   await assertHas(fetcher, dag)
 })
 
-test('a provider does not send faster than its line carries', async () => {
+test('a provider does not send faster than its link allows', async () => {
   await using world = new World()
   const dag = largeDag()
   const { network } = await world.provider('provider', dag.blocks, { bytesPerSecond: 10 * MiB })
@@ -460,7 +460,7 @@ test('a provider does not send faster than its line carries', async () => {
   assert.ok(most > 0 && most < 3 * MiB, `${most} bytes were on their way at once`)
 })
 
-test('a fetch goes on over a better line as soon as there is one, and nothing is lost by that', async () => {
+test('a fetch migrates to a better connection as soon as there is one, without loss', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 64, leafBytes: MiB / 4, width: 64 })
   const provider = await world.provider('provider', dag.blocks, { delayMs: 10, bytesPerSecond: MiB })

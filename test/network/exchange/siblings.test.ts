@@ -29,7 +29,7 @@ for (const delayMs of [0, 30, 3_000])
     await assertHas(peer, dag)
   })
 
-test('a fetch keeps what another one has asked for without keeping it', async () => {
+test('a fetch stores a shared block even if the fetch that requested it does not', async () => {
   await using world = new World()
   const provider = await world.provider('provider', dag.blocks, line)
   const peer = await world.peer('fetcher')
@@ -38,7 +38,7 @@ test('a fetch keeps what another one has asked for without keeping it', async ()
   await assertHas(peer, dag)
 })
 
-test('a fetch goes on when the one that it waited for is stopped', async () => {
+test('a fetch continues when the fetch that it waited for is stopped', async () => {
   await using world = new World()
   await world.provider('provider', dag.blocks, line)
   const peer = await world.peer('fetcher')

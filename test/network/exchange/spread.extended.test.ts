@@ -91,7 +91,7 @@ test('with more holders than a fetch has suppliers, idle suppliers are replaced'
   assert.ok(streams <= exchangeLimits.suppliersMax + limits.fetchPeersMax, `${streams} streams`)
 })
 
-test('it does not give up before every member has been asked', async () => {
+test('a fetch does not give up before every member has been asked', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 3 })
   const members = await spread(world, [], { holders: 200, groupBlocks: 1 })
@@ -102,7 +102,7 @@ test('it does not give up before every member has been asked', async () => {
   await assertHas(fetcher, dag)
 })
 
-test('members are left alone while the providers have everything', async () => {
+test('other members are not asked while the providers have everything', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 200, leafBytes: 10 * KiB })
   await world.provider('lacking', [])
@@ -129,7 +129,7 @@ test('a small fetch from a hint makes no search, and a hint that lacks the conte
   assert.ok(world.clock.monotonicMs() < exchangeLimits.hintHeadStartMs)
 })
 
-test('content that nobody has fails in the usual time and words, after few lookups', async () => {
+test('unavailable content fails with the usual timeout and message, after few lookups', async () => {
   await using world = new World()
   const cids = Array.from({ length: 500 }, () => leafOf(10).cid)
   const members = await spread(world, [], { holders: 10, groupBlocks: 1 })
@@ -148,7 +148,7 @@ test('content that nobody has fails in the usual time and words, after few looku
   assert.equal(world.clock.pendingTimers, 0)
 })
 
-test('more unavailable blocks than a fetch holds at a time do not keep the rest from coming', async () => {
+test('more unavailable blocks than the frontier holds do not stall the remaining blocks', async () => {
   await using world = new World()
   const lost = Array.from({ length: limits.fetchFrontierMax + 10 }, () => leafOf(8).cid)
   const { leaves } = dagOf({ leaves: 50 })

@@ -1,5 +1,5 @@
-// The books of a fetch against a dumb oracle: every want is brought as long as one supplier has it, no supplier is asked twice
-// for what it lacks, and no block is out with more than two.
+// Checks `Wants` against a simple oracle: every block that some supplier has is delivered, no supplier is asked twice
+// for a block that it lacks, and no block is outstanding at more than two suppliers.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -11,7 +11,7 @@ const blocks = Array.from({ length: 12 }, (_, index) => Block.of(codecs.raw, Buf
 const peers = ['a', 'b', 'c'] as PeerId[]
 const text = (index: number) => blocks[index]!.cid.toString()
 
-test('first come first served, urgent ones before all', () => {
+test('wants are assigned in FIFO order, urgent ones first', () => {
   const wants = new Wants()
   for (const { cid } of blocks.slice(0, 4)) wants.add(cid)
   wants.add(blocks[5]!.cid, { urgent: true })
@@ -20,7 +20,7 @@ test('first come first served, urgent ones before all', () => {
   assert.equal(wants.add(blocks[0]!.cid), false)
 })
 
-test('what one lacks goes to another, and back in line when all lack it', () => {
+test('a want that one supplier lacks is assigned to another, and requeued when all lack it', () => {
   const wants = new Wants()
   wants.add(blocks[0]!.cid)
   const [a, b] = peers as [PeerId, PeerId]
@@ -35,7 +35,7 @@ test('what one lacks goes to another, and back in line when all lack it', () => 
   assert.equal(wants.assign(a, 5).length, 1)
 })
 
-test('what is out with silent suppliers only may be taken over as if nobody had been asked', () => {
+test('wants outstanding only at silent suppliers can be stolen as if unassigned', () => {
   const wants = new Wants()
   const [a, b, c] = peers as [PeerId, PeerId, PeerId]
   for (const { cid } of blocks) wants.add(cid)
@@ -46,7 +46,7 @@ test('what is out with silent suppliers only may be taken over as if nobody had 
   assert.equal(wants.steal(c, { most: 6, few: 2, silent: new Set([a, b]) }).length, 6)
 })
 
-test('whatever the suppliers do, everything that one of them has is brought', () => {
+test('every block that some supplier has is delivered, however the suppliers behave', () => {
   const has = fc.array(fc.tuple(...peers.map(() => fc.boolean())), { minLength: 12, maxLength: 12 })
   const turn = fc.record({ who: fc.nat(2), most: fc.nat(4), goes: fc.integer({ min: 0, max: 9 }).map((n) => n === 0) })
   fc.assert(

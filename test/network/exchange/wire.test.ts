@@ -1,4 +1,4 @@
-// Both wire formats: what is written can be read, and nothing that anybody sends does more than be refused.
+// Both wire formats: encoded messages decode to the same values, and malformed input is refused cleanly.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -6,10 +6,16 @@ import { CID } from 'multiformats/cid'
 import { ByteReader } from '../../../src/base/frames.ts'
 import { fields } from '../../../src/base/protobuf.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
-import { limits } from '../../../src/core/limits.ts'
-import { blockPart, messageOf, presencePart, readMessage, wantPart } from '../../../src/network/exchange/bitswap-message.ts'
+import {
+  blockPart,
+  messageOf,
+  presencePart,
+  readMessage,
+  wantPart,
+} from '../../../src/network/exchange/bitswap-message.ts'
 import { decodeQuestion, encodeQuestion } from '../../../src/network/exchange/blocks-protocol.ts'
 import { ExchangeError } from '../../../src/network/exchange/errors.ts'
+import { exchangeLimits } from '../../../src/network/exchange/limits.ts'
 
 const bytes = fc.uint8Array({ maxLength: 300 })
 const block = bytes.map((content) => Block.of(codecs.raw, content))
@@ -22,7 +28,7 @@ const want = fc.record({
 
 async function unframed(pieces: Uint8Array[]): Promise<Uint8Array> {
   const rest = [pieces]
-  const frame = await new ByteReader(async () => rest.shift()).frame(limits.bitswapMessageBytesMax)
+  const frame = await new ByteReader(async () => rest.shift()).frame(exchangeLimits.bitswapMessageBytesMax)
   return frame ?? new Uint8Array(0)
 }
 
@@ -36,7 +42,7 @@ function heard(message: Uint8Array) {
   }
 }
 
-test('Bitswap messages say the same after the wire', () =>
+test('Bitswap messages survive an encoding round trip', () =>
   fc.assert(
     fc.asyncProperty(
       fc.array(want),
@@ -69,7 +75,7 @@ test('Bitswap messages say the same after the wire', () =>
     ),
   ))
 
-test('a Bitswap message in bytes that another implementation wrote', () => {
+test('a Bitswap message from another implementation is decoded', () => {
   const cid = CID.parse('QmdfTbBqBPQ7VNxZEYEj14VmRuZBkqFbiwReogJgS1zR1n')
   const entry = Buffer.concat([Buffer.from('0a22', 'hex'), cid.bytes, Buffer.from('10012801', 'hex')])
   const message = Buffer.concat([Buffer.from([0x0a, entry.length + 2, 0x0a, entry.length]), entry])
@@ -92,7 +98,7 @@ test('all wants of a message are in one want-list, since some readers keep only 
   assert.equal(heard(message).wants.length, 2)
 })
 
-test('questions of the block protocol say the same after the wire', () =>
+test('block protocol requests survive an encoding round trip', () =>
   fc.assert(
     fc.asyncProperty(fc.constantFrom('want' as const, 'have' as const), fc.array(block), async (question, blocks) => {
       const cids = blocks.map(({ cid }) => cid)
@@ -106,7 +112,7 @@ for (const [name, decode] of [
   ['Bitswap', heard],
   ['block protocol', (bytes: Uint8Array) => [...decodeQuestion(bytes).cids]],
 ] as const)
-  test(`any bytes are refused or understood by ${name}, nothing else`, () =>
+  test(`${name} either decodes arbitrary bytes or refuses them cleanly`, () =>
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (garbage) => {
         try {

@@ -1,17 +1,17 @@
-// Peers for tests of the exchange: the real exchange and store over the twins of network, disk and clock, so that hours of
-// waiting take a moment and every run is the same.
+// Peers for tests of the exchange: the real exchange and store over a simulated network, disk and clock, so that hours
+// of waiting take a moment and runs are deterministic.
 import assert from 'node:assert/strict'
 import { sleep } from '../../../src/base/clock.ts'
 import { silentLog } from '../../../src/base/log.ts'
+import { linksOf } from '../../../src/content/files/unixfs/links.ts'
+import { openMemoryStore } from '../../../src/content/store/memory.ts'
+import { MemoryDisk } from '../../../src/content/store/memory-disk.ts'
+import type { Store } from '../../../src/content/store/open.ts'
 import type { Block } from '../../../src/core/block.ts'
 import type { Provider } from '../../../src/core/peer.ts'
 import type { BlockStore, FetchOptions, FetchReport, FindProviders } from '../../../src/core/ports.ts'
 import { blocksProtocol } from '../../../src/network/exchange/blocks-protocol.ts'
 import { type Exchange, openExchange } from '../../../src/network/exchange/exchange.ts'
-import { linksOf } from '../../../src/content/files/unixfs/links.ts'
-import { openMemoryStore } from '../../../src/content/store/memory.ts'
-import { MemoryDisk } from '../../../src/content/store/memory-disk.ts'
-import type { Store } from '../../../src/content/store/open.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { type Line, NetworkTwin, type PeerTwin } from '../../twins/network.ts'
 import type { Dag } from './dags.ts'
@@ -60,6 +60,7 @@ export class World implements AsyncDisposable {
       onlyBitswap = false,
       disk = new MemoryDisk(),
       diskMs = 0,
+      asksConnected,
       backgroundRate,
       uploadRate,
       downloadRate,
@@ -72,7 +73,7 @@ export class World implements AsyncDisposable {
     const served = lies ? lying(store, lies === true ? blocks : lies) : store
     const deps = { network, store: served, linksOf, findProviders, clock, log: silentLog }
     const exchange = await openExchange(
-      { ...deps, members: () => members.map(({ network }) => network.info) },
+      { ...deps, asksConnected, members: () => members.map(({ network }) => network.info) },
       { backgroundRate, uploadRate, downloadRate },
     )
     if (onlyBitswap) network.accepts = (protocol) => protocol !== blocksProtocol

@@ -8,11 +8,11 @@ import fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
 import type { Claim } from '../../../src/core/member.ts'
 import { sleepersOf } from '../../../src/core/member.ts'
+import { simulatedSigner } from '../../../src/lab/sim/proofs.ts'
 import { decodeEntry, isGenuine, isZone, signClaim, signNotice } from '../../../src/network/members/claim.ts'
 import { MembersError } from '../../../src/network/members/errors.ts'
 import { merge, viewOf } from '../../../src/network/members/merge.ts'
 import { answers, type Request, requests, rumours } from '../../../src/network/members/messages.ts'
-import { simulatedSigner } from '../../../src/lab/sim/proofs.ts'
 import { newPeerId } from '../../twins/dht.ts'
 
 const random = seededRandom(2)
@@ -36,7 +36,7 @@ test('a claim and a notice come back as they were signed', () => {
   assert.ok(isGenuine(simulatedSigner(other), notice))
 })
 
-test('no changed byte goes through', () => {
+test('an entry with any changed byte is refused', () => {
   const { bytes } = signClaim(signer, claim)
   for (let at = 0; at < bytes.byteLength; at++) {
     const forged = bytes.slice()
@@ -51,12 +51,12 @@ test('no changed byte goes through', () => {
   }
 })
 
-test('nobody makes claims of others', () => {
+test('a claim signed by another peer is refused', () => {
   const forged = signClaim(signer, { ...claim, peer: other })
   assert.equal(isGenuine(signer, decodeEntry(forged.bytes)), false)
 })
 
-test('what is out of bounds is refused whoever signed it', () => {
+test('fields out of bounds are refused even with a valid signature', () => {
   const bad: Partial<Record<keyof Claim, unknown>>[] = [
     { peer: 'x'.repeat(65) },
     { peer: 'not base58!' },
@@ -85,7 +85,7 @@ test('what is out of bounds is refused whoever signed it', () => {
   })
 })
 
-test('an entry has one form: nothing can be put before, after or between', () => {
+test('an entry has one encoding, and extra bytes anywhere are refused', () => {
   const { bytes } = signClaim(signer, claim)
   assert.throws(() => decodeEntry(Uint8Array.of(...bytes, 0)), { code: 'CLAIM_INVALID' })
   // The same list with its length in a longer form.
@@ -140,7 +140,7 @@ test('messages come back as they were sent', () => {
   assert.deepEqual(answers.compare.decode(answers.compare.encode({ ids })), { ids })
 })
 
-test('garbage is an error with a sentence, never a crash', () => {
+test('garbage causes an error with a message, never a crash', () => {
   const messages = [requests, rumours, ...Object.values(answers)]
   const readers = [decodeEntry, ...messages.map(({ decode }) => decode)]
   const values = fc.oneof(
@@ -170,7 +170,7 @@ test('garbage is an error with a sentence, never a crash', () => {
   )
 })
 
-test('presence travels as one more address, and counts once every member knows it', () => {
+test('presence is encoded as an extra address, and applies once every member supports it', () => {
   const sleeper = signClaim(signer, { ...claim, presence: 'sometimes', knowsPresence: true })
   assert.deepEqual(decodeEntry(sleeper.bytes), sleeper)
   // As an earlier release reads it.

@@ -1,5 +1,5 @@
-// Members on the fabric of the simulation, for tests of the whole component: machines that run, crash and come back with or
-// without their disk, and say everything over real calls. What is simulated is told in src/sim.
+// Runs members on the simulated network of src/lab/sim, for tests of the whole component. Machines run, crash and
+// restart with or without their disk, and communicate through the real call layer.
 import { silentLog } from '../../../src/base/log.ts'
 import { type Random, seededRandom } from '../../../src/base/random.ts'
 import { Scope } from '../../../src/base/scope.ts'
@@ -7,10 +7,10 @@ import { runWorkers } from '../../../src/base/worker.ts'
 import { type CallsDeps, type CallsOptions, openCalls } from '../../../src/core/calls/calls.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
 import type { AnswerCall, Broadcast, Calls } from '../../../src/core/ports.ts'
-import { type Members, openMembers } from '../../../src/network/members/members.ts'
-import { Gossip } from '../../../src/lab/sim/broadcast.ts'
+import { SimulatedGossip } from '../../../src/lab/sim/broadcast.ts'
 import { PeerClock } from '../../../src/lab/sim/clock.ts'
 import { simulatedAdmission, simulatedSigner } from '../../../src/lab/sim/proofs.ts'
+import { type Members, openMembers } from '../../../src/network/members/members.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { newPeerId } from '../../twins/dht.ts'
 import { NetworkTwin, type PeerTwin } from '../../twins/network.ts'
@@ -28,7 +28,7 @@ export interface MachineOptions {
 export class TwinCluster implements AsyncDisposable {
   readonly clock = new VirtualClock()
   readonly network = new NetworkTwin(this.clock)
-  readonly gossip = new Gossip(this.network.fabric)
+  readonly gossip = new SimulatedGossip(this.network.fabric)
   readonly random: Random
   readonly machines: Machine[] = []
   /** While true, broadcasts reach nobody. */

@@ -1,13 +1,12 @@
-// The rules of one detector, each alone: what counts against a member, what counts more, and when it is this peer itself
-// that is ill. Everything that others do is played by the test.
+// The rules of a single failure detector, tested one by one: how it weighs evidence against a member, and when it
+// considers itself unhealthy. The test plays all other members.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { seededRandom } from '../../../src/base/random.ts'
-import { limits } from '../../../src/core/limits.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
-import { times } from '../../../src/core/times.ts'
 import { Detector } from '../../../src/network/members/detector.ts'
 import type { DetectorAction, DetectorEvent } from '../../../src/network/members/detector-events.ts'
+import { memberLimits, memberTimes } from '../../../src/network/members/limits.ts'
 import { confirmationsWanted, suspicionMs } from '../../../src/network/members/suspicion.ts'
 import { newPeerId } from '../../twins/dht.ts'
 
@@ -66,7 +65,7 @@ function allBut(silent: PeerId | undefined, helpers: boolean | undefined): Reply
   }
 }
 
-test('a peer that is well probes three members a second, and everyone within two walks', () => {
+test('a healthy peer probes three members a second, and all within two passes', () => {
   const stage = new Stage(10, allAnswer)
   stage.runFor(60_000)
   assert.ok(Math.abs(stage.count('ping') - 180) <= 3, `${stage.count('ping')}`)
@@ -78,7 +77,7 @@ test('a peer that is well probes three members a second, and everyone within two
   }
 })
 
-test('every walk has an order of its own', () => {
+test('each pass uses a different order', () => {
   const stage = new Stage(10, allAnswer)
   stage.runFor(30_000)
   const pinged = stage.actions.flatMap((action) => (action.kind === 'ping' ? [action.peer] : []))
@@ -94,7 +93,7 @@ test('a member that only helpers reach is alive', () => {
   assert.ok(stage.count('ask') > 0)
 })
 
-test('helpers that say no leave us as fast as we were; helpers that say nothing slow us down', () => {
+test('silent helpers slow probing down, and negative answers do not', () => {
   const pings = [false, undefined].map((helpers) => {
     const stage = new Stage(8, allAnswer)
     // One of them is silent, and everyone says that it lives, so that it is probed for ever.
@@ -122,7 +121,7 @@ test('late timers slow us down, and in the end a late peer still notices a death
   assert.equal(ill.detector.livenessOf(ill.others[0]!), 'dead')
 })
 
-test('an answer that lies behind a late timer counts', () => {
+test('an answer queued behind a late timer counts', () => {
   const stage = new Stage(3, () => {})
   stage.runFor(stage.detector.dueMs)
   const pings = stage.actions.filter((action) => action.kind === 'ping')
@@ -137,21 +136,21 @@ test('an answer that lies behind a late timer counts', () => {
   assert.equal(stage.count('ask'), 0)
 })
 
-test('time in which we did not run shortens nobody else his time to object', () => {
+test('a local pause does not shorten a suspect’s time to refute', () => {
   const stage = new Stage(5, allAnswer)
   const [peer, from] = stage.others as [PeerId, PeerId]
   stage.runFor(3_000)
   stage.reply = () => {}
   stage.feed({ kind: 'opinion', opinion: { peer, incarnation: 1, liveness: 'suspect', from } })
-  stage.nowMs += 2 * times.suspicionMostMs
+  stage.nowMs += 2 * memberTimes.suspicionMostMs
   stage.feed({ kind: 'tick', wallMs: stage.nowMs })
-  stage.runFor(times.suspicionMinMs - times.probeEveryMs)
+  stage.runFor(memberTimes.suspicionMinMs - memberTimes.probeEveryMs)
   assert.equal(stage.detector.livenessOf(peer), 'suspect')
-  stage.runFor(times.suspicionMostMs)
+  stage.runFor(memberTimes.suspicionMostMs)
   assert.equal(stage.detector.livenessOf(peer), 'dead')
 })
 
-test('a death that others tell of is a doubt as long as our own ears say otherwise', () => {
+test('a reported death is only a suspicion if the member was recently in contact', () => {
   const stage = new Stage(5, () => {})
   const [peer, from] = stage.others as [PeerId, PeerId]
   const opinion = { peer, incarnation: 1, liveness: 'dead', from } as const
@@ -171,7 +170,7 @@ test('a death that others tell of is a doubt as long as our own ears say otherwi
   assert.equal(stage.detector.livenessOf(peer), 'alive')
 })
 
-test('a death that others tell of is believed of somebody who was not heard lately', () => {
+test('a reported death is accepted if the member was not recently in contact', () => {
   const stage = new Stage(5, () => {})
   const [peer, from] = stage.others as [PeerId, PeerId]
   stage.feed({ kind: 'opinion', opinion: { peer, incarnation: 0, liveness: 'dead', from } })
@@ -186,7 +185,7 @@ test('a death that others tell of is believed of somebody who was not heard late
   assert.equal(stage.detector.livenessOf(peer), 'alive')
 })
 
-test('doubts about ourselves are refuted, those of the past and of what nobody has claimed are not', () => {
+test('a peer refutes suspicions only about its current incarnation', () => {
   const stage = new Stage(3, allAnswer)
   const [from] = stage.others as [PeerId]
   const doubt = (incarnation: number) =>
@@ -197,7 +196,7 @@ test('doubts about ourselves are refuted, those of the past and of what nobody h
   for (const never of [4, Number.MAX_SAFE_INTEGER]) assert.deepEqual(doubt(never), [])
 })
 
-test('a doubt that its subject could never answer is not heard', () => {
+test('a suspicion that its subject could never refute is ignored', () => {
   const stage = new Stage(3, allAnswer)
   const [peer, from] = stage.others as [PeerId, PeerId]
   const incarnation = Number.MAX_SAFE_INTEGER
@@ -206,7 +205,7 @@ test('a doubt that its subject could never answer is not heard', () => {
   assert.deepEqual([stage.detector.livenessOf(peer), stage.detector.doubtAbout(peer)], ['alive', undefined])
 })
 
-test('a connection that is lost is a reason to look at once, and none to suspect', () => {
+test('a lost connection triggers an immediate probe, but no suspicion', () => {
   const stage = new Stage(5, allAnswer)
   const [peer] = stage.others as [PeerId]
   const [action] = stage.feed({ kind: 'lost', peer })
@@ -217,7 +216,7 @@ test('a connection that is lost is a reason to look at once, and none to suspect
   assert.equal(stage.count('ping'), 2)
 })
 
-test('who cannot be reached for certain is suspected as soon as the helpers have said so', () => {
+test('an unreachable member is suspected as soon as the helpers confirm it', () => {
   const stage = new Stage(5, () => {})
   const [peer] = stage.others as [PeerId]
   stage.reply = (action) => {
@@ -239,14 +238,14 @@ test('a suspicion shrinks with every accuser, and grows with the cluster', () =>
       },
       members,
     )
-  assert.equal(lasts(1, 2), times.suspicionMinMs)
-  assert.equal(lasts(1, 5), times.suspicionMostMs)
+  assert.equal(lasts(1, 2), memberTimes.suspicionMinMs)
+  assert.equal(lasts(1, 5), memberTimes.suspicionMostMs)
   assert.ok(lasts(2, 5) < lasts(1, 5) && lasts(3, 5) < lasts(2, 5))
-  assert.ok(Math.abs(lasts(1 + limits.confirmationsMax, 5) - times.suspicionMinMs) < 1)
+  assert.ok(Math.abs(lasts(1 + memberLimits.confirmationsMax, 5) - memberTimes.suspicionMinMs) < 1)
   assert.ok(lasts(4, 1_000) > 2.5 * lasts(4, 10))
 })
 
-test('who slept probes nobody until all were met again, and old doubts begin anew', () => {
+test('after a sleep, probing waits for reconnection and old suspicions restart', () => {
   const stage = new Stage(5, allAnswer)
   const [peer, from] = stage.others as [PeerId, PeerId]
   stage.runFor(3_000)
@@ -261,15 +260,15 @@ test('who slept probes nobody until all were met again, and old doubts begin ane
     stage.feed({ kind: 'tick', wallMs: stage.nowMs }).map(({ kind }) => kind),
     ['redial'],
   )
-  stage.runFor(times.suspicionAfterSleepMs / 2)
+  stage.runFor(memberTimes.suspicionAfterSleepMs / 2)
   stage.feed({ kind: 'opinion', opinion: { peer: from, incarnation: 1, liveness: 'dead', from: peer } })
   assert.equal(stage.count('ping'), before)
   assert.equal(stage.detector.livenessOf(peer), 'suspect')
   assert.equal(stage.detector.livenessOf(from), 'alive')
   stage.feed({ kind: 'redialed' })
-  stage.runFor(times.probeDirectMs - 100)
+  stage.runFor(memberTimes.probeDirectMs - 100)
   assert.equal(stage.count('ask'), 0)
-  stage.runFor(times.suspicionMinMs - times.probeDirectMs)
+  stage.runFor(memberTimes.suspicionMinMs - memberTimes.probeDirectMs)
   assert.equal(stage.detector.livenessOf(peer), 'suspect')
   assert.ok(stage.count('ping') > before)
 })

@@ -26,7 +26,7 @@ for (const members of [2, 3, 4, 5, 8]) {
   })
 }
 
-test('no living member is called dead in ten minutes of a network that loses a fifth', () => {
+test('no live member is declared dead in ten minutes with 20% message loss', () => {
   for (const seed of seeds.slice(0, 4)) {
     const swarm = new Swarm({ members: 5, seed, loss: 0.2 })
     swarm.runFor(600_000)
@@ -49,7 +49,7 @@ test('members that are paused for a moment again and again neither call others d
   }
 })
 
-test('a member that was paused for long accuses nobody when it goes on, and is alive again at all', () => {
+test('after a long pause a member suspects nobody, and all see it alive again', () => {
   for (const seed of seeds) {
     const swarm = new Swarm({ members: 5, seed })
     swarm.runFor(5_000)
@@ -64,7 +64,7 @@ test('a member that was paused for long accuses nobody when it goes on, and is a
   }
 })
 
-test('a laptop that wakes meets everyone before it suspects anyone', () => {
+test('a laptop that wakes reconnects to all members before it suspects any', () => {
   for (const seed of seeds.slice(0, 4)) {
     const swarm = new Swarm({ members: 5, seed })
     swarm.runFor(5_000)
@@ -93,7 +93,7 @@ test('a wall clock that jumps while timers go on is taken for sleep, and harms n
   assert.deepEqual(swarm.changes, [])
 })
 
-test('one member that hears nothing slows down, and the others are not taken in', () => {
+test('a member that receives nothing slows down, and does not mislead the others', () => {
   for (const seed of seeds.slice(0, 4)) {
     const swarm = new Swarm({ members: 8, seed })
     swarm.runFor(5_000)
@@ -124,7 +124,7 @@ test('what a member sends does not grow with the number of members, and no messa
   console.log(`bytes/s per member at 5, 50, 500: ${rates.map(Math.round).join(', ')}`)
 })
 
-test('news travel in bounded messages, and reach all of a large cluster without any broadcast', () => {
+test('updates reach all of a large cluster in bounded messages, without a broadcast', () => {
   const swarm = new Swarm({ members: 200, seed: 3, loss: 0.05 })
   swarm.runFor(2_000)
   const news = swarm.nodes.slice(0, 40)

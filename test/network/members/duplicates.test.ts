@@ -4,9 +4,9 @@ import { test } from 'node:test'
 import { silentLog } from '../../../src/base/log.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
-import { times } from '../../../src/core/times.ts'
-import { MemberList } from '../../../src/network/members/member-list.ts'
 import { simulatedSigner } from '../../../src/lab/sim/proofs.ts'
+import { memberTimes } from '../../../src/network/members/limits.ts'
+import { MemberList } from '../../../src/network/members/member-list.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { newPeerId } from '../../twins/dht.ts'
 import { MemoryTable } from '../../twins/table.ts'
@@ -58,12 +58,12 @@ test('two copies of one peer notice each other, stop outbidding, and forget a co
     `claimed ${later.join()} times in an hour`,
   )
   assert.ok(original.duplicate && copy.duplicate, 'they are still there')
-  await compare(clock, third, [original], 3 * times.outbidWithinMs)
+  await compare(clock, third, [original], 3 * memberTimes.outbidWithinMs)
   assert.equal(original.duplicate, undefined)
   assert.equal(third.claimOf(self)?.zone, 'cellar', 'the one that is left holds')
 })
 
-test('a peer that lost its disk is no copy of itself, whatever others remember', async () => {
+test('a peer that lost its disk is not reported as a duplicate', async () => {
   const clock = new VirtualClock()
   const lost = open(clock, self, { zone: 'cellar', table: new MemoryTable() })
   const past: Uint8Array[] = []

@@ -1,4 +1,4 @@
-// Several that want to meet the same member at once.
+// Concurrent callers that connect to the same member share one handshake, and can abort independently.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLog } from '../../../src/base/log.ts'
@@ -10,7 +10,7 @@ import { answers } from '../../../src/network/members/messages.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { newPeerId } from '../../twins/dht.ts'
 
-test('whoever gives a handshake up does not end it for others that wait for it', async () => {
+test('a caller that aborts a shared handshake does not end it for the others', async () => {
   const clock = new VirtualClock()
   const random = seededRandom(1)
   const peer = newPeerId(random)

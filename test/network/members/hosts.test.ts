@@ -1,5 +1,5 @@
-// Members over real connections of this machine: that the ports of the host do what the component needs of them. How members
-// behave is tested in simulated clusters; here they only meet, agree, and let one of another cluster stay outside.
+// Members over real local connections, to check the host's implementations of the ports. Behavior is tested in
+// simulated clusters; here members only connect, agree on a view, and refuse a peer of another cluster.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { systemClock } from '../../../src/base/clock.ts'
@@ -10,9 +10,9 @@ import { WorkerLoop } from '../../../src/base/worker.ts'
 import { openCalls } from '../../../src/core/calls/calls.ts'
 import { type Members, openMembers } from '../../../src/network/members/members.ts'
 import type { Host } from '../../../src/network/p2p/host.ts'
-import { addressOf, testHost } from '../p2p/hosts.ts'
 import { MemoryTable } from '../../twins/table.ts'
 import { until } from '../../twins/until.ts'
+import { addressOf, testHost } from '../p2p/hosts.ts'
 
 async function memberOn(host: Host, zone: string, scope: Scope): Promise<Members> {
   const deps = { ...host, clock: systemClock, random: systemRandom, log: silentLog, table: new MemoryTable() }

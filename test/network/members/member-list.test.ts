@@ -1,16 +1,16 @@
-// The list of members by itself: what it has said is what is read again after a restart.
+// The member list in isolation: the state that it has reported is the state that it loads after a restart.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLog } from '../../../src/base/log.ts'
 import { seededRandom } from '../../../src/base/random.ts'
+import { simulatedSigner } from '../../../src/lab/sim/proofs.ts'
 import { signClaim } from '../../../src/network/members/claim.ts'
 import { MemberList } from '../../../src/network/members/member-list.ts'
-import { simulatedSigner } from '../../../src/lab/sim/proofs.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { newPeerId } from '../../twins/dht.ts'
 import { MemoryTable } from '../../twins/table.ts'
 
-test('who is forgotten while he says something of himself stays forgotten after a restart', async () => {
+test('a member that is forgotten while its claim arrives stays forgotten after a restart', async () => {
   const random = seededRandom(1)
   const [signer, other] = [simulatedSigner(newPeerId(random)), simulatedSigner(newPeerId(random))]
   const fields = { state: 'joined', zone: 'home', capacity: 1, addresses: [] as string[] } as const

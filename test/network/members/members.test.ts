@@ -1,12 +1,12 @@
-// The whole component, several of it, in one virtual cluster: joining, claiming, forgetting, leaving, coming back, with and
-// without a disk, and what those get who do not belong.
+// Several instances of the whole component in a simulated cluster: joining, claiming, forgetting, leaving, returning
+// with and without a disk, and the treatment of non-members.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encode } from '@ipld/dag-cbor'
 import type { PeerId } from '../../../src/core/peer.ts'
+import { simulatedSigner } from '../../../src/lab/sim/proofs.ts'
 import { decodeEntry, signClaim, signNotice } from '../../../src/network/members/claim.ts'
 import { answers, type Rumour, requests } from '../../../src/network/members/messages.ts'
-import { simulatedSigner } from '../../../src/lab/sim/proofs.ts'
 import { MemoryTable } from '../../twins/table.ts'
 import { type Machine, TwinCluster } from './cluster.ts'
 
@@ -82,7 +82,7 @@ test('a member that crashes is dead within 5 s at all others, stays in the view,
   assert.equal(victim.members.view().epoch, epoch)
 })
 
-test('a line that breaks makes nobody dead, and is made again', async () => {
+test('a broken connection is restored, and no member is declared dead', async () => {
   await using cluster = new TwinCluster(4)
   const machines = await cluster.start(3)
   const [a, b] = machines as [Machine, Machine]
@@ -95,7 +95,7 @@ test('a line that breaks makes nobody dead, and is made again', async () => {
   await cluster.until('they have met again', () => a.members.proven(b.peer) && b.members.proven(a.peer), 70_000)
 })
 
-test('a machine that wakes where its lines have died meets everyone before it suspects anyone', async () => {
+test('a machine that wakes with dead connections reconnects before it suspects any member', async () => {
   await using cluster = new TwinCluster(18)
   const [a, b, c] = (await cluster.start(3)) as [Machine, Machine, Machine]
   const thought: string[] = []
@@ -114,7 +114,7 @@ test('a machine that wakes where its lines have died meets everyone before it su
   assert.ok([b, c].every((other) => livenessAt(a, other) === 'alive' && livenessAt(other, a) === 'alive'))
 })
 
-test('forged claims are dropped, replayed ones change nothing, and strangers are not heard', async () => {
+test('forged claims are dropped, replayed ones change nothing, and non-members are ignored', async () => {
   await using cluster = new TwinCluster(5)
   const [a, b, c] = (await cluster.start(3)) as [Machine, Machine, Machine]
   const old = b.members.claims()
@@ -184,7 +184,7 @@ test('a member that was forgotten stays out, with its disk and without, and says
   assert.equal(a.members.learn([signClaim(simulatedSigner(c.peer), { ...claim, peer: c.peer }).bytes]), false)
 })
 
-test('a member that runs hears that it was forgotten, and nothing breaks', async () => {
+test('a running member learns that it was forgotten, without errors', async () => {
   await using cluster = new TwinCluster(7)
   const [a, b, c] = (await cluster.start(3)) as [Machine, Machine, Machine]
   cluster.isMute = true
@@ -201,7 +201,7 @@ test('a member that runs hears that it was forgotten, and nothing breaks', async
   assert.ok([a, b].every(({ members }) => !members.proven(c.peer)))
 })
 
-test('a member whose disk was wiped goes above its own past', async () => {
+test('a member whose disk was wiped claims a higher incarnation than before', async () => {
   await using cluster = new TwinCluster(8)
   const [a, b, c] = (await cluster.start(3)) as [Machine, Machine, Machine]
   for (let start = 0; start < 4; start++) {
@@ -245,7 +245,7 @@ test('leaving takes two steps, and a later start joins again', async () => {
   assert.ok(incarnationAt(b, c) > before)
 })
 
-test('a hub is no member and hears nothing', async () => {
+test('a hub is not a member and learns nothing about members', async () => {
   await using cluster = new TwinCluster(10)
   const [a, b] = (await cluster.start(2)) as [Machine, Machine]
   const hub = cluster.machine({ secret: undefined })
@@ -259,7 +259,7 @@ test('a hub is no member and hears nothing', async () => {
   assert.equal(hub.table.size, 0)
 })
 
-test('an own claim is durable before anybody hears of it, and a disk that fails keeps it here', async () => {
+test('a peer’s own claim is stored before it is sent, and is not sent if storing fails', async () => {
   await using cluster = new TwinCluster(11)
   const [a, b] = (await cluster.start(2)) as [Machine, Machine]
   b.table.failWrites = new Error('the disk is gone')
@@ -282,7 +282,7 @@ test('an own claim is durable before anybody hears of it, and a disk that fails 
   )
 })
 
-test('addresses that change are claimed anew, but not all the time', async () => {
+test('changed addresses lead to a new claim, at a limited rate', async () => {
   await using cluster = new TwinCluster(12)
   const [a, b] = (await cluster.start(2)) as [Machine, Machine]
   const before = incarnationAt(a, b)
@@ -313,7 +313,7 @@ test('the view is the same object until it changes, and options are checked', as
     await assert.rejects(cluster.machine({ capacity }).start(), { code: 'CAPACITY_INVALID' })
 })
 
-test('a notice that somebody signed is believed from members only', async () => {
+test('a signed notice is accepted only from members', async () => {
   await using cluster = new TwinCluster(14)
   const [a, b] = (await cluster.start(2)) as [Machine, Machine]
   const stranger = cluster.machine({ secret: 'another' })
@@ -326,7 +326,7 @@ test('a notice that somebody signed is believed from members only', async () => 
   assert.deepEqual(a.seen(), sorted([a, b]))
 })
 
-test('a damaged entry on the disk is dropped and heard again', async () => {
+test('a damaged entry on disk is dropped and fetched again', async () => {
   await using cluster = new TwinCluster(15)
   const [a, b] = (await cluster.start(2)) as [Machine, Machine]
   await cluster.clock.until(a.stop())
@@ -349,7 +349,7 @@ test('nothing is left when members close', async () => {
   assert.equal(cluster.clock.pendingTimers, 0)
 })
 
-test('members that know the same say little, and a newcomer does not repeat what it was told', async () => {
+test('members with equal lists send little, and a newcomer does not resend the entries it received', async () => {
   await using cluster = new TwinCluster(17)
   const machines = await cluster.start(12)
   await cluster.clock.advance(60_000)
@@ -376,7 +376,7 @@ test('members that know the same say little, and a newcomer does not repeat what
   )
 })
 
-test('who answers a handshake without the secret is no member, whatever else it says', async () => {
+test('a peer that answers a handshake without the secret is not accepted as a member', async () => {
   await using cluster = new TwinCluster(19)
   const [a, b] = (await cluster.start(2)) as [Machine, Machine]
   const stranger = cluster.machine({ secret: 'another' })
@@ -394,7 +394,7 @@ test('who answers a handshake without the secret is no member, whatever else it 
   assert.ok(greeted > 2 && greeted < 15, `asked ${greeted} times`)
 })
 
-test('a doubt is refuted with a higher incarnation, once', async () => {
+test('a suspicion is refuted once, with a higher incarnation', async () => {
   await using cluster = new TwinCluster(20)
   const [a, b] = (await cluster.start(2)) as [Machine, Machine]
   const before = incarnationAt(b, a)
@@ -416,7 +416,7 @@ test('a claim that gossip lost and that is too large for probes is found when me
   await cluster.until('it is known', () => a.members.member(b.peer)?.addresses.length === 7, 60_000)
 })
 
-test('news are with everybody at once', async () => {
+test('updates reach all members at once', async () => {
   await using cluster = new TwinCluster(22)
   const machines = await cluster.start(10)
   await cluster.clock.until(machines[4]!.members.beginLeave())
@@ -424,7 +424,7 @@ test('news are with everybody at once', async () => {
   assert.ok(machines.every((machine) => machine.seen().length === 9))
 })
 
-test('doubts that come in masses are not written in masses', async () => {
+test('a flood of suspicions causes few disk writes', async () => {
   await using cluster = new TwinCluster(23)
   const [a, b] = (await cluster.start(2)) as [Machine, Machine]
   const { writes } = a.table
@@ -436,7 +436,7 @@ test('doubts that come in masses are not written in masses', async () => {
   assert.ok(a.table.writes - writes <= 6, `${a.table.writes - writes} writes in a second`)
 })
 
-test('a line that breaks is a reason to look at once', async () => {
+test('a broken connection triggers an immediate probe', async () => {
   await using cluster = new TwinCluster(24)
   const [a, b] = (await cluster.start(2)) as [Machine, Machine]
   for (let time = 0; time < 5; time++) {
@@ -449,7 +449,7 @@ test('a line that breaks is a reason to look at once', async () => {
   }
 })
 
-test('a member with another secret is told of, with what to do, until it connects again', async () => {
+test('a member with a different secret is reported with a remedy until it reconnects', async () => {
   await using cluster = new TwinCluster(24)
   const [a, b, c] = (await cluster.start(3)) as [Machine, Machine, Machine]
   await cluster.clock.until(b.stop())

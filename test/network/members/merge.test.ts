@@ -1,13 +1,13 @@
-// The laws of the list: whatever members hear, in whatever order and however often, they end with the same list. Checked
-// with generated entries; ends with the view and the digest, which follow from the list alone.
+// Property tests of merging: members that receive the same entries, in any order and any number of times, end with the
+// same list. The view and the digest depend only on that list.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
 import { epochOf } from '../../../src/core/member.ts'
+import { simulatedSigner } from '../../../src/lab/sim/proofs.ts'
 import { type Entry, signClaim, signNotice } from '../../../src/network/members/claim.ts'
 import { compareEntries, digestOf, type EntryMap, merge, viewOf } from '../../../src/network/members/merge.ts'
-import { simulatedSigner } from '../../../src/lab/sim/proofs.ts'
 import { newPeerId } from '../../twins/dht.ts'
 
 const random = seededRandom(1)
@@ -60,7 +60,7 @@ test('the order of entries about one peer is total, and equal only for the same 
   )
 })
 
-test('a higher incarnation holds, and a notice holds against all of them', () => {
+test('a higher incarnation wins, and a notice wins over any claim', () => {
   fc.assert(
     fc.property(entries, (list) => {
       for (const [peer, entry] of bookOf(list)) {
@@ -75,7 +75,7 @@ test('a higher incarnation holds, and a notice holds against all of them', () =>
   )
 })
 
-test('news are what changed, and digest and view follow from the map alone', () => {
+test('merge returns the changed entries, and digest and view depend only on the map', () => {
   fc.assert(
     fc.property(entries, entries, (a, b) => {
       const before = bookOf(a)
@@ -95,7 +95,7 @@ test('news are what changed, and digest and view follow from the map alone', () 
   )
 })
 
-test('the view has those who joined, and its epoch is the same in any order', () => {
+test('the view contains the joined members, and its epoch is independent of their order', () => {
   const joined = { incarnation: 1, zone: 'home', capacity: 5, addresses: [] }
   const states = ['joined', 'leaving', 'left', 'joined'] as const
   const all = states.map((state, at) => signClaim(signers[at]!, { ...joined, peer: peers[at]!, state }))

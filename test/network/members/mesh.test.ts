@@ -1,17 +1,17 @@
-// Whom members keep lines to: that all agree on it, that it holds together even when many are gone, that everybody has as
-// many lines as the others, and that little changes when one comes or goes.
+// The choice of neighbours is symmetric and balanced, keeps the mesh connected when many members fail, and changes
+// little when one joins or leaves.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
-import { limits } from '../../../src/core/limits.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
+import { memberLimits } from '../../../src/network/members/limits.ts'
 import { neighboursAmong, neighboursOf } from '../../../src/network/members/mesh.ts'
 import { newPeerId } from '../../twins/dht.ts'
 
 type Lines = ReadonlyMap<PeerId, ReadonlySet<PeerId>>
 
-const most = 2 * limits.meshCircles
+const most = 2 * memberLimits.meshCircles
 
 function peersOf(count: number, seed: number): PeerId[] {
   const random = seededRandom(seed)
@@ -49,13 +49,13 @@ function changed(before: Lines, after: Lines): string[] {
 const sizes = fc.oneof(fc.integer({ min: 1, max: 60 }), fc.integer({ min: 60, max: 300 }))
 
 test('a small cluster is a full mesh', () => {
-  for (const count of [1, 2, 5, limits.meshFullMax + 1]) {
+  for (const count of [1, 2, 5, memberLimits.meshFullMax + 1]) {
     const peers = peersOf(count, count)
     for (const [, others] of linesOf(peers)) assert.equal(others.size, count - 1)
   }
 })
 
-test('both ends want a line, nobody has more than he should, and all hang together', () => {
+test('the mesh is symmetric and connected, with a bounded number of neighbours', () => {
   const property = fc.property(sizes, fc.integer(), (count, seed) => {
     const peers = peersOf(count, seed)
     const lines = linesOf(peers)
@@ -63,7 +63,7 @@ test('both ends want a line, nobody has more than he should, and all hang togeth
       assert.ok(!others.has(peer))
       assert.ok(others.size <= most, `${others.size} lines`)
       // In a circle of few the same may stand beside one again and again.
-      assert.ok(others.size >= Math.min(count - 1, limits.meshCircles / 2), `${others.size} lines of ${count}`)
+      assert.ok(others.size >= Math.min(count - 1, memberLimits.meshCircles / 2), `${others.size} lines of ${count}`)
       for (const other of others) assert.ok(lines.get(other)?.has(peer), 'only one end wants a line')
     }
     assert.equal(reached(lines, peers[0]!).size, count)
@@ -78,7 +78,7 @@ test('the order in which others are known does not matter', () => {
   fc.assert(property, { numRuns: 20 })
 })
 
-test('among 500 everybody has about as many lines, and is three steps from anybody', () => {
+test('500 members have similar numbers of connections and are within three hops of each other', () => {
   const peers = peersOf(500, 7)
   const lines = linesOf(peers)
   const counts = [...lines.values()].map(({ size }) => size)
@@ -86,7 +86,7 @@ test('among 500 everybody has about as many lines, and is three steps from anybo
   for (const peer of peers.slice(0, 50)) assert.ok(Math.max(...reached(lines, peer).values()) <= 3)
 })
 
-test('it holds together when half of all are gone at once', () => {
+test('the mesh stays connected when half of the members fail at once', () => {
   const property = fc.property(fc.integer({ min: 40, max: 250 }), fc.integer(), (count, seed) => {
     const peers = peersOf(count, seed)
     const left = peers.slice(0, Math.ceil(count / 2))
@@ -97,16 +97,20 @@ test('it holds together when half of all are gone at once', () => {
   fc.assert(property, { numRuns: 30 })
 })
 
-test('one who joins or leaves changes few lines', () => {
-  const property = fc.property(fc.integer({ min: limits.meshFullMax + 2, max: 250 }), fc.integer(), (count, seed) => {
-    const peers = peersOf(count + 1, seed)
-    // Those to the newcomer, and for each circle the one that he stands between now.
-    assert.ok(changed(linesOf(peers.slice(1)), linesOf(peers)).length <= most + limits.meshCircles)
-  })
+test('a join or leave changes few connections', () => {
+  const property = fc.property(
+    fc.integer({ min: memberLimits.meshFullMax + 2, max: 250 }),
+    fc.integer(),
+    (count, seed) => {
+      const peers = peersOf(count + 1, seed)
+      // Those to the newcomer, and for each circle the one that he stands between now.
+      assert.ok(changed(linesOf(peers.slice(1)), linesOf(peers)).length <= most + memberLimits.meshCircles)
+    },
+  )
   fc.assert(property, { numRuns: 20 })
 })
 
-test('the living hang together however many are dead, and most of the dead are looked for', () => {
+test('live members stay connected however many are dead, and most dead ones keep a live neighbour', () => {
   const peers = peersOf(200, 3)
   const living = peers.slice(0, 20)
   const dead = new Set(peers.slice(20))

@@ -1,11 +1,11 @@
-// What probes carry: the least told first, each so many times, and no more doubts that a newer claim has answered.
+// Updates piggybacked on probes: the least sent come first, each has a limit, and refuted suspicions are dropped.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { seededRandom } from '../../../src/base/random.ts'
-import { limits } from '../../../src/core/limits.ts'
-import { type Entry, signClaim, signNotice } from '../../../src/network/members/claim.ts'
-import { Rumours } from '../../../src/network/members/rumours.ts'
 import { simulatedSigner } from '../../../src/lab/sim/proofs.ts'
+import { type Entry, signClaim, signNotice } from '../../../src/network/members/claim.ts'
+import { memberLimits } from '../../../src/network/members/limits.ts'
+import { Rumours } from '../../../src/network/members/rumours.ts'
 import { newPeerId } from '../../twins/dht.ts'
 
 const random = seededRandom(3)
@@ -15,7 +15,7 @@ const claimOf = (incarnation: number, addresses: string[] = []): Entry =>
 const doubt = (peer: typeof a, incarnation: number, from: typeof a) =>
   ({ peer, incarnation, liveness: 'suspect', from }) as const
 
-test('each is told a number of times that grows with the logarithm of the members', () => {
+test('each update is sent O(log n) times for n members', () => {
   for (const [members, times] of [
     [1, 1],
     [3, 2],
@@ -25,11 +25,11 @@ test('each is told a number of times that grows with the logarithm of the member
     rumours.addEntry(claimOf(1))
     let told = 0
     while (rumours.pick(members).length > 0) told++
-    assert.equal(told, times * limits.rumourRounds)
+    assert.equal(told, times * memberLimits.rumourRounds)
   }
 })
 
-test('a claim answers doubts of what was before it, and of nobody else; a notice answers all', () => {
+test('a claim drops earlier suspicions about its member only, and a notice drops all about it', () => {
   const rumours = new Rumours()
   rumours.addOpinion(doubt(a, 1, b))
   rumours.addOpinion(doubt(a, 2, c))
@@ -42,17 +42,17 @@ test('a claim answers doubts of what was before it, and of nobody else; a notice
   assert.deepEqual(rumours.pick(100), [notice.bytes, doubt(b, 1, c)])
 })
 
-test('what is new goes first, and what does not fit waits or is not taken', () => {
+test('new updates are sent first, and those that do not fit wait or are refused', () => {
   const rumours = new Rumours()
   rumours.addEntry(claimOf(1, ['x'.repeat(256), 'y'.repeat(256), 'z'.repeat(256), 'u'.repeat(256), 'v'.repeat(256)]))
   assert.deepEqual(rumours.pick(100), [])
-  const peers = Array.from({ length: limits.rumoursMax + 40 }, () => newPeerId(random))
+  const peers = Array.from({ length: memberLimits.rumoursMax + 40 }, () => newPeerId(random))
   for (const peer of peers) rumours.addOpinion(doubt(peer, 1, b))
   const seen = new Set<string>()
   for (let time = 0; time < 80; time++) {
     const picked = rumours.pick(100)
-    assert.ok(picked.length > 3 && picked.length <= limits.rumourBytesMax / 100)
+    assert.ok(picked.length > 3 && picked.length <= memberLimits.rumourBytesMax / 100)
     for (const rumour of picked) if (!(rumour instanceof Uint8Array)) seen.add(rumour.peer)
   }
-  assert.equal(seen.size, limits.rumoursMax)
+  assert.equal(seen.size, memberLimits.rumoursMax)
 })

@@ -1,15 +1,15 @@
 // Many detectors in a network of their own: messages are encoded as on the wire, take a while, overtake each other and get
 // lost; processes stop, pause and crash. No promises and no clocks, so that minutes of a cluster pass in a moment.
 import { type Random, seededRandom } from '../../../src/base/random.ts'
-import { limits } from '../../../src/core/limits.ts'
 import type { Liveness } from '../../../src/core/member.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
+import { simulatedSigner } from '../../../src/lab/sim/proofs.ts'
 import { decodeEntry, signClaim } from '../../../src/network/members/claim.ts'
 import { Detector } from '../../../src/network/members/detector.ts'
 import type { DetectorAction, DetectorEvent } from '../../../src/network/members/detector-events.ts'
+import { memberLimits } from '../../../src/network/members/limits.ts'
 import { answers, rumours as messages, type Rumour, requests } from '../../../src/network/members/messages.ts'
 import { Rumours } from '../../../src/network/members/rumours.ts'
-import { simulatedSigner } from '../../../src/lab/sim/proofs.ts'
 import { newPeerId } from '../../twins/dht.ts'
 
 interface Due {
@@ -279,5 +279,5 @@ export class SwarmNode {
   }
 
   /** The most that a message may carry, with what a doubt about its receiver adds. */
-  static readonly messageBytesMax = limits.rumourBytesMax + 200
+  static readonly messageBytesMax = memberLimits.rumourBytesMax + 200
 }

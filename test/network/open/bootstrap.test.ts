@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict'
 import { Resolver } from 'node:dns/promises'
 import { test } from 'node:test'
+import { parseAddress, peerOfAddress } from '../../../src/network/p2p/addresses.ts'
 import { bootstrapAddresses, publicBootstrapAddresses } from '../../../src/peer/home/bootstrap.ts'
 import { configure, keepFlags, readSettings } from '../../../src/peer/home/config.ts'
 import { Home } from '../../../src/peer/home/home.ts'
-import { parseAddress, peerOfAddress } from '../../../src/network/p2p/addresses.ts'
-import { testHost } from '../p2p/hosts.ts'
 import { Program } from '../../twins/program.ts'
+import { testHost } from '../p2p/hosts.ts'
 
 const own = '/ip4/127.0.0.1/tcp/1'
 const refusal = { code: 'CONFIG_INVALID', message: /public IPFS network.*'network' to 'open'/ }

@@ -1,4 +1,5 @@
 // The open network against a real Kubo: joining through a peer like the public bootstrap peers, BLAKE content, provider records.
+
 import assert from 'node:assert/strict'
 import { Resolver } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
@@ -8,10 +9,10 @@ import * as Digest from 'multiformats/hashes/digest'
 import { digestOf } from '../../../src/core/block.ts'
 import { dhtKeys } from '../../../src/core/dht-key.ts'
 import type { Host } from '../../../src/network/p2p/host.ts'
-import { addressOf, testHost } from '../p2p/hosts.ts'
 import { bytesOf } from '../../twins/cluster.ts'
 import { Program } from '../../twins/program.ts'
 import { until } from '../../twins/until.ts'
+import { addressOf, testHost } from '../p2p/hosts.ts'
 import { startKubo, withoutKubo } from './kubo.ts'
 
 const options = { skip: withoutKubo }
@@ -98,4 +99,14 @@ test('provider records of every hash pass between potluck and Kubo, whichever is
   for (const cid of ofKubo) assert.deepEqual(await providers(late, cid), [kubo.id], `${cid}`)
   await kubo.stop()
   for (const cid of ofKubo) assert.deepEqual(await providers(server, cid), [kubo.id], `${cid} without Kubo`)
+})
+
+test('Kubo is dialed over WebSocket, also when its greeting arrives with the upgrade', {
+  skip: withoutKubo,
+}, async () => {
+  await using kubo = await startKubo({ listen: '/ip4/127.0.0.1/tcp/0/ws' })
+  for (let dials = 0; dials < 10; dials++) {
+    await using host = await testHost({ network: { kind: 'open' }, listen: [] })
+    assert.equal(await host.network.connect(kubo.address), kubo.id)
+  }
 })

@@ -9,10 +9,10 @@ import { promisify } from 'node:util'
 
 export const withoutKubo = spawnSync('ipfs', ['--version']).status !== 0 && "Kubo's ipfs is not on the PATH"
 
-function isolated(config) {
+function isolated(config, listen) {
   return {
     ...config,
-    Addresses: { Swarm: ['/ip4/127.0.0.1/tcp/0'], API: '/ip4/127.0.0.1/tcp/0', Gateway: [] },
+    Addresses: { Swarm: [listen], API: '/ip4/127.0.0.1/tcp/0', Gateway: [] },
     Bootstrap: [],
     AutoConf: { Enabled: false },
     AutoTLS: { Enabled: false },
@@ -26,14 +26,14 @@ function isolated(config) {
   }
 }
 
-export async function startKubo({ key = 'ed25519' } = {}) {
+export async function startKubo({ key = 'ed25519', listen = '/ip4/127.0.0.1/tcp/0' } = {}) {
   const directory = await mkdtemp(join(tmpdir(), 'potluck-kubo-'))
   const env = { ...process.env, IPFS_PATH: join(directory, 'repo'), IPFS_TELEMETRY: 'off' }
   const run = async (...args: string[]) =>
     (await promisify(execFile)('ipfs', args, { env, timeout: 60_000 })).stdout.trim()
   await run('init', '--empty-repo', '--profile', 'test', '--algorithm', key)
   const path = join(env.IPFS_PATH, 'config')
-  await writeFile(path, JSON.stringify(isolated(JSON.parse(await readFile(path, 'utf8')))))
+  await writeFile(path, JSON.stringify(isolated(JSON.parse(await readFile(path, 'utf8')), listen)))
   const daemon = spawn('ipfs', ['daemon'], { env, stdio: ['ignore', 'pipe', 'inherit'] })
   const exited = once(daemon, 'exit')
   const stop = async () => {

@@ -5,10 +5,10 @@ import { base58btc } from 'multiformats/bases/base58'
 import { silentLog } from '../../../src/base/log.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
-import { FolderKeys } from '../../../src/network/rights/keys.ts'
-import { Ledger } from '../../../src/network/rights/ledger.ts'
 import { PeerClock, SimulatedTime } from '../../../src/lab/sim/clock.ts'
 import { simulatedEnvelopes, simulatedSigner } from '../../../src/lab/sim/proofs.ts'
+import { FolderKeys } from '../../../src/network/rights/keys.ts'
+import { Ledger } from '../../../src/network/rights/ledger.ts'
 import { MemoryTable } from '../../twins/table.ts'
 
 function machineOf(seed: number) {

@@ -1,4 +1,4 @@
-// The ledger: who can change rights, and what follows from changes that were made apart.
+// The ledger: which machines can change rights, and how concurrent changes are resolved.
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import fc from 'fast-check'
@@ -66,7 +66,7 @@ test('a demoted admin gains nothing by continuing from before its demotion', asy
   assert.equal(elder.ledger.roleOf(elder.id), 'admin')
 })
 
-test('after revocations that were made apart, new content uses a key that no revoked machine has', async () => {
+test('after concurrent revocations, new content uses a key that no revoked machine has', async () => {
   const [anna, ben, ...revoked] = await founded('admin', 'member', 'member')
   const folder = await anna.keys.create('diary')
   for (const { id } of [ben, ...revoked.slice(0, 2)]) await access(anna, folder, id, 'write')

@@ -7,23 +7,23 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { Scope } from '../../../src/base/scope.ts'
-import { openCalls } from '../../../src/core/calls/calls.ts'
-import { roles } from '../../../src/core/rights.ts'
-import { blocksProtocol, encodeQuestion } from '../../../src/network/exchange/blocks-protocol.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
 import { WrittenPieces } from '../../../src/content/files/write/written-pieces.ts'
-import { mergeConfig, readSettings } from '../../../src/peer/home/config.ts'
-import { Home } from '../../../src/peer/home/home.ts'
-import { signNotice } from '../../../src/network/members/claim.ts'
-import * as membership from '../../../src/network/members/messages.ts'
-import { realEnvironment } from '../../../src/peer/node/environment.ts'
-import { isExposedAt } from '../../../src/peer/node/zone-risk.ts'
-import { realAlertPorts } from '../../../src/peer/health/alerts/delivery.ts'
 import * as pins from '../../../src/content/pins/messages.ts'
 import { encodeSet, signWrites } from '../../../src/content/records/encoding.ts'
 import * as records from '../../../src/content/records/messages.ts'
 import { emptySet } from '../../../src/content/records/version.ts'
 import { openStore } from '../../../src/content/store/open.ts'
+import { openCalls } from '../../../src/core/calls/calls.ts'
+import { roles } from '../../../src/core/rights.ts'
+import { blocksProtocol, encodeQuestion } from '../../../src/network/exchange/blocks-protocol.ts'
+import { signNotice } from '../../../src/network/members/claim.ts'
+import * as membership from '../../../src/network/members/messages.ts'
+import { realAlertPorts } from '../../../src/peer/health/alerts/delivery.ts'
+import { mergeConfig, readSettings } from '../../../src/peer/home/config.ts'
+import { Home } from '../../../src/peer/home/home.ts'
+import { realEnvironment } from '../../../src/peer/node/environment.ts'
+import { isExposedAt } from '../../../src/peer/node/zone-risk.ts'
 import { bytesOf, Cluster, eventually, MiB, proven } from '../../twins/cluster.ts'
 
 const scope = new Scope()
@@ -96,16 +96,16 @@ const protocols = {
   'ledger/1': 'ledger.test.ts: each statement is checked, whoever delivers it',
   'members/1': 'below',
   'secret/1': 'test/network/p2p/secrets/rotation-roles.test.ts',
-  'hub-key/1': 'test/net/secrets: gives out the network key alone',
-  'ticket/1': 'test/node/access/tickets.test.ts',
-  'recovery/1': 'test/private: needs the recovery key and no role',
+  'hub-key/1': 'test/network/p2p/secrets: gives out the network key alone',
+  'ticket/1': 'test/peer/node/access/tickets.slow.test.ts',
+  'recovery/1': 'test/folders/private: needs the recovery key and no role',
   'kad/1.0.0': 'test/peer/node/access/operations.test.ts: a storage machine serves none',
   'dial-back/1.0.0': 'open to every role: carries addresses alone',
   'hub/1.0.0': 'open to every role: carries a port alone',
 }
 
 test('every protocol has a row', () => {
-  const files = globSync('src/**/*.ts', { exclude: ['src/bench/**', 'src/sim/**'] })
+  const files = globSync('src/**/*.ts', { exclude: ['src/lab/bench/**', 'src/lab/sim/**'] })
   const found = files.flatMap((file) => [...readFileSync(file, 'utf8').matchAll(/'\/potluck\/([\w-]+\/[\d.]+)'/g)])
   assert.deepEqual([...new Set(found.map(([, name]) => name))].sort(), Object.keys(protocols).sort())
 })

@@ -1,7 +1,7 @@
 // The table of rights: who may do each action, how a refusal is worded, and which records receivers accept.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { named } from '../../../src/api/operation.ts'
+import { listOperations } from '../../../src/api/operation.ts'
 import { operations } from '../../../src/api/operations.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
 import { actions, may, permissions, type Role, requireRight, roles } from '../../../src/core/rights.ts'
@@ -32,7 +32,7 @@ test('a refusal says who may do it, and what this machine is', () => {
 })
 
 test('the operations in the table exist', () => {
-  const known = new Set(Array.from(named(operations), ({ name }) => name.join('.')))
+  const known = new Set(Array.from(listOperations(operations), ({ name }) => name.join('.')))
   const listed = new Set(actions.flatMap((action) => permissions[action].operation ?? []))
   assert.deepEqual([...listed.difference(known)], [])
 })

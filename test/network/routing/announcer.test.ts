@@ -9,10 +9,9 @@ import { silentLog } from '../../../src/base/log.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { WorkerLoop } from '../../../src/base/worker.ts'
 import { dhtKeys } from '../../../src/core/dht-key.ts'
-import { limits } from '../../../src/core/limits.ts'
-import { times } from '../../../src/core/times.ts'
 import { openAnnouncer } from '../../../src/network/routing/announcer.ts'
 import { positionOf } from '../../../src/network/routing/keyspace.ts'
+import { routingLimits, routingTimes } from '../../../src/network/routing/limits.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { newPeerId, SimulatedDht } from '../../twins/dht.ts'
 import { MemoryTable } from '../../twins/table.ts'
@@ -54,7 +53,7 @@ function start(clock: VirtualClock, announcer: Awaited<ReturnType<typeof openAnn
   return loops
 }
 
-test('every root is told to its true nearest servers at least every cycle, whatever the size of the network', async () => {
+test('every root is announced to its nearest servers in every cycle, at any network size', async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.integer({ min: 1, max: 120 }),
@@ -69,9 +68,9 @@ test('every root is told to its true nearest servers at least every cycle, whate
           for (const root of roots) {
             const lastMs = toldMs(root)
             assert.ok(lastMs !== undefined, 'one of the nearest servers was never told')
-            assert.ok(clock.nowMs() - lastMs <= times.announceEveryMs + times.announcePollMs)
+            assert.ok(clock.nowMs() - lastMs <= routingTimes.announceEveryMs + routingTimes.announcePollMs)
           }
-          await run(clock, announcer, times.announceEveryMs / 4)
+          await run(clock, announcer, routingTimes.announceEveryMs / 4)
         }
       },
     ),
@@ -79,7 +78,7 @@ test('every root is told to its true nearest servers at least every cycle, whate
   )
 })
 
-test('the servers that come to be nearest are told within a cycle', async () => {
+test('servers that become the nearest get the records within a cycle', async () => {
   const { clock, dht, random, announcer, newRoot, toldMs } = await setUp({ servers: 40 })
   const roots = Array.from({ length: 30 }, newRoot)
   for (const root of roots) await announcer.announce(root)
@@ -91,11 +90,11 @@ test('the servers that come to be nearest are told within a cycle', async () => 
     roots.some((root) => toldMs(root) === undefined),
     'the network has changed',
   )
-  await run(clock, announcer, times.announceEveryMs + times.announcePollMs)
+  await run(clock, announcer, routingTimes.announceEveryMs + routingTimes.announcePollMs)
   for (const root of roots) assert.ok(toldMs(root))
 })
 
-test('announcing costs by the size of the network, not by the number of roots', async () => {
+test('the cost of announcing depends on the network size, not on the number of roots', async () => {
   const { clock, dht, random, announcer, newRoot } = await setUp({ servers: 0 })
   for (let count = 0; count < 3_000; count++) await announcer.announce(newRoot())
   dht.addServers(200, random)
@@ -105,7 +104,7 @@ test('announcing costs by the size of the network, not by the number of roots', 
   assert.ok(dht.streams < 3 * 200, `${dht.streams} streams`)
   const first = { lookups: dht.lookups, records: dht.records }
   assert.equal(first.records, 3_000 * 20)
-  await run(clock, announcer, times.announceEveryMs)
+  await run(clock, announcer, routingTimes.announceEveryMs)
   assert.ok(dht.lookups - first.lookups < 0.3 * 200, `${dht.lookups - first.lookups} lookups in a cycle`)
   assert.equal(dht.records - first.records, 3_000 * 20, 'once in a cycle is enough')
 })
@@ -124,7 +123,7 @@ test('a cycle spreads the work', async () => {
   assert.ok(busy.filter(Boolean).length > 5, 'many hours have some')
 })
 
-test('a new root is announced at once, and does not drag others along', async () => {
+test('a new root is announced at once, without announcing others', async () => {
   const { clock, dht, announcer, newRoot, toldMs } = await setUp({ servers: 8 })
   for (let count = 0; count < 50; count++) await announcer.announce(newRoot())
   const loops = start(clock, announcer)
@@ -138,7 +137,7 @@ test('a new root is announced at once, and does not drag others along', async ()
   await Promise.all(loops.map((loop) => loop.stop()))
 })
 
-test('a new root does not wait for a region that takes long; many at once go with their regions', async () => {
+test('a new root does not wait for a slow region, and a burst of roots is left to the sweep', async () => {
   const { clock, dht, self, table, newRoot, toldMs, random } = await setUp({ servers: 0 })
   const port = dht.portOf(self)
   const addProviders: typeof port.addProviders = async (server, keys, options) => {
@@ -163,7 +162,7 @@ test('a new root does not wait for a region that takes long; many at once go wit
   await Promise.all(loops.map((loop) => loop.stop()))
 })
 
-test('a root that is already ours is not announced again', async () => {
+test('adding a known root does not announce it again', async () => {
   const { clock, dht, table, announcer, newRoot } = await setUp({ servers: 5 })
   const root = newRoot()
   await announcer.announce(root)
@@ -175,7 +174,7 @@ test('a root that is already ours is not announced again', async () => {
   assert.deepEqual({ records: dht.records, writes: table.writes }, before)
 })
 
-test('without servers it waits, and announces within a second of meeting one', async () => {
+test('the announcer waits for a server, and announces within a second of finding one', async () => {
   const { clock, dht, random, announcer, newRoot, toldMs } = await setUp({ servers: 0 })
   assert.equal(announcer.worker.status(), 'nothing to announce')
   const root = newRoot()
@@ -190,12 +189,12 @@ test('without servers it waits, and announces within a second of meeting one', a
   await Promise.all(loops.map((loop) => loop.stop()))
 })
 
-test('after a restart it goes on: what is late comes at once, what is not waits for its slot', async () => {
+test('after a restart overdue roots are announced at once, and others wait for their slot', async () => {
   const { clock, dht, table, open, announcer, newRoot, toldMs } = await setUp({ servers: 150 })
   const early = Array.from({ length: 10 }, newRoot)
   for (const root of early) await announcer.announce(root)
   await run(clock, announcer, 1_000)
-  await clock.advance(times.announceEveryMs + hourMs)
+  await clock.advance(routingTimes.announceEveryMs + hourMs)
   const late = newRoot()
   await announcer.announce(late)
 
@@ -204,7 +203,7 @@ test('after a restart it goes on: what is late comes at once, what is not waits 
   assert.ok(again.lateMs() > hourMs / 2)
   await run(clock, again, 1_000)
   for (const root of early) assert.ok(clock.nowMs() - toldMs(root)! < hourMs)
-  await run(clock, again, 2 * times.newRootMs)
+  await run(clock, again, 2 * routingTimes.newRootMs)
   assert.ok(toldMs(late), 'one that was about to be announced by itself is not forgotten')
   assert.equal(again.lateMs(), 0)
 
@@ -213,7 +212,7 @@ test('after a restart it goes on: what is late comes at once, what is not waits 
   assert.ok(dht.records - before.records < 11 * 20, 'a restart alone announces nothing')
 })
 
-test('what was withdrawn is not announced again, even if that happens while it is being announced', async () => {
+test('a withdrawn root is not announced again, even if withdrawn during its announcement', async () => {
   const { clock, dht, random, self, open, table, newRoot } = await setUp({ servers: 0 })
   const port = dht.portOf(self)
   const gate = Promise.withResolvers<void>()
@@ -238,7 +237,7 @@ test('what was withdrawn is not announced again, even if that happens while it i
   await step
   assert.match(announcer.worker.status(), /^announced 1 of 1 root; next region in /)
   const before = dht.records
-  await run(clock, await open(), times.announceEveryMs + hourMs)
+  await run(clock, await open(), routingTimes.announceEveryMs + hourMs)
   assert.ok(dht.records > before)
   assert.equal((dht.records - before) % 6, 0)
   await announcer.withdraw(newRoot())
@@ -256,14 +255,14 @@ test('a root of another hash is announced and withdrawn under both of its keys',
   assert.equal(announcer.worker.status(), 'nothing to announce')
 })
 
-test('a server that refuses or hangs costs its own share only', async () => {
+test('a server that refuses or hangs does not affect the others', async () => {
   const { clock, dht, self, announcer, newRoot } = await setUp({ servers: 10 })
   const [refusing, hanging] = [...dht.servers.values()]
   refusing!.refuses = true
   hanging!.hangs = true
   const root = newRoot()
   await announcer.announce(root)
-  await run(clock, announcer, 2 * times.announceServerMs)
+  await run(clock, announcer, 2 * routingTimes.announceServerMs)
   const key = root.multihash.bytes
   const told = [...dht.servers.values()].filter(({ peer }) => dht.toldMs(peer, key, self) !== undefined)
   assert.equal(told.length, 8)
@@ -272,7 +271,7 @@ test('a server that refuses or hangs costs its own share only', async () => {
 
 test('a server that failed is passed over for the rest of its region: the next nearest take its place', async () => {
   const { clock, dht, random, announcer, newRoot, toldMs } = await setUp({ servers: 0 })
-  const roots = Array.from({ length: limits.sweepRootsMax + 100 }, newRoot)
+  const roots = Array.from({ length: routingLimits.sweepRootsMax + 100 }, newRoot)
   for (const root of roots) await announcer.announce(root)
   // Roots of one time are announced in the order of the keyspace: the last server is wanted by the last roots.
   const refusing = dht
@@ -287,7 +286,7 @@ test('a server that failed is passed over for the rest of its region: the next n
     .sort((a, b) => Buffer.compare(a.position, b.position))
   const wasTold = inOrder.map(({ root }) => toldMs(root) !== undefined)
   assert.ok(wasTold.includes(false), 'it was missed by those that were on their way when it failed')
-  assert.ok(!wasTold.slice(limits.sweepRootsMax).includes(false))
+  assert.ok(!wasTold.slice(routingLimits.sweepRootsMax).includes(false))
 })
 
 test('when most servers of a region are gone, it is explored again', async () => {
@@ -312,11 +311,11 @@ test('a root that too few servers took is announced again, soon at first and the
   await run(clock, announcer, 24 * hourMs)
   assert.ok(dht.streams < 10 * 40, `${dht.streams} streams to servers that refuse`)
   for (const server of dht.servers.values()) server.refuses = false
-  await run(clock, announcer, times.announceRetryMostMs)
+  await run(clock, announcer, routingTimes.announceRetryMostMs)
   assert.ok(toldMs(root))
 })
 
-test('lookups that fail are tried again with patience, and stand in nobody elseâ€™s way', async () => {
+test('failed lookups are retried with backoff, and do not block other roots', async () => {
   const { clock, dht, announcer, newRoot, toldMs } = await setUp({ servers: 10 })
   dht.failLookups = new Error('all connections are gone')
   const roots = [newRoot(), newRoot()]
@@ -326,7 +325,7 @@ test('lookups that fail are tried again with patience, and stand in nobody elseâ
   assert.ok(dht.lookups < 100, `${dht.lookups} lookups`)
   assert.match(announcer.worker.status(), /^announced 0 of 2 roots/)
   dht.failLookups = undefined
-  await run(clock, announcer, times.announceRetryMostMs)
+  await run(clock, announcer, routingTimes.announceRetryMostMs)
   for (const root of roots) assert.ok(toldMs(root))
 })
 
@@ -336,7 +335,7 @@ test('a clock that was set back does not stop announcing', async () => {
   await announcer.announce(root)
   await run(clock, announcer, 1_000)
   clock.jump(-365 * 24 * hourMs)
-  await run(clock, announcer, times.announcePollMs)
+  await run(clock, announcer, routingTimes.announcePollMs)
   assert.ok(toldMs(root)! <= clock.nowMs())
 })
 
@@ -349,7 +348,7 @@ test('announcing is durable or it fails', async () => {
   assert.match((await open()).worker.status(), /^announced 0 of 1 root/)
 })
 
-test('changes made at the same time take effect in their order, and what is added together is written together', async () => {
+test('concurrent changes apply in order, and concurrent additions share one write', async () => {
   const { table, announcer, open, newRoot } = await setUp({ servers: 1 })
   const roots = Array.from({ length: 500 }, newRoot)
   const [first, second] = [roots[0]!, roots[1]!]

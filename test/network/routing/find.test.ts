@@ -1,4 +1,4 @@
-// Searching for providers over ways that answer, fail, repeat themselves or never end.
+// Provider searches with sources that answer, fail, return duplicates or never finish.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CID } from 'multiformats/cid'
@@ -9,6 +9,7 @@ import { limits } from '../../../src/core/limits.ts'
 import type { PeerId, PeerInfo, Provider } from '../../../src/core/peer.ts'
 import { times } from '../../../src/core/times.ts'
 import { providerSearch, type SearchDeps } from '../../../src/network/routing/find.ts'
+import { routingTimes } from '../../../src/network/routing/limits.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { newPeerId } from '../../twins/dht.ts'
 
@@ -50,7 +51,7 @@ async function collect(providers: AsyncIterable<Provider>): Promise<Provider[]> 
   return all
 }
 
-test('own store, holders, connected peers and DHT are put together, each provider once by each way', async () => {
+test('results from the store, holders, connected peers and DHT are merged, once per source', async () => {
   const { clock, providers } = search({
     store: { has: () => true },
     holders: () => give(info(peers[2]!), info(self), info(peers[0]!)),
@@ -80,7 +81,7 @@ test('a provider known without addresses is given again when they are known', as
   )
 })
 
-test('holders come first when all ways answer at once', async () => {
+test('holders come first when all sources answer at once', async () => {
   const { providers } = search({
     holders: () => give(info(peers[4]!), info(peers[5]!)),
     askConnected: () => give(info(peers[6]!)),
@@ -90,7 +91,7 @@ test('holders come first when all ways answer at once', async () => {
   assert.deepEqual([found.length, found[0]?.peer, found[0]?.via], [4, peers[4], 'ring'])
 })
 
-test('answers come as they are found, while another way is silent', async () => {
+test('providers are yielded as they arrive, even while another source is silent', async () => {
   const { clock, providers } = search({ askConnected: silent, dhtFinds: () => give(info(peers[3]!)) })
   const iterator = providers[Symbol.asyncIterator]()
   assert.equal((await iterator.next()).value?.peer, peers[3])
@@ -105,7 +106,7 @@ test('a search without any answer ends in time and does not throw', async () => 
   assert.equal(clock.pendingTimers, 0)
 })
 
-test('ways that fail cost nothing but their own answers', async () => {
+test('failing sources do not affect the others', async () => {
   const failing = () => {
     throw new Error('no connection')
   }
@@ -114,7 +115,7 @@ test('ways that fail cost nothing but their own answers', async () => {
   assert.deepEqual(await collect(search({ holders: failing, askConnected: failing, dhtFinds: failing }).providers), [])
 })
 
-test('it stops at the limit, and tells the ways to stop', async () => {
+test('the search stops at the limit and aborts its sources', async () => {
   let stopped = false
   const { providers } = search({
     async *askConnected(_cid, { signal } = {}) {
@@ -132,7 +133,7 @@ test('it stops at the limit, and tells the ways to stop', async () => {
   assert.equal(stopped, true)
 })
 
-test('one that a single way knows is found beside many that all ways name', async () => {
+test('a provider from a single source is found among many that all sources return', async () => {
   const many = peers.slice(0, limits.providersMax - 1).map((peer) => info(peer))
   const last = peers.at(-1)!
   const { providers } = search({
@@ -143,7 +144,7 @@ test('one that a single way knows is found beside many that all ways name', asyn
   assert.ok((await collect(providers)).some(({ peer }) => peer === last))
 })
 
-test('the caller’s signal ends it with the caller’s reason', async () => {
+test('aborting a search rejects with the signal’s reason', async () => {
   const controller = new AbortController()
   const { clock, providers } = search({ askConnected: silent, dhtFinds: silent }, controller.signal)
   const end = assert.rejects(collect(providers), /enough of this/)
@@ -163,25 +164,25 @@ const hubFinds = (providers: SearchDeps['askConnected'], isWorthAsking = true) =
   hubs: { isWorthAsking, providers: providers as NonNullable<SearchDeps['hubs']>['providers'] },
 })
 
-test('hubs come after the other ways, each provider once, and are named as such', async () => {
+test('providers from hubs come last, once each, and are marked with their source', async () => {
   const { clock, providers } = search({
     dhtFinds: () => give(info(peers[1]!)),
     ...hubFinds(() => give(info(peers[1]!), info(peers[2]!), info(self), info(peers[2]!))),
   })
   assert.deepEqual(
-    (await clock.until(collect(providers), times.hubHeadStartMs)).map(({ via, peer }) => `${via} ${peer}`),
+    (await clock.until(collect(providers), routingTimes.hubHeadStartMs)).map(({ via, peer }) => `${via} ${peer}`),
     [`dht ${peers[1]}`, `hub ${peers[1]}`, `hub ${peers[2]}`],
   )
-  assert.deepEqual([clock.monotonicMs(), clock.pendingTimers], [times.hubHeadStartMs, 0])
+  assert.deepEqual([clock.monotonicMs(), clock.pendingTimers], [routingTimes.hubHeadStartMs, 0])
 })
 
-test('hubs are asked at once when the other ways have ended with nothing', async () => {
+test('hubs are queried at once when the other sources find nothing', async () => {
   const { clock, providers } = search(hubFinds(() => give(info(peers[1]!))))
   assert.equal((await collect(providers)).length, 1)
   assert.deepEqual([clock.monotonicMs(), clock.pendingTimers], [0, 0])
 })
 
-test('who has found enough before the hubs are asked keeps them from being asked', async () => {
+test('hubs are not queried if enough providers are found first', async () => {
   let isAsked = false
   const { clock, providers } = search({
     dhtFinds: () => give(info(peers[1]!)),
@@ -194,11 +195,11 @@ test('who has found enough before the hubs are asked keeps them from being asked
     assert.equal(peer, peers[1])
     break
   }
-  await clock.advance(times.hubHeadStartMs)
+  await clock.advance(routingTimes.hubHeadStartMs)
   assert.deepEqual([isAsked, clock.pendingTimers], [false, 0])
 })
 
-test('the other ways have a head start, and one that is silent does not keep hubs from answering', async () => {
+test('other sources have a head start, but a silent one does not block the hubs', async () => {
   let askedAtMs: number | undefined
   const { clock, providers } = search({
     dhtFinds: silent,
@@ -208,13 +209,13 @@ test('the other ways have a head start, and one that is silent does not keep hub
     }),
   })
   const first = providers[Symbol.asyncIterator]().next()
-  await clock.advance(times.hubHeadStartMs - 1)
+  await clock.advance(routingTimes.hubHeadStartMs - 1)
   assert.equal(askedAtMs, undefined)
   assert.deepEqual((await clock.until(first, 1)).value, { ...info(peers[3]!), via: 'hub' })
-  assert.equal(askedAtMs, times.hubHeadStartMs)
+  assert.equal(askedAtMs, routingTimes.hubHeadStartMs)
 })
 
-test('a search that has ended before asks no hub, and one without hubs waits for none', async () => {
+test('a finished search queries no hub, and a search without hubs does not wait for any', async () => {
   let isAsked = false
   const never = () => {
     isAsked = true
@@ -226,17 +227,17 @@ test('a search that has ended before asks no hub, and one without hubs waits for
   await clock.settle()
   controller.abort(new Error('enough of this'))
   await end
-  await clock.advance(times.hubHeadStartMs)
+  await clock.advance(routingTimes.hubHeadStartMs)
   assert.deepEqual(await collect(search(hubFinds(never, false)).providers), [])
   assert.equal(isAsked, false)
 })
 
-test('a hub that fails or is silent costs nothing but its own answers', async () => {
+test('a failing or silent hub does not affect the other sources', async () => {
   const failing = () => {
     throw new Error('no hub')
   }
   const { clock, providers } = search({ dhtFinds: () => give(info(peers[2]!)), ...hubFinds(failing) })
-  assert.equal((await clock.until(collect(providers), times.hubHeadStartMs)).length, 1)
+  assert.equal((await clock.until(collect(providers), routingTimes.hubHeadStartMs)).length, 1)
   const quiet = search({ dhtFinds: () => give(info(peers[2]!)), ...hubFinds(silent) })
   assert.equal((await quiet.clock.until(collect(quiet.providers), times.lookUpMs)).length, 1)
 })

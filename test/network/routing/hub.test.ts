@@ -1,5 +1,5 @@
-// A hub's client against hubs that answer, lie, stall, send garbage or have the wrong certificate, over real sockets. Whatever
-// one of them does costs its own answers, and `check` says in a sentence what is wrong with it.
+// The hub client over real sockets, against hubs that answer, lie, stall, send garbage or have a wrong certificate. A
+// bad hub does not affect the others, and `check` describes its problem.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
@@ -15,11 +15,11 @@ import { seededRandom } from '../../../src/base/random.ts'
 import { limits } from '../../../src/core/limits.ts'
 import { readPeerId } from '../../../src/core/peer-id.ts'
 import type { Connected } from '../../../src/core/ports.ts'
-import { times } from '../../../src/core/times.ts'
 import { isAddress } from '../../../src/network/p2p/addresses.ts'
 import { hubProviders } from '../../../src/network/routing/hub-client.ts'
 import { HubIndex, type HubIndexDeps, type HubIndexOptions } from '../../../src/network/routing/hub-index.ts'
 import { askHubPort, hubProtocol, hubUrl, serveHubPort } from '../../../src/network/routing/hub-port.ts'
+import { routingTimes } from '../../../src/network/routing/limits.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { newPeerId } from '../../twins/dht.ts'
 import { NetworkTwin } from '../../twins/network.ts'
@@ -77,7 +77,7 @@ async function wrong(url: string, deps: Partial<HubIndexDeps> = {}): Promise<str
   return state!.sentence
 }
 
-test('a JSON answer and a stream of lines give the same peers, and the token is shown', async () => {
+test('JSON and NDJSON responses give the same peers, and the token is sent', async () => {
   const asked: (string | undefined)[] = []
   const hub = await serve((request, response) => {
     asked.push(request.url, request.headers.authorization)
@@ -100,7 +100,7 @@ test('a JSON answer and a stream of lines give the same peers, and the token is 
   assert.equal(asked[3], undefined)
 })
 
-test('peers in every spelling are taken, what is none is left out, and so are addresses of nobody or of others', async () => {
+test('all spellings of PeerIds are accepted; invalid IDs and invalid or foreign addresses are dropped', async () => {
   const legacy = 'QmYyQSo1c1Ym7orWxLYvCrM2EmxFTANf8wXmmE7DWjhx5N'
   const many = Array.from({ length: 1_000 }, (_, port) => `/ip4/10.0.0.2/tcp/${port + 1}`)
   const records = [
@@ -132,7 +132,7 @@ test('peers in every spelling are taken, what is none is left out, and so are ad
   assert.deepEqual(all[0]?.addresses, [address])
 })
 
-test('a hub that knows nothing may say so in every way that there is', async () => {
+test('every form of an empty response is accepted', async () => {
   for (const body of ['{"Providers":[]}', '{"Providers":null}', '{}'])
     assert.deepEqual(await found([await says(body)]), [])
   assert.deepEqual(await found([await says('', 'application/x-ndjson')]), [])
@@ -142,7 +142,7 @@ test('a hub that knows nothing may say so in every way that there is', async () 
   assert.equal(state?.isWell, true)
 })
 
-test('garbage of every kind is named as such', async () => {
+test('every kind of malformed response is reported as such', async () => {
   assert.match(
     await wrong(await says('<html>', 'text/html')),
     /does not answer as a hub does: it sends text\/html; is the URL right\?/,
@@ -160,7 +160,7 @@ test('garbage of every kind is named as such', async () => {
   assert.match(await wrong(await says('', 'application/json', 429)), /less often/)
 })
 
-test('whatever the bytes are, they give well-formed peers or a sentence', async () => {
+test('arbitrary bytes give well-formed peers or an error message', async () => {
   const shapes = fc.oneof(
     fc.json(),
     fc.string(),
@@ -186,7 +186,7 @@ test('whatever the bytes are, they give well-formed peers or a sentence', async 
   )
 })
 
-test('answers without end are cut off, and so are records and lists', async () => {
+test('endless responses, records and lists are cut off', async () => {
   const endless = await serve((_request, response) => {
     response.setHeader('content-type', 'application/json')
     const more = () => {
@@ -205,7 +205,7 @@ test('answers without end are cut off, and so are records and lists', async () =
   assert.equal((await found([stream])).length, limits.hubRecordsMax)
 })
 
-test('what came before a stream broke is kept', async () => {
+test('records received before a stream broke are kept', async () => {
   const broken = await serve((_request, response) => {
     response.setHeader('content-type', 'application/x-ndjson')
     response.write(`${JSON.stringify(record(first))}\n`, () => response.destroy())
@@ -214,7 +214,7 @@ test('what came before a stream broke is kept', async () => {
   assert.match(await wrong(broken), /hung up/)
 })
 
-test('a redirection is told and not followed: the token would go along', async () => {
+test('a redirect is reported and not followed, to protect the token', async () => {
   let isAsked = false
   const other = await serve((_request, response) => {
     isAsked = true
@@ -225,7 +225,7 @@ test('a redirection is told and not followed: the token would go along', async (
   assert.equal(isAsked, false)
 })
 
-test('nobody there, no such name, no HTTP, no TLS and a wrong certificate each have their sentence', async () => {
+test('connection, DNS, HTTP, TLS and certificate failures each have their own message', async () => {
   const gone = createServer().listen(0, '127.0.0.1')
   await once(gone, 'listening')
   const { port } = gone.address() as AddressInfo
@@ -252,7 +252,7 @@ test('nobody there, no such name, no HTTP, no TLS and a wrong certificate each h
   assert.match(await wrong('https://a', { fetch: named('ENOTFOUND') }), /no machine of that name/)
 })
 
-test('one bad hub costs its own answers, and is then left alone for a while', async () => {
+test('a failing hub does not affect the others, and is skipped for a while', async () => {
   const clock = new VirtualClock()
   let asked = 0
   const bad = await serve((_request, response) => {
@@ -264,12 +264,12 @@ test('one bad hub costs its own answers, and is then left alone for a while', as
   const ask = async () => (await Array.fromAsync(both.providers(cid))).map(({ peer }) => peer)
   assert.deepEqual([await ask(), asked], [[first], 1])
   assert.deepEqual([await ask(), asked], [[first], 1])
-  await clock.advance(times.hubRestMs)
+  await clock.advance(routingTimes.hubRestMs)
   assert.deepEqual([await ask(), asked], [[first], 2])
   assert.equal(clock.pendingTimers, 0)
 })
 
-test('hubs that are set while it runs are asked from then on, and the others no more', async () => {
+test('a change of the configured hubs takes effect at runtime', async () => {
   const asked: string[] = []
   const hub = (name: string) =>
     serve((_request, response) => {
@@ -285,7 +285,7 @@ test('hubs that are set while it runs are asked from then on, and the others no 
   assert.deepEqual(asked, ['old', 'new'])
 })
 
-test('a silent hub is given up in time, while others answer', async () => {
+test('a silent hub times out while others answer', async () => {
   const clock = new VirtualClock()
   const asked = Promise.withResolvers<void>()
   const silent = await serve(() => asked.resolve())
@@ -294,16 +294,16 @@ test('a silent hub is given up in time, while others answer', async () => {
   assert.equal((await both.next()).value?.peer, first)
   await asked.promise
   const end = both.next()
-  await clock.advance(times.hubMs)
+  await clock.advance(routingTimes.hubMs)
   assert.equal((await end).done, true)
   assert.equal(clock.pendingTimers, 0)
   const checking = wrong(silent, { clock })
   await clock.settle()
-  await clock.advance(times.hubMs)
+  await clock.advance(routingTimes.hubMs)
   assert.match(await checking, /is not reachable: it did not answer in time/)
 })
 
-test('the caller’s signal ends it with the caller’s reason', async () => {
+test('aborting a query rejects with the signal’s reason', async () => {
   const controller = new AbortController()
   const silent = await serve(() => controller.abort(new Error('enough of this')))
   const all = Array.fromAsync(index([silent]).providers(cid, controller))
@@ -311,7 +311,7 @@ test('the caller’s signal ends it with the caller’s reason', async () => {
   await assert.rejects(index([silent]).check(controller), /enough of this/)
 })
 
-test('a connected hub says where its index is, and one that is further away is not asked in the clear', async () => {
+test('a connected hub reports its port, and a remote one is not queried over plain HTTP', async () => {
   const world = new NetworkTwin(new VirtualClock())
   const [here, hub] = [world.join('here'), world.join('hub')]
   const port = { port: undefined as number | undefined }
@@ -341,7 +341,7 @@ test('a connected hub says where its index is, and one that is further away is n
   assert.equal(hubUrl(at('/unix/x'), 8102, 'open'), undefined)
 })
 
-test('hubs that are connected are asked beside those that are set, each URL once, and not by way of a relay', async () => {
+test('directly connected and configured hubs are both queried, each URL once', async () => {
   let asked = 0
   const url = await serve((_request, response) => {
     asked++

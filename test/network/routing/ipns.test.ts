@@ -48,7 +48,7 @@ test('what is published is resolved by others, and a newer value has a higher se
   assert.equal((await reader().resolve(signer.self)).value, two)
 })
 
-test('a record lives on while its publisher runs, past its lifetime and what servers remember, and ends after it', async () => {
+test('a record is renewed while its publisher runs, and expires after it stops', async () => {
   const { clock, signer, publisher, reader } = setUp()
   await publisher.publish(one, { lifetimeMs: 6 * hourMs })
   await run(clock, publisher, 100 * hourMs)
@@ -60,7 +60,7 @@ test('a record lives on while its publisher runs, past its lifetime and what ser
   assert.equal((await reader().resolve(signer.self)).value, one)
 })
 
-test('a restart goes on with the value and the sequence, and says so at once', async () => {
+test('a restart keeps the value and sequence, and republishes at once', async () => {
   const { clock, dht, signer, publisher, open, reader } = setUp()
   await publisher.publish(one)
   await publisher.publish(two)
@@ -71,7 +71,7 @@ test('a restart goes on with the value and the sequence, and says so at once', a
   assert.equal((await again.publish(one)).record.sequence, 2n)
 })
 
-test('a publisher that lost its disk goes on from what the network has', async () => {
+test('a publisher that lost its disk continues from the sequence in the DHT', async () => {
   const { signer, publisher, open, reader } = setUp()
   for (const value of [one, two, one]) await publisher.publish(value)
   const restored = open(signer, new MemoryTable())
@@ -79,7 +79,7 @@ test('a publisher that lost its disk goes on from what the network has', async (
   assert.equal((await reader().resolve(signer.self)).value, two)
 })
 
-test('without servers it is durable, and published when one comes', async () => {
+test('without servers a value is stored, and published when one appears', async () => {
   const { clock, dht, signer, publisher, reader } = setUp(0)
   const { servers } = await publisher.publish(one)
   assert.equal(servers, 0)
@@ -118,7 +118,7 @@ test('old, forged and broken records of servers lose against one good one', asyn
   assert.deepEqual(await seen.resolve(signer.self), record)
 })
 
-test('publishing at the same time is one after the other; lifetimes have limits; a failed disk changes nothing', async () => {
+test('concurrent publishing is serialized; lifetimes are bounded; a failed write changes nothing', async () => {
   const { table, publisher } = setUp()
   const published = await Promise.all([one, two, one].map((value) => publisher.publish(value)))
   assert.deepEqual(
@@ -147,4 +147,51 @@ test('a record that somebody else has signed is passed on as it is, unless a new
   await assert.rejects(hub.republish(signer.self, forged.bytes), { code: 'IPNS_INVALID' })
   await clock.advance(hourMs)
   await assert.rejects(hub.republish(signer.self, older!.bytes), { code: 'IPNS_EXPIRED' })
+})
+
+function backupOf(table) {
+  const copy = new MemoryTable()
+  return copy.write(Array.from(table.range({}), ([put, value]) => ({ put, value }))).then(() => copy)
+}
+
+async function alone({ servers }, work) {
+  const all = [...servers]
+  servers.clear()
+  await work()
+  for (const [peer, server] of all) servers.set(peer, server)
+}
+
+for (const later of [1, 3]) {
+  test(`what a restored home publishes alone replaces ${later} values that it missed, also after a restart`, async () => {
+    const { clock, dht, signer, table, publisher, open, reader } = setUp()
+    await publisher.publish(one)
+    const backup = await backupOf(table)
+    for (let count = 0; count < later; count++)
+      await publisher.publish(`${one}/${count}`, { lifetimeMs: 9_000 * hourMs })
+    await clock.advance(1_000)
+    await alone(dht, () => open(signer, backup).publish(two))
+    await run(clock, open(signer, backup), 1_000)
+    const { value, sequence } = await reader().resolve(signer.self)
+    assert.deepEqual([value, sequence], [two, BigInt(later + 1)])
+  })
+
+  test(`a restored home with an unsent value keeps the last of ${later} newer ones alive instead`, async () => {
+    const { clock, dht, signer, table, publisher, open, reader } = setUp()
+    await alone(dht, () => publisher.publish(one))
+    await clock.advance(1_000)
+    const successor = open(signer, new MemoryTable())
+    for (let count = 0; count < later; count++) await successor.publish(two)
+    await clock.advance(1_000)
+    await run(clock, open(signer, table), 100 * hourMs)
+    assert.equal((await reader().resolve(signer.self)).value, two)
+  })
+}
+
+test('an outdated home directory adopts a later value that has a lower sequence', async () => {
+  const { clock, signer, publisher, open, reader } = setUp()
+  for (let count = 0; count < 5; count++) await publisher.publish(one)
+  await clock.advance(100 * hourMs)
+  await open(signer, new MemoryTable()).publish(two)
+  await run(clock, open(), 1_000)
+  assert.equal((await reader().resolve(signer.self)).value, two)
 })

@@ -73,14 +73,14 @@ test('a sibling is the other half of the parent', () => {
   assert.equal(siblingOf('0110'), '0111')
 })
 
-test('a preimage lies where it was wanted', () => {
+test('a preimage hashes into the requested subtree', () => {
   const random = seededRandom(7)
   for (const wanted of ['', '0', '1', '0101', '111111', '0000000000']) {
     assert.ok(isWithin(positionOf(preimageOf(wanted, random)), wanted))
   }
 })
 
-test('subtrees start where their first position lies', () => {
+test('a subtree starts at its first position', () => {
   assert.deepEqual(['', '0', '1', '01', '11'].map(startOf), [0, 0, 0.5, 0.25, 0.75])
   assert.ok(startOf('1'.repeat(256)) < 1)
 })

@@ -1,5 +1,5 @@
-// The announcer over real libp2p: many roots reach the servers of a real DHT with a few lookups, also when the announcer starts
-// anew in between, and are found by others after half of the servers are gone.
+// The announcer over real libp2p: many roots reach the servers of a real DHT with a few lookups, even across a restart,
+// and other peers find them after half of the servers have stopped.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CID } from 'multiformats/cid'
@@ -10,9 +10,9 @@ import { seededRandom, systemRandom } from '../../../src/base/random.ts'
 import { Scope } from '../../../src/base/scope.ts'
 import { runWorkers } from '../../../src/base/worker.ts'
 import { openAnnouncer } from '../../../src/network/routing/announcer.ts'
-import { star } from '../p2p/hosts.ts'
 import { MemoryTable } from '../../twins/table.ts'
 import { until } from '../../twins/until.ts'
+import { star } from '../p2p/hosts.ts'
 
 test('many roots are announced to real peers and found, also when half of these are gone', async () => {
   await using scope = new Scope()

@@ -1,12 +1,12 @@
-// What announcing decides, and what exploring finds out, against a network that is known as a whole.
+// The decisions of the sweep and the results of exploring, checked against a fully known network.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
 import { limits } from '../../../src/core/limits.ts'
-import { times } from '../../../src/core/times.ts'
 import { explore } from '../../../src/network/routing/explore.ts'
 import { isWithin, positionOf, positionOfPeer, prefixOf, preimageOf } from '../../../src/network/routing/keyspace.ts'
+import { routingLimits, routingTimes } from '../../../src/network/routing/limits.ts'
 import {
   afterAnnouncing,
   assign,
@@ -35,7 +35,7 @@ function network(count: number, seed: number) {
 const rootOf = (key: Uint8Array): Root => ({ key, position: positionOf(key), dueMs: 0, attempt: 1 })
 const neverAlone = () => false
 
-test('an answer tells of all servers of the subtree that it is said to tell of', () => {
+test('a lookup result contains all servers of the subtree that it covers', () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 120 }), fc.integer(), (count, seed) => {
       const { servers, random } = network(count, seed)
@@ -49,7 +49,7 @@ test('an answer tells of all servers of the subtree that it is said to tell of',
   )
 })
 
-test('what is told and the rest of it make up a subtree, each part once', () => {
+test('the covered part and the rest partition a subtree', () => {
   assert.deepEqual(restOf('01', '01101'), ['01100', '0111', '010'])
   assert.deepEqual(restOf('01', '01'), [])
   assert.deepEqual(restOf('01', ''), [])
@@ -100,10 +100,10 @@ test('short answers in a large network are not taken for the whole network', asy
   const region = await explore({ ...deps, dht: half }, random.bytes(34), neverAlone)
   assert.notEqual(region.prefix, '')
   assert.ok(countWithin(region.servers.values(), region.prefix) >= limits.dhtReplicas)
-  assert.ok(dht.lookups <= limits.exploreLookupsMax)
+  assert.ok(dht.lookups <= routingLimits.exploreLookupsMax)
 })
 
-test('a liar who makes up servers all around costs a bounded number of lookups', async () => {
+test('a peer that invents servers causes only a bounded number of lookups', async () => {
   const { random, deps } = network(30, 8)
   let lookups = 0
   const closest = async () => {
@@ -112,7 +112,7 @@ test('a liar who makes up servers all around costs a bounded number of lookups',
     return Array.from({ length: 20 }, () => ({ peer: newPeerId(random), addresses: [] }))
   }
   await explore({ ...deps, dht: { ...deps.dht, closest } }, random.bytes(34), neverAlone)
-  assert.ok(lookups <= limits.exploreLookupsMax, `${lookups} lookups`)
+  assert.ok(lookups <= routingLimits.exploreLookupsMax, `${lookups} lookups`)
 })
 
 test('this peer is never among the servers that it announces to', async () => {
@@ -126,7 +126,7 @@ test('this peer is never among the servers that it announces to', async () => {
 test('a region has one slot in every cycle', () => {
   const prefix = fc.string({ unit: fc.constantFrom('0', '1'), maxLength: 40 })
   const phase = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true })
-  const cycleMs = times.announceEveryMs
+  const cycleMs = routingTimes.announceEveryMs
   fc.assert(
     fc.property(prefix, phase, fc.integer({ min: 0, max: 2 ** 42 }), (some, phase, nowMs) => {
       const slotMs = nextSlotMs(some, phase, nowMs)
@@ -151,11 +151,11 @@ test('half of the servers are enough; fewer mean another attempt, later each tim
   assert.equal(afterAnnouncing(root, 9, announced).attempt, 2)
   assert.equal(afterAnnouncing(root, 0, { ...announced, wanted: 0 }).attempt, 2, 'nobody to tell is no success')
   let last = postponed({ ...root, attempt: 0 }, 0)
-  assert.deepEqual([last.dueMs, last.attempt], [times.announceRetryFirstMs, 2])
+  assert.deepEqual([last.dueMs, last.attempt], [routingTimes.announceRetryFirstMs, 2])
   for (let failures = 0; failures < 300; failures++) {
     const next = postponed(last, 0)
-    assert.ok(next.dueMs >= last.dueMs && next.dueMs <= times.announceRetryMostMs && next.attempt <= 255)
+    assert.ok(next.dueMs >= last.dueMs && next.dueMs <= routingTimes.announceRetryMostMs && next.attempt <= 255)
     last = next
   }
-  assert.equal(last.dueMs, times.announceRetryMostMs)
+  assert.equal(last.dueMs, routingTimes.announceRetryMostMs)
 })

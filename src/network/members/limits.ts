@@ -1,0 +1,81 @@
+// The limits and durations that only this component uses, each with its reason. Shared ones are in src/core.
+
+const KiB = 1024
+const MiB = 1024 ** 2
+
+export const memberLimits = {
+  /**
+   * How many unknown claims signed with its own key a peer supersedes before it concludes that a duplicate of it runs.
+   */
+  outbidsMax: 3,
+  /** Addresses that a member claims: some on each of its networks. */
+  claimAddressesMax: 8,
+  /** A signed claim: enough for the maximum number of the longest addresses, and the other fields. */
+  claimBytesMax: 4 * KiB,
+  /** Member list entries sent in one exchange, well below the size limit of a call. The rest follow in the next one. */
+  exchangeBytesMax: 1 * MiB,
+  /**
+   * Claims attached to a request about records when the two peers' rings differ. This leaves room for the request
+   * itself within the size limit of a call.
+   */
+  claimBytesPerRequest: 512 * KiB,
+  /**
+   * With up to this many other members, each member connects to all. A connection costs memory and pings, and a peer
+   * accepts 300; gossip needs a dozen, and a DHT a few tens.
+   */
+  meshFullMax: 32,
+  /** Circles in a larger cluster (see mesh.ts). Two neighbours in each give as many connections as `meshFullMax`. */
+  meshCircles: 16,
+  /** Members probed per period. In a cluster of five each is probed within a second, and the load is constant. */
+  probesPerPeriod: 3,
+  /** Unfinished probes, including those delayed by a slow network and those triggered by lost connections. */
+  probesInFlightMax: 32,
+  /** Members asked to probe a silent member indirectly: SWIM's k. */
+  probeHelpers: 3,
+  /** Concurrent indirect probes that this peer runs for other members. */
+  probesForOthersMax: 32,
+  /** Other members that share a suspicion and so shorten it: Lifeguard's K. */
+  confirmationsMax: 3,
+  /** The maximum of the health multiplier, by which an unhealthy peer lengthens its probe periods: Lifeguard's S. */
+  healthWorst: 8,
+  /** Updates piggybacked on one probe, so that the framed message fits in one packet. */
+  rumourBytesMax: 1_200,
+  /**
+   * Updates queued for piggybacking; the most often sent are evicted first. Probes can spread this many in a minute or
+   * two. Larger bursts, as when a whole cluster starts, spread better by gossip and reconciliation.
+   */
+  rumoursMax: 128,
+  /** How often an update is sent, for each doubling of the number of members: SWIM's lambda. */
+  rumourRounds: 3,
+} as const
+
+export const memberTimes = {
+  /** How often an idle peer probes members. A silent member is still noticed well within two minutes. */
+  idleProbeMs: 30_000,
+  /** The probe period of an active peer. */
+  probeEveryMs: 1_000,
+  /** How long a member has to answer a direct probe before helpers are asked. */
+  probeDirectMs: 600,
+  /** How long helpers have to complete an indirect probe. */
+  probeIndirectMs: 600,
+  /** Extra time for a probe without a connection: for the dial and both handshakes over a slow link. */
+  probeDialMs: 2_000,
+  /** A timer that fires this late means that this process is busy, and answers may be queued unread. */
+  timerLateMs: 100,
+  /** Time to refute a fully confirmed suspicion. Including the probes before it, detection takes less than 5 s. */
+  suspicionMinMs: 2_400,
+  /** Time to refute a suspicion that no other member confirms. */
+  suspicionMostMs: 7_200,
+  /** No member is suspected for this long after a sleep: dead connections are noticed after `networkTimes.pingMs`. */
+  suspicionAfterSleepMs: 35_000,
+  /** How often a member compares its member list with another's. Equal lists cost one hash. */
+  reconcileEveryMs: 30_000,
+  /** How often a member checks its own addresses, and signs a new claim if they have changed. */
+  addressesPollMs: 10_000,
+  /** The window in which `outbidsMax` applies. The warning about a stopped duplicate expires after twice this time. */
+  outbidWithinMs: 300_000,
+  /** The minimum interval between refutations of suspicions, since each costs a durable write. */
+  refuteEveryMs: 250,
+  /** How long this peer waits for other members to receive a change, such as its leaving. */
+  leaveNoticeMs: 2_000,
+} as const

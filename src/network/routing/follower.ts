@@ -1,0 +1,172 @@
+// Keeps provider records on their nearest DHT servers as servers join and leave. After a change it makes a pass over
+// the regions of the keyspace that have roots, and looks up their servers. If more than a quarter of a root's nearest
+// servers lack it, the root is announced to the ones lacking it. Nothing is sent while all servers of the last pass
+// stay connected and no new one appears.
+import { withDeadline } from '../../base/abort.ts'
+import { backOffMs } from '../../base/backoff.ts'
+import { Lru } from '../../base/lru.ts'
+import { TokenBucket } from '../../base/token-bucket.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import { isSha256Key } from '../../core/dht-key.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Dht, ServerWatch } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import { counted } from '../../core/units.ts'
+import { type ExploreDeps, explore, type Region } from './explore.ts'
+import { isWithin, lastPositionIn, type Prefix } from './keyspace.ts'
+import { routingLimits } from './limits.ts'
+import type { Roots } from './roots.ts'
+import { type SendDeps, sendProviderRecords } from './send-records.ts'
+import { lacksHolders, nearest, type Root } from './sweep.ts'
+
+/** The pause before a pass, which gathers changes. It grows while passes find nothing to do. */
+const pause = { firstMs: 15_000, mostMs: 120_000 }
+/** Limits the rate of region lookups, and so the cost in a large network, where servers change constantly. */
+const regionRate = { perSecond: 1 / 20, burst: 32 }
+/** Minimum time between full resends, so that servers that drop every record are not sent all of them in each pass. */
+const resendMs = 600_000
+
+export interface Following {
+  servers: ServerWatch
+  /** Republishes this peer's IPNS record if its servers have changed, and returns those servers. */
+  followName(signal: AbortSignal): Promise<PeerId[]>
+}
+
+interface Pass {
+  /** The last root that was checked, and its region. */
+  after?: Uint8Array
+  region?: Region
+  /** The servers of that region have lost the records that they accepted. */
+  isLost?: boolean
+  servers: Set<PeerId>
+}
+
+type FollowerDeps = ExploreDeps & SendDeps & Following & { dht: Pick<Dht, 'listsSelf'>; roots: Roots; phase: number }
+
+export class Follower extends WakeableWorker {
+  readonly name = 'following the servers of the DHT'
+  readonly #deps: FollowerDeps
+  readonly #lookups: TokenBucket
+  /** For each region, `roots.updates` and its servers at the last check. An unchanged region is skipped. */
+  readonly #checked = new Lru<Prefix, string>(routingLimits.serversKnownMax)
+  readonly #resentAtMs = new Lru<Prefix, number>(routingLimits.serversKnownMax)
+  #pass: Pass | undefined
+  /** Monotonic time of the next pass, if one is needed. */
+  #dueMs: number | undefined
+  #quietPasses = 0
+  #announced = 0
+
+  constructor(deps: FollowerDeps) {
+    super()
+    this.#deps = deps
+    this.#lookups = new TokenBucket(deps.clock, regionRate)
+    deps.servers.onChange(() => this.#schedule())
+    this.#schedule()
+  }
+
+  status(): string {
+    return `sent ${counted(this.#announced, 'record')} to servers that had become nearer`
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { clock, dht, servers, followName } = this.#deps
+    if (!this.#pass) {
+      const waitMs = (this.#dueMs ?? Number.POSITIVE_INFINITY) - clock.monotonicMs()
+      if (waitMs > 0) return { next: 'later', delayMs: Math.min(waitMs, 3_600_000) }
+      this.#dueMs = undefined
+      this.#quietPasses++
+    }
+    try {
+      // Without servers, skip the pass: the first one that connects schedules another.
+      if (dht.size() > 0) {
+        this.#pass ??= { servers: new Set(await followName(signal)) }
+        const delayMs = await this.#advance(this.#pass, signal)
+        if (delayMs !== undefined) return { next: 'later', delayMs }
+      }
+    } catch (error) {
+      this.#schedule()
+      throw error
+    }
+    // Schedule another pass if a server is not connected, because no event would report its loss.
+    if (this.#pass?.servers.values().some((peer) => !servers.isConnected(peer))) this.#schedule()
+    // A pass that ends for lack of servers has not finished its region.
+    if (dht.size() === 0 && this.#pass?.region) this.#checked.delete(this.#pass.region.prefix)
+    this.#pass = undefined
+    return { next: 'now' }
+  }
+
+  #schedule(): void {
+    if (this.#dueMs !== undefined) return
+    this.#dueMs = this.#deps.clock.monotonicMs() + backOffMs(this.#quietPasses + 1, pause)
+    this.wake()
+  }
+
+  /** Checks the next roots. Returns the time until it can go on, or undefined after the last root. */
+  async #advance(pass: Pass, signal: AbortSignal): Promise<number | undefined> {
+    const { roots } = this.#deps
+    const [first, second] = roots.after(pass.after, '', 2)
+    if (!first) return undefined
+    if (!pass.region || !isWithin(first.position, pass.region.prefix)) {
+      const waitMs = this.#lookups.waitMs(1)
+      if (waitMs > 0) return Math.ceil(waitMs)
+      this.#lookups.take(1)
+      const isAlone = (prefix: string): boolean => !second || !isWithin(second.position, prefix)
+      pass.region = await explore(this.#deps, first.key, isAlone, { signal })
+      for (const peer of pass.region.servers.keys()) pass.servers.add(peer)
+      const [{ prefix }, names] = [pass.region, [roots.updates, ...[...pass.region.servers.keys()].sort()].join()]
+      pass.isLost = await this.#isLost(first, pass.region, signal)
+      if (!pass.isLost && this.#checked.get(prefix) === names) {
+        pass.after = lastPositionIn(prefix)
+        return 1
+      }
+      this.#checked.set(prefix, names)
+    }
+    const some = roots.after(pass.after, pass.region.prefix, limits.announcedAtOnce)
+    await this.#announceMissing(
+      pass.isLost ? some.map((root) => ({ ...root, holders: [] })) : some,
+      pass.region,
+      signal,
+    )
+    pass.after = (some.at(-1) ?? first).position
+    return 1
+  }
+
+  /** True if a lookup no longer finds a root that the servers had accepted, as after a restart that lost records. */
+  async #isLost({ key, position, holders }: Root, { prefix, servers }: Region, signal: AbortSignal): Promise<boolean> {
+    const { dht, clock } = this.#deps
+    const wasResent = clock.monotonicMs() - (this.#resentAtMs.get(prefix) ?? Number.NEGATIVE_INFINITY) < resendMs
+    if (
+      !dht.listsSelf ||
+      wasResent ||
+      !isSha256Key(key) ||
+      lacksHolders(holders, nearest([...servers.values()], position))
+    )
+      return false
+    const lookUp = (each: AbortSignal): Promise<boolean> => dht.listsSelf!(key, { signal: each })
+    if (await withDeadline(clock, times.lookUpMs, 'looking up a sample', lookUp, { signal })) return false
+    this.#resentAtMs.set(prefix, clock.monotonicMs())
+    return true
+  }
+
+  async #announceMissing(some: Root[], region: Region, signal: AbortSignal): Promise<void> {
+    const { roots, phase, clock } = this.#deps
+    const servers = [...region.servers.values()]
+    // Leave new and due roots to announcer.ts. Failed ones could wait there for an hour, so they are included here.
+    const isOurs = ({ attempt, dueMs }: Root): boolean => attempt !== 1 && dueMs > clock.nowMs()
+    const short = some.filter((root) => isOurs(root) && lacksHolders(root.holders, nearest(servers, root.position)))
+    if (short.length === 0) return
+    const told = await sendProviderRecords(
+      this.#deps,
+      { roots: short, region },
+      { atATime: routingLimits.sweepServersInFlight, phase, signal },
+    )
+    // The records on the earlier servers were not renewed, so the due time must not change.
+    await roots.noteHolders(told.roots)
+    this.#announced += told.records
+    if (told.records > 0) this.#quietPasses = 0
+    if (told.failed.length === 0) return
+    this.#checked.delete(region.prefix)
+    this.#schedule()
+  }
+}

@@ -1,0 +1,67 @@
+// The limits and durations that only this component uses, each with its reason. Shared ones are in src/core.
+
+const KiB = 1024
+const MiB = 1024 ** 2
+
+export const routingLimits = {
+  /** Cached DHT servers (about 500 bytes each), to which new roots can be announced without a lookup. */
+  serversKnownMax: 10_000,
+  /** New roots queued to be announced individually, with one lookup each. People share only a few things at a time. */
+  newRootsMax: 8,
+  /** Roots announced at a time to the servers of one region of the keyspace: some 600 KB for each server. */
+  sweepRootsMax: 4_096,
+  /** Servers to which the roots of a region are announced concurrently. */
+  sweepServersInFlight: 8,
+  /** Lookups for one region. With honest servers, two to four are enough. */
+  exploreLookupsMax: 32,
+  /**
+   * The longest prefix of a region, enough for 1,300,000 servers. Finding a key with it takes 2^16 hashes, or 60 ms.
+   */
+  exploreBitsMax: 16,
+  /** Publishers whose newest record is remembered, so that an older one cannot come back. */
+  ipnsRemembered: 1_024,
+  /** A hub's response: enough for 100 peers with `limits.addressesPerPeerMax` addresses each. */
+  hubAnswerBytesMax: 1 * MiB,
+  /** One record in a hub's response: twice the size of the most and longest addresses that are accepted. */
+  hubRecordCharactersMax: 16 * KiB,
+  /** Connected hubs whose port is cached, and hubs whose last failure is remembered. */
+  hubsRemembered: 256,
+} as const
+
+export const routingTimes = {
+  /**
+   * Hubs are queried this much later than members, connected peers and the DHT, unless those finish earlier without a
+   * result. Hubs thus do not learn about content that the cluster finds and fetches quickly by itself.
+   */
+  hubHeadStartMs: 300,
+  /** The timeout of a hub request. The hub's own search ends sooner. */
+  hubMs: 10_000,
+  /** A hub that failed is skipped for this long, so that a dead one does not delay every search. */
+  hubRestMs: 15_000,
+  /** The renewal interval of provider records: half of their 48 h lifetime, less slack for a machine that sleeps. */
+  announceEveryMs: 22 * 3_600_000,
+  /** The time allowed for announcing a new root individually. After that it is announced with its region. */
+  newRootMs: 30_000,
+  /** First wait before a root that too few servers took is announced again; doubled each time. */
+  announceRetryFirstMs: 30_000,
+  /** Longest wait before a failed announcement is retried. */
+  announceRetryMostMs: 3_600_000,
+  /** The timeout for announcing a region's roots to one server, allowing for a slow link. */
+  announceServerMs: 90_000,
+  /** How long the servers of a region are cached, so that a long list of roots needs only one exploration. */
+  regionFreshMs: 600_000,
+  /** How often to check for a first DHT server while announcements are waiting. */
+  serversPollMs: 500,
+  /** Longest wait of the announcer: wall time may jump, and timers stand still while a machine sleeps. */
+  announcePollMs: 60_000,
+  /** An IPNS record is signed and published again after this long, or a third of its life. Kubo's figure. */
+  ipnsEveryMs: 4 * 3_600_000,
+  /** How long an IPNS record is valid unless its publisher says otherwise: as long as servers of the DHT keep it. */
+  ipnsLifetimeMs: 48 * 3_600_000,
+  /**
+   * The minimum lifetime of an IPNS record allows for clock skew. The maximum is that of the specification's test
+   * records.
+   */
+  ipnsLifetimeMinMs: 60_000,
+  ipnsLifetimeMostMs: 100 * 365 * 24 * 3_600_000,
+} as const
