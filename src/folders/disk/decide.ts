@@ -1,65 +1,71 @@
-// The decisions about a path of a folder on a disk: has somebody changed it, and may what others changed be put there? They follow from
-// what lay there when it was looked at last, and what is seen now. Pure: nothing here looks at anything.
-import { times } from '../../core/times.ts'
-import type { Capabilities } from '../../content/files/system/capabilities.ts'
-import type { Item, Loss, Wanted } from '../types.ts'
-import type { Known } from './index/file-index.ts'
-import type { Seen } from './fs/user-files.ts'
+// Decides from a path's index entry and its current stat whether it has changed locally, and how a remote change is applied. Pure.
 
-/** True if it cannot have changed. Its bytes may well be the same where this is false. */
-export function isUntouched(before: Seen, now: Seen): boolean {
+import type { Capabilities } from '../../content/files/system/capabilities.ts'
+import { mayBeSameId } from '../../content/files/system/file-id.ts'
+import type { Item, Loss, Wanted } from '../types.ts'
+import type { FileStat } from './fs/user-files.ts'
+import type { IndexEntry } from './index/file-index.ts'
+import { diskLimits } from './limits.ts'
+
+/** True if the stat shows no change. False does not imply that the content differs. */
+export function isUntouched(before: FileStat, now: FileStat): boolean {
   return (
     hasSameBytes(before, now) &&
     before.mode === now.mode &&
-    before.changedMs === now.changedMs &&
+    // Evicting a file to the cloud changes its ctime. The file is read again when its content is back.
+    (before.changedMs === now.changedMs || (now.isPlaceholder === true && before.changedMs > 0)) &&
     before.journal === now.journal
   )
 }
 
-export function isSameLook(before: Seen | undefined, now: Seen | undefined): boolean {
+export function isSameStat(before: FileStat | undefined, now: FileStat | undefined): boolean {
   return now && before ? isUntouched(before, now) : now === before
 }
 
-/** True if a write right after this look could leave the same time stamp, so that the file has to be read once more. */
-export function isRacy({ kind, mtimeMs, journal }: Seen, { timeStepMs }: Capabilities, lookedAtMs: number): boolean {
-  // Other files have been still for longer than a tick before they are read.
-  if (kind !== 'file' || (timeStepMs < times.folderQuietMs && journal === undefined)) return false
-  return Math.abs(lookedAtMs - mtimeMs) < timeStepMs + times.folderQuietMs
+/** True if a write right after this stat could leave the same timestamp, so that the file must be read again. */
+export function isRacy({ kind, mtimeMs, journal }: FileStat, { timeStepMs }: Capabilities, statAtMs: number): boolean {
+  // With a fine-grained clock, the wait before reading exceeds one tick. That does not cover a database's log.
+  if (kind !== 'file' || (timeStepMs < diskLimits.quietMs && journal === undefined)) return false
+  return Math.abs(statAtMs - mtimeMs) < timeStepMs + diskLimits.quietMs
 }
 
-/** The same, though it may have been moved or got other permissions: those change the time that `isUntouched` compares. */
-export function hasSameBytes(before: Seen, now: Seen): boolean {
-  return before.kind === now.kind && before.sizeBytes === now.sizeBytes && before.mark === now.mark
+/** Like `isUntouched`, but allows a rename or `chmod`, which change the ctime. */
+export function hasSameBytes(before: FileStat, now: FileStat): boolean {
+  const hasLargeId = typeof before.inode === 'bigint' && !before.fingerprint.startsWith('-')
+  if (hasLargeId && !mayBeSameId(before.inode, now.inode)) return false
+  return before.kind === now.kind && before.sizeBytes === now.sizeBytes && before.fingerprint === now.fingerprint
 }
 
 export type Content = Pick<Extract<Item, { type: 'link' }>, 'cid' | 'sizeBytes' | 'dagBytes'>
 
-/**
- * What is at a path, given its content. What the disk cannot hold (permissions on Windows, exact times on a memory card) looks as it
- * did before, and then is what it was.
- */
-export function itemOf(known: Known | undefined, now: Seen, content: Content | undefined, volume: Capabilities): Item {
-  const before = known && known.seen.kind === now.kind ? known : undefined
+/** Builds the item for a path. Attributes that the disk cannot store (modes on Windows, exact times on FAT) keep their indexed values. */
+export function itemOf(
+  entry: IndexEntry | undefined,
+  now: FileStat,
+  content: Content | undefined,
+  volume: Capabilities,
+): Item {
+  const before = entry && entry.stat.kind === now.kind ? entry : undefined
   const oldMode = before?.item.type === 'link' ? undefined : before?.item.mode
-  const isKept = oldMode !== undefined && (!volume.modes || before?.seen.mode === now.mode)
+  const isKept = oldMode !== undefined && (!volume.modes || before?.stat.mode === now.mode)
   const mode = isKept ? oldMode : volume.modes ? now.mode : usualMode(now)
   if (!content) return { type: 'folder', mode }
   if (now.kind === 'link') return { type: 'link', ...content }
   const old = before?.item.type === 'file' ? before.item : undefined
-  // A checkpoint gives a database a new time, and no content that was not shared already.
-  const isLogged = (before?.seen.journal ?? now.journal) !== undefined
+  // A SQLite checkpoint changes a database's time without adding content, since its log was already shared.
+  const isLogged = (before?.stat.journal ?? now.journal) !== undefined
   const isRestored = old?.cid.equals(content.cid) && (isLogged || isStoredAs(old.mtimeMs, now.mtimeMs, volume))
-  const mtimeMs = old && (before?.seen.mtimeMs === now.mtimeMs || isRestored) ? old.mtimeMs : now.mtimeMs
+  const mtimeMs = old && (before?.stat.mtimeMs === now.mtimeMs || isRestored) ? old.mtimeMs : now.mtimeMs
   return { type: 'file', ...content, mode, mtimeMs }
 }
 
-/** For a new entry on a disk that invents modes. A mount that shuts others out is respected. */
-function usualMode({ kind, mode }: Seen): number {
+/** The mode of a new entry on a disk without modes. It respects a mount that denies access to other users. */
+function usualMode({ kind, mode }: FileStat): number {
   const readers = mode & 0o044
   return kind === 'folder' ? 0o700 | readers | (readers >> 2) : 0o600 | readers
 }
 
-/** True if `nowMs` may be what the disk has made of `timeMs`. */
+/** True if the disk may have stored `timeMs` as `nowMs`. */
 function isStoredAs(timeMs: number, nowMs: number, volume: Capabilities): boolean {
   if (!isInRange(timeMs, volume) || isRounded(timeMs, nowMs) || Math.abs(timeMs - nowMs) < volume.timeStepMs)
     return true
@@ -70,7 +76,7 @@ function isInRange(timeMs: number, { earliestMs, latestMs }: Capabilities): bool
   return timeMs >= earliestMs && timeMs <= latestMs
 }
 
-/** FAT stores local time: in another time zone, or in summer, all its times are off by some quarters of an hour. */
+/** True if two times differ by a time zone offset. FAT stores local time, so a new zone or DST shifts all its times. */
 export function isShifted(beforeMs: number, nowMs: number): boolean {
   const quarters = Math.round((nowMs - beforeMs) / 900_000)
   return (
@@ -81,8 +87,8 @@ export function isShifted(beforeMs: number, nowMs: number): boolean {
   )
 }
 
-/** What a file that has just been written lacks. A disk without modes is reported once, not with each file. */
-export function unappliedOf(item: Item, now: Seen, volume: Capabilities): Loss[] {
+/** The attributes that could not be set on a received file. A disk without modes is reported once, not with each file. */
+export function unappliedOf(item: Item, now: FileStat, volume: Capabilities): Loss[] {
   if (item.type !== 'file') return []
   const losses: Loss[] = []
   if (!isInRange(item.mtimeMs, volume)) losses.push('date')
@@ -91,16 +97,16 @@ export function unappliedOf(item: Item, now: Seen, volume: Capabilities): Loss[]
 }
 
 /**
- * Its owner can always read a file and a folder here: how else could they be kept the same? And no machine can make a program here
- * that has the rights of whoever runs this peer.
+ * The mode to set locally. The owner always gets read access, which syncing needs. Special bits are dropped, so that no other machine
+ * can create a setuid program here.
  */
 export function ownersMode(item: Exclude<Item, { type: 'link' }>): number {
   return (item.mode & 0o777) | (item.type === 'folder' ? 0o500 : 0o400)
 }
 
 /**
- * Archives keep whole seconds, or every other one. If all that was restored from one were told as changed, what others have deleted since
- * would come back.
+ * True if `nowMs` may be `beforeMs` rounded to one or two seconds, as archives do. If restored files counted as edited,
+ * those deleted elsewhere since would return.
  */
 function isRounded(beforeMs: number, nowMs: number): boolean {
   return nowMs % 1_000 === 0 && Math.abs(beforeMs - nowMs) < 2_000
@@ -113,30 +119,32 @@ export function isSameItem(a: Item, b: Item): boolean {
   return a.type === 'link' || b.type === 'link' || (a.mode === b.mode && a.mtimeMs === b.mtimeMs)
 }
 
-/** How to bring to a path what shall be there. */
+/** The action that brings a path to its wanted state. */
 export type Step =
-  /** It is there, or nothing of the folder is where nothing shall be. */
+  /** The path is up to date, or has no indexed file to remove. */
   | 'none'
-  /** The bytes are there: only permissions and times are not. */
+  /** The content matches; only the mode and time must be set. */
   | 'adjust'
-  /** Nothing is there. */
+  /** The path is vacant. */
   | 'put'
-  /** What is there is what the folder had there. */
+  /** The path has the indexed version, unchanged. */
   | 'replace'
   | 'remove'
-  /** Somebody has changed it since it was looked at: that must be told first. */
-  | 'look'
+  /** The path has a local change, which must be scanned first. */
+  | 'scan'
 
-export function stepTo({ item, tag }: Wanted, known: Known | undefined, now: Seen | undefined): Step {
+export function stepTo({ item, tag }: Wanted, entry: IndexEntry | undefined, now: FileStat | undefined): Step {
+  // No scan records a new mode of a directory without a version, so asking for one would never end.
+  const isAsIndexed = entry?.item.type === 'folder' && entry.tag === undefined ? hasSameBytes : isUntouched
   if (!item) {
-    if (!now || !known) return 'none'
-    return isUntouched(known.seen, now) ? 'remove' : 'look'
+    if (!now || !entry) return 'none'
+    return isAsIndexed(entry.stat, now) ? 'remove' : 'scan'
   }
-  if (known && known.tag === tag) return 'none'
-  if (!now) return known ? 'look' : 'put'
+  if (entry && entry.tag === tag) return 'none'
+  if (!now) return entry ? 'scan' : 'put'
   if (now.kind === 'folder' && item.type === 'folder') return 'adjust'
-  if (!known || !isUntouched(known.seen, now)) return 'look'
-  return isSameContent(known.item, item) ? 'adjust' : 'replace'
+  if (!entry || !isAsIndexed(entry.stat, now)) return 'scan'
+  return isSameContent(entry.item, item) ? 'adjust' : 'replace'
 }
 
 export function isSameContent(a: Item, b: Item): boolean {

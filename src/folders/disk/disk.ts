@@ -1,6 +1,5 @@
-// A shared folder on this machine's disk. One worker finds what somebody has done there and tells the folder's state; another writes out
-// what others did. The files are their owner's: nothing that has changed since it was looked at is ever overwritten, and nothing is
-// taken for deleted that merely cannot be seen.
+// Synchronizes a folder with a local directory. The scanner reports local changes to the shared state, and the puller applies remote
+// ones. A file that has changed since it was scanned is never overwritten, and an inaccessible file never counts as deleted.
 
 import type { Abortable } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
@@ -9,120 +8,128 @@ import { Turns } from '../../base/turns.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { times } from '../../core/times.ts'
 import { ruleFileNames } from '../ignore/patterns.ts'
+import { folderLimits } from '../limits.ts'
 import type { Choice, DiskOptions, DiskStatus, FolderDisk, Reverted } from '../types.ts'
 import { Asides, revertedName } from './apply/asides.ts'
-import { Baseline } from './holds/baseline.ts'
-import { Deselection, recordSelection } from './selection/deselection.ts'
-import { Finding } from './scan/scanner.ts'
-import { pathsWithin } from './holds/held-files.ts'
-import { Memory } from './index/file-index.ts'
-import type { LeftOut } from './scan/exclusions.ts'
-import { Origins } from './scan/origins.ts'
-import { type PartsDeps, type Shared, sharedParts } from './parts.ts'
-import { Placing } from './apply/placer.ts'
-import { Rehash } from './scan/rehash.ts'
+import { Placer } from './apply/placer.ts'
+import { Puller } from './apply/puller.ts'
 import type { Root } from './fs/root.ts'
-import { Scanning } from './scan/scheduler.ts'
+import { Baseline } from './holds/baseline.ts'
+import { pathsWithin } from './holds/held-files.ts'
+import { FileIndex } from './index/file-index.ts'
+import { diskLimits } from './limits.ts'
+import { type DiskParts, diskParts, type PartsDeps } from './parts.ts'
+import type { Exclusions } from './scan/exclusions.ts'
 import { rehashPauseMs } from './scan/intervals.ts'
+import { Origins } from './scan/origins.ts'
+import { Rehash } from './scan/rehash.ts'
+import { Scanner } from './scan/scanner.ts'
+import { ScanScheduler } from './scan/scheduler.ts'
+import { WatchQueue } from './scan/watch-queue.ts'
+import { Deselection, recordSelection } from './selection/deselection.ts'
 import { Selection } from './selection/selection.ts'
 import { isLean } from './storage.ts'
-import { Watching } from './scan/watch-queue.ts'
-import { Writing } from './apply/puller.ts'
 
 const alteredReason =
   "they were changed or deleted on a receive-only machine; 'potluck folder revert' there undoes that"
 
 export class Disk implements FolderDisk {
   readonly workers: readonly Worker[]
-  readonly #deps: Shared
-  readonly #memory: Memory
+  readonly #deps: DiskParts
+  readonly #index: FileIndex
   readonly #mode: DiskOptions['mode']
-  readonly #finding: Finding
-  readonly #writing: Writing
+  readonly #scanner: Scanner
+  readonly #puller: Puller
   readonly #asides: Asides
   readonly #unsubscribe: () => void
-  readonly #watching: Watching
-  readonly #scanning: Scanning
+  readonly #watchQueue: WatchQueue
+  readonly #scheduler: ScanScheduler
   readonly #root: Root
-  readonly #leftOut: LeftOut
+  readonly #exclusions: Exclusions
   readonly #baseline: Baseline
   readonly #rehash: Rehash
   readonly #deselection: Deselection
   /** One pass at a time, whether the worker or a user asks for it. */
   readonly #passes = new Turns()
   readonly #closing = new AbortController()
-  #cancelHeard: (() => void) | undefined
+  #cancelCheck: (() => void) | undefined
   readonly #activity: DiskOptions['activity']
   #isRecovered = false
   #isWriting = false
-  /** Of the folder that was there last. */
-  #mark: string | undefined
+  /** The fingerprint of the root directory in the last pass. */
+  #fingerprint: string | undefined
   #paused: string | undefined
-  /** Why the last look for changes failed, as with a full home. */
+  /** Why the last scan failed, for example because the home is full. */
   #failure: string | undefined
   #writeError: unknown
-  #wakeFinder = () => {}
-  #wakeWriter = () => {}
+  #wakeScanner = () => {}
+  #wakePuller = () => {}
 
-  /** The root is there, and its path is absolute and no link. */
+  /** The root must exist, and its path must be absolute, with symbolic links resolved. */
   static async open(deps: PartsDeps, options: DiskOptions): Promise<Disk> {
-    const memory = new Memory(deps.table, options.id)
-    await memory.migrate()
-    const now = memory.opening ? undefined : await deps.files.look(options.path)
-    if (now || !new Selection(memory.selection.tracked).includes(new Selection(options.only)))
+    const index = new FileIndex(deps.table, options.id)
+    await index.migrate()
+    const now = index.opening ? undefined : await deps.files.stat(options.path)
+    if (now || !new Selection(index.selection.tracked).includes(new Selection(options.only)))
       await Baseline.request(deps, options)
-    if (isLean(options)) await memory.setLean(true)
-    await recordSelection(memory, options.only)
-    if (now) await memory.write([{ opening: { device: now.device, mark: now.mark } }])
-    return new Disk(deps, options, memory)
+    if (isLean(options)) await index.setLean(true)
+    await recordSelection(index, options.only)
+    if (now) await index.write([{ opening: { device: now.device, fingerprint: now.fingerprint } }])
+    return new Disk(deps, options, index)
   }
 
-  private constructor(deps: PartsDeps, options: DiskOptions, memory: Memory) {
-    const common = sharedParts(deps, options, memory)
-    const { root, leftOut } = common
+  private constructor(deps: PartsDeps, options: DiskOptions, index: FileIndex) {
+    const common = diskParts(deps, options, index)
+    const { root, exclusions } = common
     this.#deps = common
-    this.#memory = memory
+    this.#index = index
     this.#mode = options.mode
     this.#activity = options.activity
-    const onChanged = (path: string): void => this.#watching.suspect(path)
+    const onChanged = (path: string): void => this.#watchQueue.suspect(path)
     const onDamaged = (path: string): void => {
       deps.log.warn(`'${root.at(path)}' did not reach the disk intact, and is written again`)
-      this.#wakeWriter()
+      this.#wakePuller()
     }
-    this.#finding = new Finding({ ...common, origins: new Origins(common), onDamaged })
+    this.#scanner = new Scanner({
+      ...common,
+      origins: new Origins(common),
+      onDamaged,
+      queued: () => this.#watchQueue.paths,
+    })
     this.#asides = new Asides(common, options)
     this.#rehash = new Rehash({ ...common, onChanged })
-    const writing = { ...common, onUnrecorded: () => this.#startOver() }
-    this.#writing = new Writing({
-      ...writing,
-      placing: new Placing({ ...writing, underWay: () => this.#writing.underWay }),
+    const applyDeps = { ...common, onUnrecorded: () => this.#startOver() }
+    this.#puller = new Puller({
+      ...applyDeps,
+      placer: new Placer({ ...applyDeps, underWay: () => this.#puller.underWay }),
       setAside: this.#asides,
       onChanged,
-      onFree: () => this.#wakeWriter(),
+      onFree: () => this.#wakePuller(),
     })
     this.#deselection = new Deselection({
       ...common,
-      hasReported: (isRelevant) => this.#scanning.isScanned && !this.#finding.again.keys().some(isRelevant),
+      hasReported: (isRelevant) =>
+        this.#scheduler.isScanned && ![...this.#scanner.again.keys(), ...common.deletions.delayed].some(isRelevant),
       onProgress: () => {
-        this.#wakeWriter()
-        this.#wakeFinder()
+        this.#wakePuller()
+        this.#wakeScanner()
       },
     })
     this.#baseline = new Baseline(common, options)
     this.#root = root
-    this.#leftOut = leftOut
-    this.#watching = new Watching(deps, root.path, () => this.#heard())
-    this.#scanning = new Scanning({
+    this.#exclusions = exclusions
+    this.#watchQueue = new WatchQueue(deps, root.path, () => this.#scheduleCheck())
+    this.#scheduler = new ScanScheduler({
       ...common,
       ...{
-        finding: this.#finding,
-        watching: this.#watching,
+        scanner: this.#scanner,
+        watchQueue: this.#watchQueue,
         scansAlways: options.scansAlways,
         activity: options.activity,
       },
       onChecked: (paths) => {
-        // Nearly all that is heard of is what it has just written, and it would go through its list each time.
-        if (!paths || this.#writing.looked(paths)) this.#wakeWriter()
+        // Most events come from the puller's own writes, and each wake-up makes it go through its queue.
+        if (!paths || this.#puller.retryScanned(paths)) this.#wakePuller()
       },
     })
     this.#unsubscribe = this.#subscribe()
@@ -137,12 +144,12 @@ export class Disk implements FolderDisk {
       if (cid) this.#rehash.checkFilesAt(store.references.pathsOf(cid)).catch(() => {})
     })
     const stopChanges = state.onChange(() => {
-      this.#wakeWriter()
+      this.#wakePuller()
       // The ignore rules may have changed.
-      this.#heard()
+      this.#scheduleCheck()
     })
     const stopPulses = this.#activity?.onPulse(() => {
-      this.#scanning
+      this.#scheduler
         .checkUnwatched(this.#closing.signal)
         .catch((error: unknown) => this.#deps.log.debug(`checking ${this.#root.path}: ${sentenceOf(error)}`))
     })
@@ -154,19 +161,19 @@ export class Disk implements FolderDisk {
   }
 
   #workers(options: DiskOptions): Worker[] {
-    const finder: Worker = {
+    const scanWorker: Worker = {
       name: `changes in ${options.path}`,
-      status: () => this.#paused ?? (this.#scanning.isScanned ? 'waits for changes' : 'looks at everything'),
+      status: () => this.#paused ?? (this.#scheduler.isScanned ? 'waits for changes' : 'looks at everything'),
       onWork: (wake) => {
-        this.#wakeFinder = wake
+        this.#wakeScanner = wake
       },
-      step: (signal) => this.#pausing(() => this.#findAndNote(signal)),
+      step: (signal) => this.#pausing(() => this.#runPass(signal)),
     }
-    const writer: Worker = {
+    const pullWorker: Worker = {
       name: `writing to ${options.path}`,
-      status: () => this.#paused ?? `${this.#writing.missing.files} files are still to be written`,
+      status: () => this.#paused ?? `${this.#puller.missing.files} files are still to be written`,
       onWork: (wake) => {
-        this.#wakeWriter = wake
+        this.#wakePuller = wake
       },
       step: (signal) => this.#pausing(() => this.#write(signal)),
     }
@@ -185,26 +192,26 @@ export class Disk implements FolderDisk {
       status: () => this.#paused ?? 'records where the blocks of files are, and copies those that the store lacks',
       step: (signal) => this.#pausing(() => this.#repairStorage(signal)),
     }
-    const all = options.mode === 'send' ? [finder, rehasher, storer] : [finder, writer, rehasher, storer]
-    return this.#leftOut.isDeselecting ? [...all, deselector] : all
+    const all = options.mode === 'send' ? [scanWorker, rehasher, storer] : [scanWorker, pullWorker, rehasher, storer]
+    return this.#exclusions.isDeselecting ? [...all, deselector] : all
   }
 
   get isFetching(): boolean {
     if (this.#mode === 'send' || this.#paused !== undefined) return false
-    return this.#isWriting || this.#writing.underWay > 0 || this.#deps.state.done !== this.#deps.state.root
+    return this.#isWriting || this.#puller.underWay > 0 || this.#deps.state.done !== this.#deps.state.root
   }
 
   get #hasWrites(): boolean {
     const { done, root } = this.#deps.state
     if (this.#mode === 'send' || root === '') return false
-    return done !== root || this.#leftOut.areNew || this.#writing.isBusy || this.#writing.isTrying
+    return done !== root || this.#exclusions.areNew || this.#puller.isBusy || this.#puller.isTrying
   }
 
   status(): DiskStatus {
     const { reports, localChanges, volumes } = this.#deps
-    const [missing, altered] = [this.#writing.missing, localChanges.missing]
+    const [missing, altered] = [this.#puller.missing, localChanges.missing]
     const why = this.#root.silence ?? this.#paused
-    const state = this.#scanning.isScanned ? (missing.files > 0 ? 'writing' : 'watching') : 'scanning'
+    const state = this.#scheduler.isScanned ? (missing.files > 0 ? 'writing' : 'watching') : 'scanning'
     return {
       state: why === undefined ? state : 'paused',
       why,
@@ -213,14 +220,21 @@ export class Disk implements FolderDisk {
       writeError: this.#writeError,
       missing: missing.files === 0 && altered.files > 0 ? { ...altered, why: alteredReason } : missing,
       extraBytes: this.#asides.bytes,
-      referencedBytes: this.#memory.leanBytes,
+      referencedBytes: this.#index.leanBytes,
       ...reports.shown,
-      warnings: [...this.#leftOut.warnings, ...reports.shown.warnings],
-      pending: this.#finding.pending,
+      warnings: [
+        ...this.#exclusions.warnings,
+        ...this.#deps.leftovers.warnings,
+        ...this.#deps.stubs.warnings,
+        ...reports.shown.warnings,
+      ],
+      systemFiles: this.#exclusions.systemPatterns,
+      pending: this.#scanner.pending,
+      isDeleting: this.#deps.deletions.delayed.size > 0,
       localChanges: localChanges.shown,
       held: this.#deps.held.shown,
       comparison: this.#baseline.status,
-      scannedAtMs: this.#scanning.last?.atMs,
+      scannedAtMs: this.#scheduler.last?.atMs,
       rehashedAtMs: this.#rehash.doneAtMs,
       volumes: volumes.all,
       deselecting: this.#deselection.status ?? (this.#mode === 'send' ? undefined : this.#asides.deselecting),
@@ -228,24 +242,36 @@ export class Disk implements FolderDisk {
   }
 
   async prepare(options: Abortable = {}): Promise<void> {
-    await this.#leftOut.read(options)
+    await this.#exclusions.read(options)
     await this.#baseline.establish(options)
     // Other machines need new rules before anything else.
-    if (this.#leftOut.needsScan && this.#mode !== 'receive') await this.#finding.lookAt(new Set(ruleFileNames), options)
+    if (this.#exclusions.needsScan && this.#mode !== 'receive')
+      await this.#scanner.checkPaths(new Set(ruleFileNames), options)
   }
 
   async scan({ rehash = false, ...options }: Abortable & { rehash?: boolean } = {}): Promise<void> {
     const signal = this.#untilClosed(options)
     if (rehash) await this.#rehash.all({ signal })
-    this.#watching.suspect(undefined)
-    await this.#findAndNote(signal)
-    // A file that was written a moment ago is worth a short wait; one that never rests is not.
-    for (let ms = 0; this.#finding.pending > 0 && ms <= times.folderScanMs; ms += times.folderBusyMs) {
+    this.#watchQueue.suspect(undefined)
+    await this.#runPass(signal)
+    await this.shareDeletions({ signal })
+    // Wait for files that were written a moment ago, but only briefly: some never stop changing.
+    for (let ms = 0; this.#scanner.pending > 0 && ms <= diskLimits.scanMs; ms += times.folderBusyMs) {
       await sleep(this.#deps.clock, times.folderBusyMs, signal)
-      await this.#findAndNote(signal)
+      await this.#runPass(signal)
     }
-    this.#writing.retryAll()
-    this.#wakeWriter()
+    this.#puller.retryAll()
+    this.#wakePuller()
+  }
+
+  async shareDeletions(options: Abortable = {}): Promise<void> {
+    const { deletions, clock } = this.#deps
+    const [signal, { runs }] = [this.#untilClosed(options), deletions]
+    while (deletions.isSettling && deletions.runs === runs) {
+      await sleep(clock, Math.max(1, Math.ceil(deletions.settlesAtMs - clock.monotonicMs())), signal)
+      await this.#runPass(signal)
+    }
+    deletions.confirm()
   }
 
   async accept({ paths, ...options }: Choice = {}): Promise<number> {
@@ -263,23 +289,23 @@ export class Disk implements FolderDisk {
     const signal = this.#untilClosed(options)
     await this.scan({ signal })
     const reverted = await this.#passes.run(() => localChanges.revert(revertedName(this.#deps), paths))
-    this.#wakeWriter()
-    while (this.#writing.isBusy && this.#paused === undefined) await sleep(clock, times.folderDiskLookMs, signal)
+    this.#wakePuller()
+    while (this.#puller.isBusy && this.#paused === undefined) await sleep(clock, times.folderDiskPollMs, signal)
     return reverted
   }
 
   async untilWritten(options: Abortable = {}): Promise<void> {
     const { state, clock } = this.#deps
     const signal = this.#untilClosed(options)
-    const isBusy = (): boolean => !this.#scanning.isScanned || (state.done ?? '') !== state.root || this.#writing.isBusy
-    while (isBusy() && (this.#paused ?? this.#failure) === undefined) await sleep(clock, times.folderDiskLookMs, signal)
+    const isBusy = (): boolean => !this.#scheduler.isScanned || (state.done ?? '') !== state.root || this.#puller.isBusy
+    while (isBusy() && (this.#paused ?? this.#failure) === undefined) await sleep(clock, times.folderDiskPollMs, signal)
   }
 
   async hasRoot(): Promise<boolean> {
     return !this.#baseline.status.isPending && (await this.#root.require().then(Boolean, () => false))
   }
 
-  readonly whyUnwritten = (path: string): string | undefined => this.#writing.whyUnwritten(path)
+  readonly whyUnwritten = (path: string): string | undefined => this.#puller.whyUnwritten(path)
 
   readonly has = (path: string): Promise<boolean> => this.#root.has(path)
 
@@ -289,85 +315,86 @@ export class Disk implements FolderDisk {
 
   async forget(): Promise<void> {
     await this.#baseline.save()
-    await this.#memory.clear()
+    await this.#index.clear()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#unsubscribe()
-    this.#watching.stop()
-    this.#cancelHeard?.()
+    this.#watchQueue.stop()
+    this.#cancelCheck?.()
     this.#closing.abort(new DOMException('the folder is being closed', 'AbortError'))
-    await this.#passes.run(async () => this.#watching.stop())
-    await this.#writing[Symbol.asyncDispose]()
+    await this.#passes.run(async () => this.#watchQueue.stop())
+    await this.#puller[Symbol.asyncDispose]()
     await this.#rehash.close().catch(() => {})
-    if (this.#scanning.isScanned) await this.#deps.damage.close().catch(() => {})
+    if (this.#scheduler.isScanned) await this.#deps.damage.close().catch(() => {})
   }
 
-  /** As after a crash, nothing more is written until the disk has been compared with what is known of it. */
+  /** Stops writes until the disk has been compared with the index, as after a crash. */
   #startOver(): void {
     this.#isRecovered = false
-    this.#scanning.restart()
-    this.#wakeFinder()
+    this.#scheduler.restart()
+    this.#wakeScanner()
   }
 
   #untilClosed({ signal }: Abortable): AbortSignal {
     return AbortSignal.any([this.#closing.signal, ...(signal ? [signal] : [])])
   }
 
-  /** Most of what is heard while much is written out is that: it is looked at once, later. */
-  #heard(): void {
+  /** Wakes the scanner. While several files are being pulled it waits first, to check those writes' events together. */
+  #scheduleCheck(): void {
     this.#activity?.note()
-    const afterMs = this.#writing.underWay <= 1 ? 0 : times.folderHearLaterMs
-    this.#cancelHeard ??= this.#deps.clock.timer(afterMs, () => {
-      this.#cancelHeard = undefined
-      this.#wakeFinder()
+    const afterMs = this.#puller.underWay <= 1 ? 0 : diskLimits.eventDelayMs
+    this.#cancelCheck ??= this.#deps.clock.timer(afterMs, () => {
+      this.#cancelCheck = undefined
+      this.#wakeScanner()
     })
   }
 
-  async #findAndNote(signal: AbortSignal): Promise<StepResult> {
+  async #runPass(signal: AbortSignal): Promise<StepResult> {
     try {
-      const result = await this.#passes.run(() => this.#find(signal))
+      const result = await this.#passes.run(() => this.#pass(signal))
       this.#failure = undefined
       return result
     } catch (error) {
-      this.#scanning.requestScan()
+      this.#scheduler.requestScan()
       if (codeOf(error) !== 'FOLDER_PAUSED' && !signal.aborted)
         this.#failure = `new changes cannot be recorded: ${sentenceOf(error)}`
       throw error
     }
   }
 
-  async #find(signal: AbortSignal): Promise<StepResult> {
+  async #pass(signal: AbortSignal): Promise<StepResult> {
     signal.throwIfAborted()
-    const { volumes, damage, rolledBack, turns } = this.#deps
+    const { volumes, damage, rollbackDetector, turns } = this.#deps
     const top = await this.#root.require()
-    const { mark } = top
-    if (!this.#isRecovered) await turns.run(() => this.#writing.directoryMoves.finish())
-    if (!this.#isRecovered) await turns.run(() => rolledBack.beforeWriting(top).then(() => damage.suspect(top)))
+    const { fingerprint } = top
+    if (!this.#isRecovered) await turns.run(() => this.#puller.directoryMoves.finish())
+    if (!this.#isRecovered) await turns.run(() => rollbackDetector.beforeWriting(top).then(() => damage.suspect(top)))
     await volumes.at('', top)
-    if (mark !== this.#mark && this.#mark !== undefined) {
-      // The system goes on telling of the folder that was there.
-      this.#watching.stop()
-      this.#scanning.requestScan()
+    if (fingerprint !== this.#fingerprint && this.#fingerprint !== undefined) {
+      // The watcher is still attached to the previous directory.
+      this.#watchQueue.stop()
+      this.#scheduler.requestScan()
     }
-    this.#mark = mark
+    this.#fingerprint = fingerprint
     if (!this.#isRecovered) await turns.run(() => this.#asides.recover())
     this.#isRecovered = true
     await this.prepare({ signal })
     this.#paused = undefined
-    const delayMs = await this.#scanning.pass(signal)
-    if (this.#mode === 'send') await this.#leftOut.settled()
-    return whileActive(delayMs, { unless: !this.#scanning.mayPause })
+    const delayMs = await this.#scheduler.pass(signal)
+    if (this.#deps.stubs.isUnsaved) await this.#deps.stubs.save()
+    if (this.#mode === 'send') await this.#exclusions.settled()
+    return whileActive(delayMs, { unless: !this.#scheduler.mayPause })
   }
 
   async #write(signal: AbortSignal): Promise<StepResult> {
-    // The finder wakes this worker.
-    if (!this.#scanning.mayWrite) return { next: 'later', delayMs: times.folderRetryMostMs }
+    // The scanner wakes this worker.
+    if (!this.#scheduler.mayWrite) return { next: 'later', delayMs: folderLimits.retryMostMs }
     this.#isWriting = true
     this.#writeError = undefined
-    const delayMs = await this.#writing
-      .takeOn({ signal })
-      .then(() => this.#writing.work({ signal }))
+    const delayMs = await this.#puller
+      .enqueueChanges({ signal })
+      .then(() => this.#puller.work({ signal }))
       .catch((error: unknown) => {
         this.#writeError = error
         throw error
@@ -375,9 +402,9 @@ export class Disk implements FolderDisk {
       .finally(() => {
         this.#isWriting = false
       })
-    if (await this.#writing.tidy({ signal })) return { next: 'now' }
+    if (await this.#puller.tidy({ signal })) return { next: 'now' }
     const { tidyInMs } = this.#asides
-    return whileActive(Math.min(delayMs ?? times.folderRetryMostMs, tidyInMs), {
+    return whileActive(Math.min(delayMs ?? folderLimits.retryMostMs, tidyInMs), {
       unless: delayMs !== undefined || Number.isFinite(tidyInMs) || this.#asides.bytes > 0,
     })
   }
@@ -385,38 +412,39 @@ export class Disk implements FolderDisk {
   async #rehashSlice(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
     const beganMs = clock.monotonicMs()
-    // Saves keep this worker awake, and must not make it read the whole folder more often than when idle.
-    const isDone = this.#scanning.reliesOnWatcher && this.#rehash.isDoneForBatch
-    if (this.#scanning.isScanned && !isDone) await this.#rehash.slice({ signal })
+    // A user's saves keep this worker active, but must not cause more rehashing than an idle peer does.
+    const isDone = this.#scheduler.reliesOnWatcher && this.#rehash.isDoneForBatch
+    if (this.#scheduler.isScanned && !isDone) await this.#rehash.slice({ signal })
     return whileActive(rehashPauseMs(clock.monotonicMs() - beganMs), { unless: this.#rehash.isOverdue })
   }
 
   async #repairStorage(signal: AbortSignal): Promise<StepResult> {
     const { storage } = this.#deps
-    if (!this.#scanning.mayWrite) return { next: 'later', delayMs: times.folderBusyMs }
+    if (!this.#scheduler.mayWrite) return { next: 'later', delayMs: times.folderBusyMs }
     if (storage.needsRepair) await storage.repair({ signal })
-    return whileActive(times.folderRootMs, { unless: storage.needsRepair })
+    return whileActive(folderLimits.rootMs, { unless: storage.needsRepair })
   }
 
-  /** A folder whose root is not there waits for it. */
+  /** Runs a worker's step, and pauses the folder on FOLDER_PAUSED, as when its root is missing. */
   async #pausing(work: () => Promise<StepResult>): Promise<StepResult> {
     try {
       return await work()
     } catch (error) {
       this.#activity?.note()
-      // What was to be looked at has been taken, and may not have been.
-      this.#scanning.requestScan()
+      // Paths may have been taken from the watch queue without being scanned.
+      this.#scheduler.requestScan()
       if (codeOf(error) !== 'FOLDER_PAUSED') throw error
       if (this.#paused === undefined) this.#deps.log.warn(sentenceOf(error))
       this.#paused = sentenceOf(error)
-      // What it tells of may be another disk's.
-      this.#watching.stop()
+      // The watcher may be attached to another disk.
+      this.#watchQueue.stop()
       if (!(await this.#root.require().catch(() => undefined))) {
         this.#isRecovered = false
-        this.#scanning.restart()
+        this.#scheduler.restart()
         this.#deps.volumes.forget('')
+        await this.#deps.turns.run(() => this.#deps.deletions.takeBack())
       }
-      return { next: 'later', delayMs: times.folderScanMs }
+      return { next: 'later', delayMs: diskLimits.scanMs }
     }
   }
 }

@@ -3,29 +3,29 @@
 import { dirname, join, resolve } from 'node:path'
 import { withDeadline } from '../../base/abort.ts'
 import { silentMs } from '../../base/disk-calls.ts'
-import { limits } from '../../core/limits.ts'
-import { times } from '../../core/times.ts'
 import { describe, makeFolders, realPath, rename, syncPath } from '../../content/files/system/disk.ts'
 import { readMounts } from '../../content/files/system/mounts.ts'
+import { times } from '../../core/times.ts'
 import { FoldersError } from '../errors.ts'
+import { folderLimits } from '../limits.ts'
 import type { DiskOptions, FolderDisk } from '../types.ts'
-import { closedIndex, type Relocation, relocationOf, saveIndex, setRelocation } from './index/closed-index.ts'
 import { Disk } from './disk.ts'
-import { Memory } from './index/file-index.ts'
-import { diskLimits } from './limits.ts'
-import type { DiskDeps } from './parts.ts'
 import { Root, silentText } from './fs/root.ts'
 import { finishCopy } from './fs/tree-copy.ts'
 import { userFiles } from './fs/user-files.ts'
+import { closedIndex, type Relocation, relocationOf, saveIndex, setRelocation } from './index/closed-index.ts'
+import { FileIndex } from './index/file-index.ts'
+import { diskLimits } from './limits.ts'
+import type { DiskDeps } from './parts.ts'
 import { groupsOf } from './scan/walk.ts'
 
-/** Throws what the disk throws. */
+/** Opens the directory of a folder. Throws FOLDER_PAUSED if its disk hangs, and file system errors. */
 export async function openDisk(deps: DiskDeps, options: DiskOptions): Promise<FolderDisk> {
   if (options.isTriedAgain && !(await answers(deps, options.path)))
     throw new FoldersError('FOLDER_PAUSED', silentText(options.path), { retryable: true })
   await finishRelocation(deps, options)
-  // One that was there and is not now is missing, and not empty.
-  if (!new Memory(deps.table, options.id).opening) await makeFolders(options.path)
+  // Create the directory only the first time. Later, a missing directory must not appear as an empty one.
+  if (!new FileIndex(deps.table, options.id).opening) await makeFolders(options.path)
   const asides = join(deps.home, 'replaced', options.id)
   await makeFolders(asides)
   const path = await realPath(options.path).catch(() => resolve(options.path))
@@ -38,13 +38,13 @@ export async function requireDirectory(
   deps: Pick<DiskDeps, 'table' | 'clock' | 'random'>,
   { writer, path }: { writer: string; path: string | undefined },
 ): Promise<void> {
-  const memory = new Memory(deps.table, writer)
-  if (path === undefined || !memory.opening || relocationOf(deps.table, writer)) return
+  const index = new FileIndex(deps.table, writer)
+  if (path === undefined || !index.opening || relocationOf(deps.table, writer)) return
   if (!(await answers(deps, path))) throw new FoldersError('FOLDER_PAUSED', silentText(path), { retryable: true })
-  await new Root({ files: userFiles(deps), memory }, await realPath(path).catch(() => resolve(path))).require()
+  await new Root({ files: userFiles(deps), index }, await realPath(path).catch(() => resolve(path))).require()
 }
 
-/** It counts in ticks, so that a busy process does not blame the disk. */
+/** True if the disk responds in time. It counts timer ticks, so that a busy process is not mistaken for a hung disk. */
 async function answers({ clock }: Pick<DiskDeps, 'clock'>, path: string): Promise<boolean> {
   await readMounts()
   if (silentMs(path) >= diskLimits.openMs) return false
@@ -58,18 +58,18 @@ async function answers({ clock }: Pick<DiskDeps, 'clock'>, path: string): Promis
 }
 
 /**
- * The index is given up before any file moves. Wherever the folder is opened after a crash or a failure, a missing file is then
- * fetched, and not taken for a deletion.
+ * Carries out the remaining steps of moving a folder. The index is cleared before any file moves, so that after a crash
+ * or failure a missing file is fetched instead of counting as deleted, at whichever path the folder is opened.
  */
 async function finishRelocation(deps: DiskDeps, { id, path, shared }: DiskOptions): Promise<void> {
   const { table } = deps
   const relocation = relocationOf(table, id)
   if (!relocation || !shared) return
-  const memory = new Memory(table, id)
+  const index = new FileIndex(table, id)
   const isAt = (step: Relocation['step']): boolean => relocationOf(table, id)?.step === step
   const goTo = (step: Relocation['step']): Promise<void> => table.write([setRelocation(id, { ...relocation, step })])
-  if (isAt('save')) await saveIndex({ table, memory }, id, shared.folderId).then(() => goTo('clear'))
-  if (isAt('clear')) await memory.clear().then(() => goTo('move'))
+  if (isAt('save')) await saveIndex({ table, index }, id, shared.folderId).then(() => goTo('clear'))
+  if (isAt('clear')) await index.clear().then(() => goTo('move'))
   // The move has failed, and the folder is opened where it was.
   if (relocation.to !== path) return await table.write([setRelocation(id, undefined)])
   if (!isAt('move')) return
@@ -84,14 +84,17 @@ async function finishRelocation(deps: DiskDeps, { id, path, shared }: DiskOption
   await goTo('compare')
 }
 
-/** A lean folder's blocks are in its files. One that is only at the old path keeps its locations, and is copied from there. */
-async function moveLocations({ store }: DiskDeps, index: Memory, { from, to }: Relocation): Promise<void> {
+/**
+ * Points the store's block locations to the moved files, which in a lean folder are the only local copy. A file that is
+ * only at the old path keeps its locations, and is later copied from there.
+ */
+async function moveLocations({ store }: DiskDeps, index: FileIndex, { from, to }: Relocation): Promise<void> {
   const located = index.all().filter(({ path }) => store.references.hasFile(join(from, path)))
-  for (const some of groupsOf(located, limits.folderEditsAtOnce))
+  for (const some of groupsOf(located, folderLimits.editsAtOnce))
     await Promise.all(
-      some.map(async ({ path, seen }) => {
+      some.map(async ({ path, stat }) => {
         const now = await describe(join(to, path)).catch(() => undefined)
-        if (now?.size === seen.sizeBytes) await store.references.move(join(from, path), join(to, path))
+        if (now?.size === stat.sizeBytes) await store.references.move(join(from, path), join(to, path))
       }),
     )
 }

@@ -1,32 +1,37 @@
-// What a folder's disk is given, and the parts that its workers share. This file only wires them together; disk.ts decides when each
-// of them runs.
+// Constructs the components that the workers of a folder's disk share. disk.ts decides when each of them runs.
+
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { Turns } from '../../base/turns.ts'
 import type { Table } from '../../core/ports.ts'
 import type { DiskOptions, FolderState } from '../types.ts'
 import { AsidePlaces } from './apply/aside-places.ts'
-import { Damage } from './holds/crash-damage.ts'
-import { Databases } from './sqlite/databases.ts'
-import { HeldFiles } from './holds/held-files.ts'
-import type { Memory } from './index/file-index.ts'
-import { LeftOut } from './scan/exclusions.ts'
-import { LocalChanges } from './holds/local-changes.ts'
-import { Looking } from './fs/inspector.ts'
+import { Leftovers } from './apply/leftovers.ts'
 import { ReadOnlyDirectories } from './apply/read-only.ts'
-import { Reports } from './reports.ts'
-import { RolledBack } from './holds/rollback.ts'
+import { Inspector } from './fs/inspector.ts'
 import { Root } from './fs/root.ts'
-import { SelectionMoves } from './selection/moves.ts'
-import { type DiskStore, Storage } from './storage.ts'
 import type { UserFiles, UserFilesDeps } from './fs/user-files.ts'
 import { Volumes } from './fs/volumes.ts'
+import { CrashDamage } from './holds/crash-damage.ts'
+import { HeldFiles } from './holds/held-files.ts'
+import { LocalChanges } from './holds/local-changes.ts'
+import { RollbackDetector } from './holds/rollback.ts'
+import type { FileIndex } from './index/file-index.ts'
+import { Reports } from './reports.ts'
+import { Deletions } from './scan/deletions.ts'
+import { Exclusions } from './scan/exclusions.ts'
+import { Stubs } from './scan/stubs.ts'
+import { SelectionMoves } from './selection/moves.ts'
+import { Databases } from './sqlite/databases.ts'
+import { type DiskStore, Storage } from './storage.ts'
+import { Spellings } from './unicode/spellings.ts'
+import { Twins } from './unicode/twins.ts'
 
 export interface DiskDeps extends UserFilesDeps {
   state: FolderState
   store: DiskStore
   table: Table
-  /** The home of this peer, which is never taken; replaced files go there if it is on the same disk. */
+  /** This peer's home, which is never shared. Replaced files are moved there if it is on the same file system. */
   home: string
   clock: Clock
   log: Log
@@ -34,57 +39,73 @@ export interface DiskDeps extends UserFilesDeps {
 
 export interface PartsDeps extends DiskDeps {
   files: UserFiles
-  /** Absolute path of a folder for replaced files. */
+  /** Absolute path of the directory for replaced files. */
   asides: string
 }
 
-/** The parts that finding and writing share. */
-export interface Shared extends PartsDeps, Pick<DiskOptions, 'mode' | 'shared'> {
+/** The components that the scanner and the puller share. */
+export interface DiskParts extends PartsDeps, Pick<DiskOptions, 'mode' | 'shared'> {
   /** The writer ID of this disk. */
   writer: string
-  memory: Memory
+  index: FileIndex
   root: Root
-  /** Looking and writing take turns. */
+  /** The lock between scanning and applying changes. A "turn" is one exclusive run under it. */
   turns: Turns
   volumes: Volumes
+  spellings: Spellings
+  twins: Twins
   databases: Databases
   readOnly: ReadOnlyDirectories
   places: AsidePlaces
-  leftOut: LeftOut
+  exclusions: Exclusions
   storage: Storage
-  damage: Damage
+  damage: CrashDamage
   reports: Reports
   held: HeldFiles
-  rolledBack: RolledBack
-  looking: Looking
+  rollbackDetector: RollbackDetector
+  inspector: Inspector
   localChanges: LocalChanges
   selectionMoves: SelectionMoves
+  deletions: Deletions
+  leftovers: Leftovers
+  stubs: Stubs
 }
 
-export function sharedParts(deps: PartsDeps, options: DiskOptions, memory: Memory): Shared {
+export function diskParts(deps: PartsDeps, options: DiskOptions, index: FileIndex): DiskParts {
   const { path, mode, id, shared } = options
-  const base = { ...deps, mode, writer: id, memory, root: new Root({ ...deps, memory }, path), turns: new Turns() }
+  const root = new Root({ ...deps, index }, path)
+  const volumes = new Volumes({ ...deps, root, mode })
+  const spellings = new Spellings({ index, volumes })
+  const twins = new Twins({ ...deps, index, spellings })
+  const base = { ...deps, mode, writer: id, index, root, state: twins.view(), turns: new Turns() }
   const places = new AsidePlaces(base)
+  const expectDeletions = (): (() => boolean) => deletions.expectMore()
   const parts = {
     ...base,
-    volumes: new Volumes(base),
+    volumes,
+    spellings,
+    twins,
     databases: new Databases(base),
     readOnly: new ReadOnlyDirectories(base),
     places,
     storage: new Storage({ ...base, places }, options),
-    leftOut: new LeftOut({ ...base, shared }),
-    damage: new Damage(base),
-    reports: new Reports(memory),
+    exclusions: new Exclusions({ ...base, shared, skipsSystemFiles: options.skipsSystemFiles, expectDeletions }),
+    damage: new CrashDamage(base),
+    reports: new Reports(index),
     held: new HeldFiles(base),
   }
-  const looking = new Looking(parts)
-  const selectionMoves = new SelectionMoves({ ...parts, looking }, options.keeper)
+  const inspector = new Inspector(parts)
+  const deletions = new Deletions({ ...parts, inspector })
+  const selectionMoves = new SelectionMoves({ ...parts, inspector }, options.keeper)
   return {
     ...parts,
     shared,
-    looking,
+    inspector,
     selectionMoves,
-    rolledBack: new RolledBack(parts),
-    localChanges: new LocalChanges({ ...parts, looking }),
+    leftovers: new Leftovers({ ...parts, inspector }),
+    deletions,
+    stubs: new Stubs(parts),
+    rollbackDetector: new RollbackDetector(parts),
+    localChanges: new LocalChanges({ ...parts, inspector }),
   }
 }

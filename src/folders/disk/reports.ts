@@ -1,7 +1,8 @@
-// What a disk has to tell its user about single paths: files that cannot be shared, and attributes that were not carried over.
-import { limits } from '../../core/limits.ts'
+// Per-path problems and warnings for the status: files that cannot be shared, and attributes that were not preserved.
+
 import type { Problem, Warning } from '../types.ts'
-import type { Known, Memory } from './index/file-index.ts'
+import type { FileIndex, IndexEntry } from './index/file-index.ts'
+import { diskLimits } from './limits.ts'
 
 /** Findings that a full scan must confirm. They stay visible while it runs. */
 export class ScanFindings<T> extends Map<string, T> {
@@ -26,24 +27,24 @@ export class Reports {
   readonly problems = new ScanFindings<string>()
   readonly #losses = new Map<string, Warning['losses']>()
 
-  constructor(memory: Memory) {
-    memory.onWrite((change) => {
-      if ('known' in change) this.note(change.known)
+  constructor(index: FileIndex) {
+    index.onWrite((change) => {
+      if ('entry' in change) this.note(change.entry)
       else if ('forget' in change) this.#losses.delete(change.forget)
     })
   }
 
   get shown(): { problems: Problem[]; warnings: Warning[] } {
     return {
-      problems: Array.from(this.problems.entries().take(limits.folderProblemsShown), ([path, why]) => ({ path, why })),
+      problems: Array.from(this.problems.entries().take(diskLimits.problemsShown), ([path, why]) => ({ path, why })),
       warnings: Array.from(this.#losses, ([path, losses]) => ({ path, losses })),
     }
   }
 
-  note({ path, losses }: Known): void {
+  note({ path, losses }: IndexEntry): void {
     this.#losses.delete(path)
-    // Some trees consist of hard links. They must leave room for what is rarer.
-    const most = limits.folderProblemsShown / (losses?.every((loss) => loss === 'hard links') ? 2 : 1)
+    // Some trees consist of hard links, whose warnings must not crowd out rarer ones.
+    const most = diskLimits.problemsShown / (losses?.every((loss) => loss === 'hard links') ? 2 : 1)
     if (losses?.length && this.#losses.size < most) this.#losses.set(path, losses)
   }
 }

@@ -1,24 +1,25 @@
-// How the content of a folder's files is stored. A lean disk only records where each block is in the user's files. Any other disk
-// has its own copy in the store, and records the same locations for repair. Locations are derived from a file's inner nodes, so
-// recording them reads no content.
+// Stores the content of a folder's files. A lean folder records only the location of each block in the user's files.
+// Any other folder also has a copy in the store, and uses the locations for repair. Locations are derived from a file's
+// inner nodes, so recording them reads no content.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
-import { codecs } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
-import type { BlockReader, BlockStore, BlockWriter, Losses, ReferencedFile, References } from '../../core/ports.ts'
 import { AddRun } from '../../content/files/add/add-file.ts'
 import { Lanes } from '../../content/files/lanes.ts'
 import { leavesOf } from '../../content/files/read/read.ts'
 import { defaultProfile } from '../../content/files/unixfs/profiles.ts'
+import { codecs } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import type { BlockReader, BlockStore, BlockWriter, Losses, ReferencedFile, References } from '../../core/ports.ts'
+import { folderLimits } from '../limits.ts'
 import type { DiskOptions, Item } from '../types.ts'
 import type { AsidePlaces } from './apply/aside-places.ts'
-import type { Aside, Memory } from './index/file-index.ts'
-import { diskLimits } from './limits.ts'
 import type { Root } from './fs/root.ts'
-import type { Seen, UserFiles } from './fs/user-files.ts'
+import type { FileStat, UserFiles } from './fs/user-files.ts'
+import type { Aside, FileIndex } from './index/file-index.ts'
+import { diskLimits } from './limits.ts'
 
 export type DiskStore = BlockStore & Losses & { readonly readable: BlockStore; readonly references: References }
 
@@ -27,13 +28,13 @@ type FileItem = Extract<Item, { type: 'file' }>
 interface StorageDeps {
   files: UserFiles
   store: DiskStore
-  memory: Memory
+  index: FileIndex
   root: Root
   places: AsidePlaces
   clock: Clock
 }
 
-/** What is at an absolute path. Without a CID: nothing whose bytes are those of blocks. */
+/** The content at an absolute path. `cid` is undefined if no blocks can be read from there. */
 export interface Stored {
   place: string
   cid: CID | undefined
@@ -58,9 +59,11 @@ export class Storage {
     this.#needsRepair = this.mayLackCopies && !this.isLean
   }
 
-  /** True while a user's file may be this machine's only copy: on a lean disk, and until one that was lean has copied its files. */
+  /**
+   * True while a user's file may be the only local copy: in lean mode, and after it until all files have been copied.
+   */
   get mayLackCopies(): boolean {
-    return this.#deps.memory.leanBytes !== undefined
+    return this.#deps.index.leanBytes !== undefined
   }
 
   get needsRepair(): boolean {
@@ -89,7 +92,7 @@ export class Storage {
     }
   }
 
-  /** Room in the store for a file that is about to be fetched. Throws DISK_FULL, and what the reader throws. */
+  /** Reserves space in the store for a file that is about to be fetched. Throws DISK_FULL and the reader's errors. */
   async roomFor(
     { cid, sizeBytes }: FileItem,
     reader: BlockReader,
@@ -110,9 +113,9 @@ export class Storage {
     return (this.isLean && cid.code === codecs.raw) || this.#deps.store.has(cid)
   }
 
-  /** Without its log, a database does not have the bytes that were shared. */
-  at(path: string, item: Item | undefined, seen?: Seen): Stored {
-    const file = item?.type === 'file' && seen?.journal === undefined ? item : undefined
+  /** The content at a path. A database with a write-ahead log gets no CID, since its file lacks the shared bytes. */
+  at(path: string, item: Item | undefined, stat?: FileStat): Stored {
+    const file = item?.type === 'file' && stat?.journal === undefined ? item : undefined
     return { place: this.#deps.root.at(path), cid: file?.cid, sizeBytes: file?.sizeBytes ?? 0 }
   }
 
@@ -129,19 +132,22 @@ export class Storage {
     await references.add(found)
   }
 
-  /** For files that are not read after a start: the mode may have changed, and the locations of a missing disk expire. */
+  /** Requests a repair if an unchanged file is not recorded: lean mode may have changed, or its locations expired. */
   check(stored: Stored): void {
     this.#needsRepair ||= !this.#isRecorded(stored)
   }
 
-  /** The store restores located blocks by itself. Those of small files have to be read again. */
+  /**
+   * Requests a repair after a block was lost. The store restores blocks that have a location, but small files have
+   * none.
+   */
   noteLoss(): void {
     this.#needsRepair ||= !this.isLean
   }
 
   /** Goes through all files and stores what is missing. One that cannot be read is left to the scan. */
   async repair({ signal }: Abortable): Promise<void> {
-    const { memory, root, clock } = this.#deps
+    const { index, root, clock } = this.#deps
     this.#needsRepair = false
     try {
       const copies = this.mayLackCopies && !this.isLean
@@ -150,13 +156,13 @@ export class Storage {
       for await (const stored of this.#all()) {
         await breaks.due({ signal })
         if (!stored.cid || (!copies && this.#isRecorded(stored))) continue
-        if (batch.push(stored) < limits.folderEditsAtOnce) continue
+        if (batch.push(stored) < folderLimits.editsAtOnce) continue
         await this.#repairSome(batch, { signal })
         batch = []
       }
       await this.#repairSome(batch, { signal })
       await root.require()
-      if (copies) await memory.setLean(false)
+      if (copies) await index.setLean(false)
     } catch (error) {
       this.#needsRepair = true
       throw error
@@ -164,9 +170,9 @@ export class Storage {
   }
 
   async *#all(): AsyncGenerator<Stored> {
-    const { memory, places } = this.#deps
-    for (const { path, item, seen } of memory.all()) yield this.at(path, item, seen)
-    for (const aside of memory.asides()) {
+    const { index, places } = this.#deps
+    for (const { path, item, stat } of index.all()) yield this.at(path, item, stat)
+    for (const aside of index.asides()) {
       const found = await places.find(aside)
       if (found) yield storedAside(aside, found.place)
     }
@@ -193,7 +199,9 @@ export class Storage {
     await store.references.add(found)
   }
 
-  /** A small block is stored in the catalog itself, where its location would cost about as much as the copy. */
+  /**
+   * True if a file's locations are recorded. Small files get them only in lean mode, since they cost as much as a copy.
+   */
   #isWorthLocating({ cid, sizeBytes }: Stored): boolean {
     return cid !== undefined && sizeBytes > (this.isLean ? 0 : limits.inlineBytesMax)
   }
@@ -212,9 +220,9 @@ export class Storage {
   }
 }
 
-export function storedAside({ cid, seen }: Aside, place: string): Stored {
-  const isContent = seen.kind === 'file' && seen.journal === undefined
-  return { place, cid: isContent ? cid : undefined, sizeBytes: seen.sizeBytes }
+export function storedAside({ cid, stat }: Aside, place: string): Stored {
+  const isContent = stat.kind === 'file' && stat.journal === undefined
+  return { place, cid: isContent ? cid : undefined, sizeBytes: stat.sizeBytes }
 }
 
 export function storedNothing(place: string): Stored {

@@ -12,7 +12,7 @@ export interface RuleFileVersions {
   path: string
   local: Uint8Array | undefined
   shared: SharedRuleFile | undefined
-  /** What was at the path when it was last scanned or written. */
+  /** The file's CID when it was last scanned or written. */
   synced: CID | undefined
 }
 

@@ -3,7 +3,7 @@
 import ignore from 'ignore'
 import { decodeLines, type TextLine } from '../../base/text-file.ts'
 
-/** Notepad and TextEdit add an extension and hide it. */
+/** The accepted names of an ignore file. Notepad and TextEdit add an extension and hide it. */
 export const ruleFileNames: readonly string[] = ['.potluckignore', '.potluckignore.txt', '.potluckignore.rtf']
 
 /** The file's patterns, one per line, in NFC. Throws a SyntaxError that says what to correct. */
@@ -47,7 +47,7 @@ function readingsOf({ text, isGuessed }: TextLine): string[] {
   return [...new Set([text, widened, ...(choices?.split(',').map((choice) => start + choice + end) ?? [])])]
 }
 
-/** The library caches every path it is asked about, so it is recreated after this many. */
+/** The `ignore` package caches every path that it tests, so its matchers are recreated after this many paths. */
 const pathsCached = 10_000
 
 /** Matches what any of the parsed files ignores: a negation applies only within its file. Directory paths end in a slash. */

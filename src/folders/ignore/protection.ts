@@ -1,5 +1,5 @@
-// The ignore rules decide which files of a disk are shared, so whoever changes them can read those files or end their backup.
-// The holder of an access key must therefore not change them.
+// Stops access keys from changing the ignore rules. The rules decide which files of a disk are shared, so a client that
+// could change them could read ignored files, or stop others from being backed up.
 import type { Abortable } from '../../base/abort.ts'
 import { foldedName } from '../../content/files/write/names.ts'
 import { FoldersError } from '../errors.ts'

@@ -7,7 +7,7 @@ import { limits } from '../../core/limits.ts'
 
 export const syncthingRulesName = '.stignore'
 
-/** The marker, the earlier versions and the temporary files. */
+/** Syncthing's own files: its folder marker, its earlier versions and its temporary files. */
 const syncthingFiles = ['/.stfolder', '/.stversions', '.syncthing.*.tmp', '~syncthing~*.tmp']
 const includedFilesMax = 32
 
@@ -57,7 +57,7 @@ export async function readSyncthingRules(
 
 interface Syntax {
   foldsCase: boolean
-  /** Where it is not a backslash, a backslash separates directories. */
+  /** The escape character. If it is not a backslash, a backslash separates directories. */
   escape: string
   /** The code page is unknown, so an accented letter may stand for any other. */
   isGuessed?: boolean
@@ -101,7 +101,7 @@ function sourceOf(glob: string, { escape: escaping, isGuessed }: Syntax): string
   })
 }
 
-/** A directory is not ignored while an earlier `!` pattern may match something in it. */
+/** Builds a test for ignored paths. A directory is not ignored if an earlier `!` pattern may match something in it. */
 export function syncthingMatcher(rules: readonly SyncthingRule[]): (path: string, isFolder: boolean) => boolean {
   const compiled = rules.map((rule) => ({ ...rule, pattern: new RegExp(rule.source, rule.foldsCase ? 'isu' : 'su') }))
   return (given, isFolder) => {

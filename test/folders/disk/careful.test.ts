@@ -46,7 +46,7 @@ for (const order of [
     for (const name of names) world.save(`old/${name}`, name.repeat(6))
     world.files.capacityBytes = 25
     await world.rest()
-    const inodes = (folder) => names.map((name) => world.files.seenAt(`${root}/${folder}/${name}`)?.inode)
+    const inodes = (folder) => names.map((name) => world.files.statAt(`${root}/${folder}/${name}`)?.inode)
     const [before, items] = [inodes('old'), names.map((name) => world.state.live.get(`old/${name}`).item)]
     for (const half of order) {
       if (half === 'go') world.state.elsewhereDone('old', undefined)
@@ -83,7 +83,7 @@ test('a read-only directory gets its changes and keeps its mode, through a crash
     world.writesLeft = Number.POSITIVE_INFINITY
     await world.start()
     await world.rest(60_000)
-    const modes = [world.files.seenAt(`${root}/d`).mode, world.state.live.get('d').item.mode]
+    const modes = [world.files.statAt(`${root}/d`).mode, world.state.live.get('d').item.mode]
     assert.deepEqual([Object.keys(world.onDisk), modes], [['d/new'], [0o555, 0o555]], `after ${writes} writes`)
   }
 })
@@ -115,13 +115,13 @@ for (const before of [undefined, 'old'])
     world.save('other', 'other')
     if (before) world.save('a', before)
     await world.rest()
-    const seenAt = world.files.seenAt.bind(world.files)
-    const looks = context.mock.method(world.files, 'seenAt', (path) => {
+    const statAt = world.files.statAt.bind(world.files)
+    const looks = context.mock.method(world.files, 'statAt', (path) => {
       if (path === `${root}/a` && textAt(world, 'a') === 'new') {
         looks.mock.restore()
         world.delete('a')
       }
-      return seenAt(path)
+      return statAt(path)
     })
     await world.saveElsewhere('a', 'new')
     await world.rest()

@@ -1,4 +1,4 @@
-// Real SQLite databases: what is shared is the file that SQLite's own checkpoint makes, and journals are told from files with such names.
+// Real SQLite databases: the shared file equals SQLite's own checkpoint, and journals are distinguished from files with similar names.
 import assert from 'node:assert/strict'
 import { copyFileSync, existsSync, readFileSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,19 +9,19 @@ import { seededRandom } from '../../../src/base/random.ts'
 import { discardingWriter } from '../../../src/content/files/add/add.ts'
 import { AddRun } from '../../../src/content/files/add/add-file.ts'
 import { defaultProfile } from '../../../src/content/files/unixfs/profiles.ts'
-import { Databases, noJournals, withJournal } from '../../../src/folders/disk/sqlite/databases.ts'
-import { Memory } from '../../../src/folders/disk/index/file-index.ts'
 import { Root } from '../../../src/folders/disk/fs/root.ts'
 import { userFiles } from '../../../src/folders/disk/fs/user-files.ts'
+import { FileIndex } from '../../../src/folders/disk/index/file-index.ts'
+import { Databases, noJournals, withJournal } from '../../../src/folders/disk/sqlite/databases.ts'
 import { temporaryFolder } from '../../content/files/trees.ts'
 import { MemoryTable } from '../../twins/table.ts'
 
 const files = userFiles({ random: seededRandom(1) })
 const run = () => new AddRun(discardingWriter, { profile: defaultProfile })
 
-async function folderOf(context) {
-  const [folder, memory] = [await temporaryFolder(context), new Memory(new MemoryTable(), 'id')]
-  const databases = new Databases({ files, memory, root: new Root({ files, memory }, folder), writer: 'id' })
+async function parentOf(context) {
+  const [folder, index] = [await temporaryFolder(context), new FileIndex(new MemoryTable(), 'id')]
+  const databases = new Databases({ files, index, root: new Root({ files, index }, folder), writer: 'id' })
   return { databases, at: (name) => join(folder, name) }
 }
 
@@ -34,7 +34,7 @@ test('a snapshot equals a checkpoint, also of a log that is reused, torn or ends
     'pragma wal_checkpoint(passive)',
   )
   const holds = async (pageBytes, statements, tornBytes) => {
-    const { databases, at } = await folderOf(context)
+    const { databases, at } = await parentOf(context)
     using live = new DatabaseSync(at('live'))
     live.exec(`pragma page_size=${pageBytes}; pragma synchronous=off; pragma journal_mode=wal; create table t(a)`)
     live.exec(
@@ -50,7 +50,7 @@ test('a snapshot equals a checkpoint, also of a log that is reused, torn or ends
     const wal = readFileSync(at('live-wal'))
     writeFileSync(at('db-wal'), wal.subarray(0, wal.byteLength - tornBytes))
     const journals = (await databases.journalsOf(['db'])).get('db') ?? noJournals
-    const snapshot = await databases.add(run(), 'db', withJournal(await files.look(at('db')), journals))
+    const snapshot = await databases.add(run(), 'db', withJournal(await files.stat(at('db')), journals))
     {
       using copy = new DatabaseSync(at('db'))
       copy.exec('pragma synchronous=off; pragma wal_checkpoint(truncate)')
@@ -70,9 +70,9 @@ for (const [pragmas, afterCommit] of [
   ['locking_mode=exclusive; pragma journal_mode=memory', true],
 ])
   test(`the lock shows a transaction with ${pragmas}`, { skip: process.platform !== 'linux' }, async (context) => {
-    const { databases, at } = await folderOf(context)
+    const { databases, at } = await parentOf(context)
     const isLocked = async () =>
-      (await databases.inTransaction([{ path: 'db', now: await files.look(at('db')) }])).has('db')
+      (await databases.inTransaction([{ path: 'db', now: await files.stat(at('db')) }])).has('db')
     using database = new DatabaseSync(at('db'), { defensive: false })
     database.exec(`pragma synchronous=off; pragma ${pragmas}; pragma cache_size=1; create table t(a)`)
     if (existsSync(at('db-journal'))) utimesSync(at('db-journal'), 1, 1)
@@ -84,15 +84,15 @@ for (const [pragmas, afterCommit] of [
 
 for (const mode of ['wal', 'delete', 'truncate', 'persist'])
   test(`a lock that outlasts its transactions does not hold up a database with journal_mode=${mode}`, async (context) => {
-    const { databases, at } = await folderOf(context)
+    const { databases, at } = await parentOf(context)
     using database = new DatabaseSync(at('db'))
     database.exec(`pragma synchronous=off; pragma locking_mode=exclusive; pragma journal_mode=${mode}`)
     database.exec('create table t(a); insert into t values (1)')
-    assert.equal((await databases.inTransaction([{ path: 'db', now: await files.look(at('db')) }])).size, 0)
+    assert.equal((await databases.inTransaction([{ path: 'db', now: await files.stat(at('db')) }])).size, 0)
   })
 
 test('journals are recognized by content, and an open transaction by its journal', async (context) => {
-  const { databases, at } = await folderOf(context)
+  const { databases, at } = await parentOf(context)
   using database = new DatabaseSync(at('db'))
   database.exec(
     'pragma journal_mode=persist; pragma cache_size=1; create table t(a); begin; insert into t values (zeroblob(300000))',

@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { mock, test } from 'node:test'
 import { seededRandom } from '../../../src/base/random.ts'
-import { diskLimits } from '../../../src/folders/disk/limits.ts'
-import { Looking } from '../../../src/folders/disk/fs/inspector.ts'
 import { Parents } from '../../../src/folders/disk/apply/parents.ts'
+import { Inspector } from '../../../src/folders/disk/fs/inspector.ts'
 import { userFiles } from '../../../src/folders/disk/fs/user-files.ts'
+import { diskLimits } from '../../../src/folders/disk/limits.ts'
 import { Walk } from '../../../src/folders/disk/scan/walk.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { textAt, World } from './world.ts'
@@ -19,16 +19,16 @@ async function looksFor(levels) {
   let [looks, requests, modesSet] = [0, 0, 0]
   world.files.process = (gate) => {
     const files = process(gate)
-    const lookAll = (paths) => {
+    const statAll = (paths) => {
       requests++
       looks += paths.length
-      return files.lookAll(paths)
+      return files.statAll(paths)
     }
     const setAttributes = (...args) => {
       modesSet++
       return files.setAttributes(...args)
     }
-    return { ...files, lookAll, setAttributes }
+    return { ...files, statAll, setAttributes }
   }
   await world.start()
   const path = `${'d/'.repeat(levels)}file`
@@ -41,7 +41,7 @@ async function looksFor(levels) {
   return { looks, requests, modesSet }
 }
 
-test('a path of four times the depth takes about four times the looks', async () => {
+test('a path of four times the depth takes about four times the stat calls', async () => {
   const [shallow, deep] = [await looksFor(50), await looksFor(200)]
   assert.ok(deep.looks < 5 * shallow.looks, `${shallow.looks} and ${deep.looks}`)
 })
@@ -55,14 +55,14 @@ test('a link above a deep path is not followed', async (context) => {
     mkdirSync(join(top, tree, 'd/'.repeat(30)), { recursive: true })
     writeFileSync(join(top, tree, path), tree)
   }
-  const looking = new Looking({
-    ...{ clock, files, memory: new Map() },
-    root: { at: (path) => join(top, 'folder', path), require: () => files.look(join(top, 'folder')) },
+  const inspector = new Inspector({
+    ...{ clock, files, index: new Map() },
+    root: { at: (path) => join(top, 'folder', path), require: () => files.stat(join(top, 'folder')) },
     volumes: { at: async () => ({ foldsCase: false, unicode: 'distinct' }) },
     databases: { journalsOf: async () => new Map() },
-    readOnly: { shown: (_, seen) => seen },
+    readOnly: { shown: (_, stat) => stat },
   })
-  const isSeen = async () => (await looking.at([path]))[0].now !== undefined
+  const isSeen = async () => (await inspector.at([path]))[0].now !== undefined
   const linkTo = (tree) => {
     rmSync(join(top, 'folder/d'), { force: true })
     symlinkSync(join(top, tree), join(top, 'folder/d'))
@@ -85,11 +85,13 @@ test('the levels of a deep path share their requests to the disk', async () => {
 
 test('a link that appears in a chain of new directories is not followed', async () => {
   const [isLink, made] = [(path) => path === `${'d/'.repeat(24)}d`, new Set()]
-  const look = (path) => (isLink(path) ? { kind: 'link' } : made.has(path) ? { kind: 'folder', mark: path } : undefined)
+  const stat = (path) =>
+    isLink(path) ? { kind: 'link' } : made.has(path) ? { kind: 'folder', fingerprint: path } : undefined
   const parents = new Parents({
-    files: { look: async (path) => look(path), makeFolder: async (path) => !look(path) && Boolean(made.add(path)) },
-    looking: { at: async ([path]) => [{ path, now: look(path), volume: {} }] },
-    memory: { get: () => undefined, write: async () => {} },
+    leftovers: { making: new Set() },
+    files: { stat: async (path) => stat(path), makeFolder: async (path) => !stat(path) && Boolean(made.add(path)) },
+    inspector: { at: async ([path]) => [{ path, now: stat(path), volume: {} }] },
+    index: { get: () => undefined, write: async () => {} },
     root: { at: (path) => path },
     clock: new VirtualClock(),
   })
@@ -107,11 +109,20 @@ test('a new tree whose levels are all reported is searched once', async () => {
   const namesIn = async (path) => ({ names: path === paths.at(-1) ? [] : ['d'], misnamed: [] })
   const list = mock.fn(namesIn)
   const deps = {
-    files: { list, lookAll: async (some) => some.map((mark) => ({ kind: 'folder', mark })) },
-    looking: { list },
-    memory: { get: () => undefined, in: () => [], wanted: () => ({ item: { type: 'folder' } }) },
-    leftOut: { has: () => false, tracked: { has: () => true, unselectedRoot: () => undefined } },
-    ...{ root: { at: (path) => path }, volumes: { all: [] }, reports: { problems: new Map() } },
+    files: { list, statAll: async (some) => some.map((fingerprint) => ({ kind: 'folder', fingerprint })) },
+    inspector: { list },
+    index: { get: () => undefined, in: () => [], wanted: () => ({ item: { type: 'folder' } }) },
+    exclusions: {
+      isSystemFile: () => false,
+      has: () => false,
+      tracked: { has: () => true, unselectedRoot: () => undefined },
+    },
+    ...{
+      root: { at: (path) => path },
+      volumes: { all: [] },
+      stubs: { unindexed: new Map() },
+      reports: { problems: new Map() },
+    },
   }
   assert.deepEqual(new Set(await Array.fromAsync(new Walk(deps, new Set()).at(paths))), new Set(paths))
   assert.equal(list.mock.callCount(), paths.length)

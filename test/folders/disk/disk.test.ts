@@ -1,14 +1,15 @@
-// A folder on a disk: what people do there is told, what others did is written out, and nothing is lost on the way.
+// Local changes are reported, remote changes are applied, and no content is lost.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../src/base/abort.ts'
-import { limits } from '../../../src/core/limits.ts'
 import { defaultProfile } from '../../../src/content/files/unixfs/profiles.ts'
+import { limits } from '../../../src/core/limits.ts'
+import { diskLimits } from '../../../src/folders/disk/limits.ts'
 import { root, World } from './world.ts'
 
-test('what somebody saves, changes and deletes is told', async () => {
+test('local creations, edits and deletions are reported', async () => {
   const world = await World.open()
   world.save('a/one.txt', 'one')
   world.save('two.txt', 'two')
@@ -23,7 +24,7 @@ test('what somebody saves, changes and deletes is told', async () => {
   await world.kill()
 })
 
-test('what others save, change and delete is written out', async () => {
+test('remote creations, edits and deletions are applied', async () => {
   const world = await World.open()
   await world.start()
   await world.saveElsewhere('a/one.txt', 'one')
@@ -35,11 +36,11 @@ test('what others save, change and delete is written out', async () => {
   await world.rest()
   assert.deepEqual(world.inState, world.onDisk)
   assert.deepEqual(Object.keys(world.onDisk), ['two.txt'])
-  assert.equal(await world.files.process().look(`${root}/a`), undefined)
+  assert.equal(await world.files.process().stat(`${root}/a`), undefined)
   await world.kill()
 })
 
-test('nothing that others tell is written outside of the folder', async () => {
+test('no remote change is written outside the folder', async () => {
   const world = await World.open()
   world.files.makeFolder('/others')
   await world.start()
@@ -57,7 +58,7 @@ test('nothing that others tell is written outside of the folder', async () => {
   await world.kill()
 })
 
-test('where names that differ in case are one, a file with another name is one file, and stays when the old name is deleted', async () => {
+test('on a case-insensitive disk, a file renamed by case stays one file, and survives the deletion of its old name', async () => {
   const world = await World.open({ folds: true })
   for (const path of ['Photo', 'Summer/a']) world.save(path, path)
   await world.start()
@@ -78,7 +79,7 @@ test('where names that differ in case are one, a file with another name is one f
   await world.kill()
 })
 
-test('nothing is written through a link that took the place of a folder while a file was fetched', async () => {
+test('nothing is written through a link that replaced a directory during a download', async () => {
   const world = await World.open()
   await world.start()
   await world.saveElsewhere('d/a', 'a')
@@ -95,7 +96,7 @@ test('nothing is written through a link that took the place of a folder while a 
   await world.kill()
 })
 
-test('large files lie on the disk once, whoever made them', async () => {
+test('large files are stored once, whether local or received', async () => {
   const [ours, theirs] = ['o', 't'].map((letter) => letter.repeat(limits.inlineBytesMax + 1)) as [string, string]
   const world = await World.open()
   await world.start()
@@ -107,7 +108,7 @@ test('large files lie on the disk once, whoever made them', async () => {
   await world.kill()
 })
 
-test('a large file that nobody has now comes when somebody has it, and is there for others', async () => {
+test('an unavailable large file arrives once a machine has it, and is then served', async () => {
   const text = 'x'.repeat(defaultProfile.chunkBytes + 1)
   const world = await World.open({ canClone: false })
   await world.start()
@@ -124,7 +125,7 @@ test('a large file that nobody has now comes when somebody has it, and is there 
   await world.kill()
 })
 
-test('a folder can be closed while more files are on their way than are fetched at once', async () => {
+test('a folder can be closed while more files are queued than are fetched at once', async () => {
   const world = await World.open()
   const stopped: string[] = []
   world.state.bring = (cid: CID, { signal }: Abortable = {}) =>
@@ -134,12 +135,12 @@ test('a folder can be closed while more files are on their way than are fetched 
         reject(signal.reason)
       })
     })
-  for (let at = 0; at <= limits.folderFilesAtOnce; at++)
+  for (let at = 0; at <= diskLimits.filesAtOnce; at++)
     await world.saveElsewhere(`film ${at}`, `${at} `.padEnd(limits.inlineBytesMax + 1), { isAway: true })
   await world.start()
   await world.clock.advance(20_000)
   await world.kill()
-  assert.equal(stopped.length, limits.folderFilesAtOnce)
+  assert.equal(stopped.length, diskLimits.filesAtOnce)
 })
 
 const path = fc.constantFrom('a', 'b', 'c/a', 'c/b', 'c/d/a')
@@ -155,7 +156,7 @@ const event = fc.oneof(
   { weight: 2, arbitrary: fc.record({ do: fc.constant('crash' as const), writes: fc.nat(12) }) },
 )
 
-test('whatever people, others and crashes do, the disk comes to what all have, and no text is lost', async () => {
+test('the disk converges and loses no content under local edits, remote edits and crashes', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(event, { maxLength: 25 }), fc.constantFrom(1, 2), async (events, homeDisk) => {
       const world = await World.open({ homeDisk })
@@ -191,6 +192,18 @@ test('whatever people, others and crashes do, the disk comes to what all have, a
             { do: 'save', path: 'c/b' },
             { do: 'crash', writes: 8 },
             { do: 'delete elsewhere', path: 'c' },
+          ],
+          1,
+        ],
+        // A crash right after an edit, whose content is then overwritten on the disk.
+        [
+          [
+            { do: 'save', path: 'c/b' },
+            { do: 'wait', ms: 50 },
+            { do: 'save elsewhere', path: 'c/b' },
+            { do: 'save', path: 'a' },
+            { do: 'crash', writes: 12 },
+            { do: 'save', path: 'a' },
           ],
           1,
         ],

@@ -1,7 +1,7 @@
-// The list of what a disk still has to do: in which order it comes, and that one of an earlier program can be finished.
+// The queue of remote changes: its order, and the migration of rows from earlier releases.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { folderOf, Memory } from '../../../src/folders/disk/index/file-index.ts'
+import { FileIndex, parentOf } from '../../../src/folders/disk/index/file-index.ts'
 import { MemoryTable } from '../../twins/table.ts'
 import { fileOf } from '../machines.ts'
 
@@ -9,25 +9,25 @@ const all = Array.from({ length: 1_200 }, (_, at) => ({ path: `${at % 7}/${at}`,
 
 async function listed() {
   const table = new MemoryTable()
-  await new Memory(table, 'id').write(all.map((wanted) => ({ wanted })))
+  await new FileIndex(table, 'id').write(all.map((wanted) => ({ wanted })))
   return table
 }
 
-test('files of one folder come one after another', async () => {
-  const folders = Array.from(new Memory(await listed(), 'id').allComing(), ({ path }) => folderOf(path))
+test('files of one directory are adjacent in the queue', async () => {
+  const folders = Array.from(new FileIndex(await listed(), 'id').queuedWrites(), ({ path }) => parentOf(path))
   assert.equal(folders.filter((folder, at) => folder !== folders[at - 1]).length, 7)
 })
 
-test('what is on the list under keys without a folder is found, and can be done', async () => {
+test('queue rows with old keys are found and can be completed', async () => {
   const table = await listed()
   const earlier = (key: string) => key.split('/').toSpliced(-2, 1).join('/')
   await table.write([...table.range({})].flatMap(([key, value]) => [{ delete: key }, { put: earlier(key), value }]))
-  const memory = new Memory(table, 'id')
-  await memory.migrate()
+  const index = new FileIndex(table, 'id')
+  await index.migrate()
   assert.deepEqual(
-    all.map(({ path }) => memory.wanted(path)),
+    all.map(({ path }) => index.wanted(path)),
     all,
   )
-  await memory.write(all.map(({ path }) => ({ done: path })))
-  assert.deepEqual([table.size, memory.missing], [0, { files: 0, bytes: 0, others: 0 }])
+  await index.write(all.map(({ path }) => ({ done: path })))
+  assert.deepEqual([table.size, index.missing], [0, { files: 0, bytes: 0, others: 0 }])
 })

@@ -19,9 +19,9 @@ async function holding(context) {
   const holds = ['changed', 'd/extra', 'missing'].map((path) => {
     const bytes = world.files.bytesAt(`${root}/${path}`)
     const cid = bytes && Block.of(codecs.raw, bytes).cid
-    return { hold: { path, reason: 'rolledBack', seen: world.files.seenAt(`${root}/${path}`), cid } }
+    return { hold: { path, reason: 'rolledBack', stat: world.files.statAt(`${root}/${path}`), cid } }
   })
-  await world.memory.write(holds)
+  await world.index.write(holds)
   await world.start()
   await world.clock.advance(20_000)
   return world
@@ -74,23 +74,23 @@ test('a hold ends with an edit, a deletion or the same content in the folder, bu
   assert.deepEqual([heldIn(world), world.isInStep, textAt(world, 'changed')], [[], true, 'edited'])
 })
 
-test('a chosen directory includes what is below it, and nothing that only starts like it', () => {
+test('a chosen directory includes its contents, but no path that merely has the same prefix', () => {
   assert.deepEqual(pathsWithin(['a', 'a/b', 'ab', 'c/a', 'e\u0301'], ['a', '\u00e9']), ['a', 'a/b', 'e\u0301'])
 })
 
-test('a deleted directory that stayed for a held file goes when the folder removes that file', async (context) => {
+test('a deleted directory that was kept for a held file is removed when the folder removes that file', async (context) => {
   const world = await holding(context)
   world.state.elsewhereDone('d', undefined)
   await world.clock.advance(20_000)
   await world.kill()
   // As after accepting the file, if the folder has moved it elsewhere.
-  const { seen, cid } = world.memory.hold('d/extra')
-  const item = { type: 'file', cid, sizeBytes: 5, dagBytes: 5, mode: seen.mode, mtimeMs: seen.mtimeMs }
-  await world.memory.write([
+  const { stat, cid } = world.index.hold('d/extra')
+  const item = { type: 'file', cid, sizeBytes: 5, dagBytes: 5, mode: stat.mode, mtimeMs: stat.mtimeMs }
+  await world.index.write([
     { released: 'd/extra' },
-    { known: { path: 'd/extra', tag: 'moved', item, seen, isMount: false } },
+    { entry: { path: 'd/extra', tag: 'moved', item, stat, isMount: false } },
     { wanted: { path: 'd/extra', item: undefined, tag: undefined } },
-    { known: { ...world.memory.get('d'), tag: undefined } },
+    { entry: { ...world.index.get('d'), tag: undefined } },
   ])
   const edit = world.state.edit.bind(world.state)
   // The first scan would share the directory, which a running peer has no reason to look at.

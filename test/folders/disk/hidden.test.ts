@@ -1,4 +1,4 @@
-// What cannot be seen has not been deleted: disks that are not there, and programs that write to what others have just replaced.
+// Unmounted disks cause no deletions, and writes to files that were just replaced are not lost.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FilesError } from '../../../src/content/files/errors.ts'
@@ -24,13 +24,13 @@ for (const leaves of [true, false])
     await world.kill()
   })
 
-test('a disk that gives its files other numbers each time is known again, and an empty one is not', async () => {
+test('a disk with unstable inodes is recognized, and an empty one is not', async () => {
   const world = await World.open()
   for (const path of ['a', 'b']) world.save(path, path)
   await world.start()
   await world.rest()
   const disk = world.files.process()
-  const { mtimeMs } = (await disk.look(`${root}/a`))!
+  const { mtimeMs } = (await disk.stat(`${root}/a`))!
   world.files.unmount(root)
   await world.clock.advance(minuteMs)
   assert.equal(world.disk.status().state, 'paused')
@@ -46,13 +46,13 @@ test('a disk that gives its files other numbers each time is known again, and an
   await world.kill()
 })
 
-test('a copy that took the place of the folder is watched as that was', async () => {
+test('a copy that replaces the root directory is watched', async () => {
   const world = await World.open()
   world.save('a', 'a')
   await world.start()
   await world.rest()
   const disk = world.files.process()
-  const { mtimeMs } = (await disk.look(`${root}/a`))!
+  const { mtimeMs } = (await disk.stat(`${root}/a`))!
   world.files.delete(root)
   world.files.makeFolder(root)
   world.files.put(`${root}/a`, Buffer.from('a'))
@@ -64,7 +64,7 @@ test('a copy that took the place of the folder is watched as that was', async ()
   await world.kill()
 })
 
-test('another disk is not taken for the folder because it has a folder of the same name', async () => {
+test('a directory of the same name does not make another disk pass for the folder', async () => {
   const world = await World.open()
   for (const path of ['DCIM/a', 'DCIM/b']) world.save(path, path)
   await world.start()
@@ -83,7 +83,7 @@ test('another disk is not taken for the folder because it has a folder of the sa
 })
 
 for (const before of [1, 2])
-  test(`what lies under a disk that is mounted inside a folder is not deleted (it lay on ${before === 1 ? 'that of the folder' : 'another one'})`, async () => {
+  test(`files hidden by a mount inside a folder are not deleted (they were on ${before === 1 ? 'that of the folder' : 'another one'})`, async () => {
     const world = await World.open()
     world.files.makeFolder(`${root}/usb`, before)
     for (const path of ['usb/a', 'b']) world.save(path, path)
@@ -100,7 +100,7 @@ for (const before of [1, 2])
     await world.kill()
   })
 
-test('what is on another disk inside a folder is not deleted when that is taken away', async () => {
+test('unmounting a disk inside a folder deletes nothing', async () => {
   const world = await World.open()
   world.files.makeFolder(`${root}/usb`, 2)
   for (const path of ['usb/a', 'b']) world.save(path, path)
@@ -121,7 +121,7 @@ test('what is on another disk inside a folder is not deleted when that is taken 
   await world.kill()
 })
 
-test('a disk that is taken away just while it is looked at has lost nothing', async () => {
+test('unmounting a disk during a scan deletes nothing', async () => {
   const world = await World.open()
   const usb = `${root}/usb`
   world.files.makeFolder(usb, 2)
@@ -130,15 +130,15 @@ test('a disk that is taken away just while it is looked at has lost nothing', as
   let [isShaky, isSeen] = [false, false]
   world.files.process = (gate) => {
     const files = process(gate)
-    const lookAll = async (paths: string[]) => {
+    const statAll = async (paths: string[]) => {
       if (isSeen && isShaky && paths.includes(`${usb}/a`)) {
         world.files.unmount(usb)
         isShaky = false
       }
       isSeen = paths.includes(usb)
-      return await files.lookAll(paths)
+      return await files.statAll(paths)
     }
-    return { ...files, lookAll }
+    return { ...files, statAll }
   }
   await world.start()
   await world.rest()
@@ -150,7 +150,7 @@ test('a disk that is taken away just while it is looked at has lost nothing', as
   await world.kill()
 })
 
-test('a folder on another disk than the home follows the others, and keeps what they replace out of the way there', async () => {
+test('a folder on another disk than the home applies remote changes, and sets files aside on its own disk', async () => {
   const world = await World.open({ homeDisk: 2 })
   for (const path of ['a', 'b']) world.save(path, `old ${path}`)
   await world.start()
@@ -169,7 +169,7 @@ test('a folder on another disk than the home follows the others, and keeps what 
 })
 
 for (const homeDisk of [1, 2])
-  test(`what a program writes to a file that others have just replaced stands beside theirs (home on disk ${homeDisk})`, async () => {
+  test(`a write to a file that another machine has just replaced becomes a conflict copy (home on disk ${homeDisk})`, async () => {
     const world = await World.open({ homeDisk })
     world.save('a', 'old')
     await world.start()
@@ -186,7 +186,7 @@ for (const homeDisk of [1, 2])
     await world.kill()
   })
 
-test('what others have deleted does not come back when the home is moved to another disk', async () => {
+test('remotely deleted files do not return when the home directory is moved to another disk', async () => {
   const world = await World.open()
   for (const path of ['a', 'b']) world.save(path, `old ${path}`)
   world.files.put(`${root}/link`, Buffer.from('a'), { kind: 'link' })
@@ -208,7 +208,7 @@ test('what others have deleted does not come back when the home is moved to anot
   await world.kill()
 })
 
-test('a program that goes on writing to a replaced file is waited for, and keeps no other from being tidied', async () => {
+test('a replaced file is kept while a program writes to it, and does not delay the cleanup of others', async () => {
   const world = await World.open()
   world.state.isSafeNow = true
   for (const path of ['a', 'b']) world.save(path, `old ${path}`)

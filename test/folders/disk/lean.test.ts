@@ -1,11 +1,12 @@
 // A lean disk keeps no copy of its files in the store, and their blocks stay readable wherever the files are moved.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { times } from '../../../src/core/times.ts'
 import { readFile } from '../../../src/content/files/read/read.ts'
 import { FileLayout } from '../../../src/content/files/unixfs/layout.ts'
 import { defaultProfile } from '../../../src/content/files/unixfs/profiles.ts'
 import { leafBlock, partOf } from '../../../src/content/files/unixfs/unixfs.ts'
+import { diskLimits } from '../../../src/folders/disk/limits.ts'
+import { folderLimits } from '../../../src/folders/limits.ts'
 import type { Item } from '../../../src/folders/types.ts'
 import { root, textAt, World } from './world.ts'
 
@@ -84,7 +85,7 @@ test('local renames and duplicates stay readable', async (context) => {
   await assertServes(world, { 'c/tiny': texts.tiny, 'c/photo': texts.photo, 'c/film': texts.film })
 })
 
-test('the only copy is renamed and duplicated as others say', async (context) => {
+test('remote renames and duplications are applied to the only copy of a file', async (context) => {
   const world = await opened(context)
   for (const [path, text] of Object.entries(texts)) world.save(path, text)
   await settle(world)
@@ -112,12 +113,12 @@ test('a replaced or deleted file stays readable until others have it, however lo
   await settle(world)
   assert.deepEqual(await lengths(), [4, 100_000])
   await world.kill()
-  await world.clock.advance(2 * times.folderReplacedMs)
+  await world.clock.advance(2 * diskLimits.replacedMs)
   await world.start()
   await settle(world)
   assert.deepEqual(await lengths(), [4, 100_000])
   world.state.isSafeNow = true
-  await world.clock.advance(2 * times.folderRetryMostMs)
+  await world.clock.advance(2 * folderLimits.retryMostMs)
   assert.deepEqual([await lengths(), world.files.filesBelow('/home')], [[undefined, undefined], []])
 })
 
@@ -127,12 +128,12 @@ test('without lean, a replaced file that nobody else has stays for a week of pro
   await settle(world)
   await world.saveElsewhere('photo', 'other')
   await settle(world)
-  world.clock.jump(2 * times.folderReplacedMs)
-  world.unprovenMs = 2 * times.folderReplacedMs
-  await world.clock.advance(2 * times.folderRetryMostMs)
+  world.clock.jump(2 * diskLimits.replacedMs)
+  world.unprovenMs = 2 * diskLimits.replacedMs
+  await world.clock.advance(2 * folderLimits.retryMostMs)
   assert.equal(world.files.filesBelow('/home').length, 1)
   world.unprovenMs = 0
-  await world.clock.advance(2 * times.folderRetryMostMs)
+  await world.clock.advance(2 * folderLimits.retryMostMs)
   assert.deepEqual(world.files.filesBelow('/home'), [])
 })
 
@@ -172,12 +173,12 @@ test('a whole disk stores a small file again when its block is lost, also while 
   for (const path of ['running', 'stopped']) world.save(path, path)
   await settle(world)
   await world.rot(itemAt(world, 'running'))
-  await world.clock.advance(2 * times.folderRootMs)
+  await world.clock.advance(2 * folderLimits.rootMs)
   await assertServes(world, { running: 'running' })
   await world.kill()
   await world.rot(itemAt(world, 'stopped'))
   await world.start()
-  await world.clock.advance(2 * times.folderRootMs)
+  await world.clock.advance(2 * folderLimits.rootMs)
   await assertServes(world, { stopped: 'stopped' })
 })
 

@@ -1,12 +1,11 @@
-// What is left out of a folder by its rules, and what is changed where a folder only receives: nobody else hears of either, and nothing
-// of it is lost.
+// Ignored files and local changes in a receive-only folder are neither shared nor lost.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { root, World } from './world.ts'
 
 const rules = '.potluckignore'
 
-test('what the rules leave out is neither told nor written', async () => {
+test('ignored paths are neither reported nor written', async () => {
   const world = await World.open()
   world.save(rules, '*.tmp\nbuild/\n!keep.tmp\n')
   for (const path of ['a.txt', 'a.tmp', 'keep.tmp', 'build/x', 'c/build/y', 'c/z']) world.save(path, `here ${path}`)
@@ -24,7 +23,7 @@ test('what the rules leave out is neither told nor written', async () => {
 })
 
 for (const isRunning of [true, false])
-  test(`what is left out later is not deleted elsewhere, and comes back with its rule gone (${isRunning ? 'running' : 'started anew'})`, async () => {
+  test(`a newly ignored file is not deleted elsewhere, and returns when its rule is removed (${isRunning ? 'running' : 'restarted'})`, async () => {
     const world = await World.open()
     for (const path of ['a', 'big/one', 'big/two']) world.save(path, path)
     await world.start()
@@ -46,7 +45,7 @@ for (const isRunning of [true, false])
     await world.kill()
   })
 
-test('what is changed where a folder only receives is told to nobody, and makes room under another name', async () => {
+test('a local change in a receive-only folder is not shared, and is renamed when a remote change arrives', async () => {
   const world = await World.open()
   world.mode = 'receive'
   for (const path of ['mine', 'same', 'both']) world.save(path, path)

@@ -4,16 +4,16 @@ import { seededRandom } from '../../../src/base/random.ts'
 import { WorkerLoop } from '../../../src/base/worker.ts'
 import { walkDag } from '../../../src/content/files/read/dag.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
-import { Disk } from '../../../src/folders/disk/disk.ts'
-import { MemoryFiles } from '../../../src/lab/sim/folders/memory-files.ts'
-import { historyOf } from '../../../src/folders/map/history.ts'
-import { planMove } from '../../../src/folders/state/move.ts'
-import { openRows, putOpenRow } from '../../../src/folders/registry/open-rows.ts'
-import { selectionKeeper } from '../../../src/folders/open/selection-keeper.ts'
-import { SharedState } from '../../../src/folders/state/state.ts'
-import { readContent } from '../../../src/folders/state/lookup.ts'
 import { openMemoryStore } from '../../../src/content/store/memory.ts'
 import { MemoryDisk } from '../../../src/content/store/memory-disk.ts'
+import { Disk } from '../../../src/folders/disk/disk.ts'
+import { historyOf } from '../../../src/folders/map/history.ts'
+import { selectionKeeper } from '../../../src/folders/open/selection-keeper.ts'
+import { openRows, putOpenRow } from '../../../src/folders/registry/open-rows.ts'
+import { readContent, type StateLookup } from '../../../src/folders/state/lookup.ts'
+import { planMove } from '../../../src/folders/state/move.ts'
+import { SharedState } from '../../../src/folders/state/state.ts'
+import { MemoryFiles } from '../../../src/lab/sim/folders/memory-files.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { MemoryTable } from '../../twins/table.ts'
 
@@ -22,6 +22,8 @@ class Member {
   readonly root: string
   state: SharedState
   disk: Disk
+  /** Set it before a start to apply the ignore rules of the shared state too. */
+  shared: StateLookup | undefined
   #loops: WorkerLoop[] | undefined
   readonly #world
 
@@ -65,7 +67,7 @@ class Member {
       asides: '/home',
     }
     const passed = { expiredBeforeMs: (periodMs) => clock.nowMs() - periodMs }
-    this.disk = await Disk.open({ ...deps, ...ports }, { ...options, keeper, passed })
+    this.disk = await Disk.open({ ...deps, ...ports }, { ...options, keeper, passed, shared: this.shared })
     this.#loops = this.disk.workers.map((worker) => new WorkerLoop({ worker, clock, log: silentLog }))
     for (const loop of this.#loops) loop.start()
   }

@@ -1,10 +1,12 @@
 // Disks that invent modes, round times, rewrite names, lose events or lie about syncs. None of that may reach other machines as a change.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
-import { fatDisk } from '../../../src/lab/sim/folders/memory-files.ts'
 import { scanPauseMs } from '../../../src/folders/disk/scan/intervals.ts'
+import { fatDisk } from '../../../src/lab/sim/folders/memory-files.ts'
+import { personalities } from '../../../src/lab/sim/folders/personalities.ts'
 import { root, started, textAt } from './world.ts'
 
 const itemAt = (world, path) => world.state.live.get(path)?.item
@@ -79,7 +81,7 @@ test('a bind mount that is absent at the start is a missing disk', async (contex
   assert.match(world.disk.status().problems[0].why, /mounted at 'bound' is not there/)
 })
 
-test('whatever a power cut undoes on a disk that lies about syncs is done again, and nothing is reported', async (context) => {
+test('writes that a power cut undoes on a disk that ignores syncs are repeated, and no change is reported', async (context) => {
   let damaged = 0
   for (let seed = 1; seed <= 25; seed++) {
     const world = await started(context)
@@ -165,4 +167,27 @@ test('scans keep to a minute in small folders and to 2 % in large ones', () => {
     return files <= 10_000 ? pauseMs + 2 * tookMs <= 60_000 : tookMs / (tookMs + pauseMs) <= 0.02
   }
   fc.assert(fc.property(fc.nat(20_000), fc.nat(20_000), coverage, holds), { seed: 1, numRuns: 1_000 })
+})
+
+test('a changed file that a program has locked is not tried in a loop, and survives its remote deletion', async (context) => {
+  const world = await started(context, { quirks: { personality: personalities.NTFS } })
+  world.save('a', 'one')
+  await world.rest()
+  world.save('a', 'two')
+  world.files.openFiles.add(`${root}/a`)
+  const attempts = context.mock.method(world.files, 'isLocked', () => attempts.mock.callCount() < 50)
+  world.state.elsewhereDone('a', undefined)
+  await world.clock.advance(5_000)
+  assert.ok(attempts.mock.callCount() < 10)
+  attempts.mock.restore()
+  world.files.openFiles.clear()
+  await world.rest()
+  assert.deepEqual([textAt(world, 'a'), world.isInStep], ['two', true])
+})
+
+test('of two directories that differ in case and arrive together, neither is shared as deleted', async (context) => {
+  const world = await started(context, { folds: true })
+  for (const name of ['d', 'D']) world.state.elsewhereDone(name, { type: 'folder', mode: 0o755 })
+  await world.clock.advance(70_000)
+  assert.deepEqual([[...world.state.live.keys()], world.disk.status().missing.files], [['d', 'D'], 1])
 })

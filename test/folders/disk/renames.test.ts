@@ -1,8 +1,8 @@
 // Versions, concurrent edits and selections follow renames.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fatDisk } from '../../../src/lab/sim/folders/memory-files.ts'
 import { isSameObject } from '../../../src/folders/disk/scan/renames.ts'
+import { fatDisk } from '../../../src/lab/sim/folders/memory-files.ts'
 import { pair } from './pair.ts'
 
 const texts = { 'draft/text': 'one', 'draft/figure': 'figure', other: 'other' }
@@ -32,7 +32,7 @@ for (const [disk, quirks] of Object.entries({ plain: {}, FAT: fatDisk }))
       assert.ok((await ben.versions('final')).includes('draft/figure: figure'))
     })
 
-test('versions follow a swap, and a file that was also edited or saved anew; a copy has none', async (t) => {
+test('versions follow a swap, and a file that was also edited or saved as a new file; a copy has none', async (t) => {
   const { anna, files, sync } = await pair(t, { ...texts, a: 'a', b: 'b' })
   await anna.stop()
   files.exchange('/anna/a', '/anna/b')
@@ -51,9 +51,9 @@ test('versions follow a swap, and a file that was also edited or saved anew; a c
 })
 
 test('a file that gets the inode, size and time of a deleted one is another file', () => {
-  const before = { kind: 'file', sizeBytes: 4, inode: 7, mark: '7 500', changedMs: 1_000 }
+  const before = { kind: 'file', sizeBytes: 4, inode: 7, fingerprint: '7 500', changedMs: 1_000 }
   assert.equal(isSameObject(before, { ...before, changedMs: 2_000, bornMs: 2_000 }), false)
-  assert.equal(isSameObject(before, { ...before, changedMs: 2_000, bornMs: 900, mark: '7 2000' }), true)
+  assert.equal(isSameObject(before, { ...before, changedMs: 2_000, bornMs: 900, fingerprint: '7 2000' }), true)
 })
 
 const orders = {

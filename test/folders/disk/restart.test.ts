@@ -1,4 +1,4 @@
-// Which received files a start reads again.
+// Which received files are read again after a restart.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { World } from './world.ts'

@@ -62,7 +62,7 @@ test('a snapshot from before a received deletion is held although no scan has fo
 const all = [changes.edited, changes.added, changes.deleted]
 
 for (const decision of ['accept', 'revert'])
-  test(`${decision} ends it, and a new file is shared meanwhile`, async (context) => {
+  test(`${decision} ends the hold, and a new file is shared meanwhile`, async (context) => {
     const { world } = await rolledBack(context, all)
     world.save('fresh', 'fresh')
     await start(world)

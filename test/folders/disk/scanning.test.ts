@@ -54,11 +54,11 @@ test('a deleted file does not return when its disk goes away just as it is to be
   const process = world.files.process.bind(world.files)
   world.files.process = (gate) => {
     const files = process(gate)
-    const lookAll = (paths: string[]) => {
+    const statAll = (paths: string[]) => {
       if (isArmed && paths.includes(`${root}/gone`)) [isArmed, mount] = [false, world.files.unmount(root)]
-      return files.lookAll(paths)
+      return files.statAll(paths)
     }
-    return { ...files, lookAll }
+    return { ...files, statAll }
   }
   await world.start()
   context.after(() => world.kill())
@@ -71,7 +71,7 @@ test('a deleted file does not return when its disk goes away just as it is to be
   assert.deepEqual([isArmed, Object.keys(world.inState), Object.keys(world.onDisk)], [false, ['kept'], ['kept']])
 })
 
-test('a set of paths has what was added, and nothing else', () => {
+test('a set of paths contains exactly the paths that were added', () => {
   const property = fc.property(fc.nat(3_000), fc.array(fc.nat(4_000)), (size, asked) => {
     const set = new PathSet()
     for (let at = 0; at < size; at++) set.add(`a/${at}`)

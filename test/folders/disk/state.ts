@@ -1,8 +1,8 @@
-// A folder's shared state at its plainest, for tests of a disk: a map from path to what is there, changed by this disk and by others.
-// What two wrote without knowing of each other stays, the second beside the first. It remembers every content that it was ever told.
+// A minimal shared state for tests of a disk: a map from paths to items, changed locally and remotely. Concurrent writes are kept side
+// by side. It records all content that was ever reported.
 import type { CID } from 'multiformats/cid'
 import type { BlockReader, DagOptions } from '../../../src/core/ports.ts'
-import type { Changes, Edit, FolderState, Item, Wanted } from '../../../src/folders/types.ts'
+import type { Changes, Edit, EditOptions, FolderState, Item, Wanted } from '../../../src/folders/types.ts'
 import type { MemoryBlocks } from '../../twins/memory-blocks.ts'
 
 interface Live {
@@ -76,6 +76,10 @@ export class PlainState implements FolderState {
     return { root: this.root, isAll, wanted: wanted() }
   }
 
+  async currentAt(paths) {
+    return new Map(paths.filter((path) => this.live.has(path)).map((path) => [path, this.live.get(path)]))
+  }
+
   async written(root: string): Promise<void> {
     await this.gate()
     this.#done = Math.max(this.#done, Number(root))
@@ -83,8 +87,9 @@ export class PlainState implements FolderState {
     if (root === this.root) this.#edited.clear()
   }
 
-  async edit(edits: readonly Edit[]): Promise<(string | undefined)[]> {
+  async edit(edits: readonly Edit[], { unflushed }: EditOptions = {}): Promise<(string | undefined)[]> {
     await this.gate()
+    await unflushed?.flush()
     const tags = edits.map((edit) => this.#edit(edit))
     for (const { path } of edits) this.#edited.add(path)
     this.#changed()

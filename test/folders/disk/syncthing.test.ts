@@ -30,7 +30,7 @@ test("patterns match as in Syncthing's manual", async () => {
     await assert.rejects(matcher(`\n${rules}`), /line 2/)
 })
 
-test('what .stignore names stays on its disk, and no other machine can change that', async (context) => {
+test('files that .stignore matches are not shared, and no other machine can change that', async (context) => {
   const world = await World.open()
   world.save('.stignore', 'secrets.txt\n#include more\n')
   for (const path of ['secrets.txt', 'a/key', '.stversions/old', '.stfolder/marker', 'base']) world.save(path, path)

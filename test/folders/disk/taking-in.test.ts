@@ -1,9 +1,9 @@
-// What people save does not always get into the folder at once: then the disk says so, or it follows soon.
+// A local change that cannot be shared at once is shared soon after, or the status says why not.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { root, started, World } from './world.ts'
 
-test('a disk says for as long as it is so that it cannot take in what is new', async () => {
+test('the status reports a failure for as long as changes cannot be recorded', async () => {
   const world = await World.open()
   await world.start()
   const { gate } = world.state
@@ -17,7 +17,7 @@ test('a disk says for as long as it is so that it cannot take in what is new', a
   await world.kill()
 })
 
-test('a file that grows all the time is taken in once a minute, and as soon as it rests', async () => {
+test('a growing file is read once a minute, and as soon as it stops changing', async () => {
   const world = await World.open()
   await world.start()
   for (let lines = 1; lines <= 450; lines++) {
@@ -44,7 +44,7 @@ test('a large file that is filled in any order is not read again for each piece'
   assert.deepEqual(world.disk.status().problems, [])
 })
 
-test('a folder whose disk answers no call is paused, and not in step', async (t) => {
+test('a folder whose disk hangs is paused, and not reported as in sync', async (t) => {
   const world = await World.open()
   const [process, disk] = [world.files.process.bind(world.files), { silentMs: 30_000 }]
   t.mock.method(world.files, 'process', (gate) => Object.assign(process(gate), { silentMs: () => disk.silentMs }))

@@ -1,4 +1,4 @@
-// What a real disk says of what lies on it.
+// The file system port on a real disk.
 import assert from 'node:assert/strict'
 import { chmod, mkdir, readdir, rmdir, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
@@ -8,20 +8,20 @@ import { temporaryPath, underWay } from '../../../src/content/files/write/tempor
 import { userFiles } from '../../../src/folders/disk/fs/user-files.ts'
 import { temporaryFolder } from '../../content/files/trees.ts'
 
-test('a folder that took the place of another one is told from it, also if it has the same number', async (context) => {
+test('a replaced directory has a new fingerprint, even with the same inode', async (context) => {
   const path = join(await temporaryFolder(context), 'photos')
   const files = userFiles({ random: seededRandom(1) })
   const marks = new Set<string>()
   for (let at = 0; at < 3; at++) {
     await mkdir(path)
-    marks.add((await files.look(path))!.mark)
-    marks.add(((await files.lookAll(Array(20).fill(path))) as { mark: string }[])[0]!.mark)
+    marks.add((await files.stat(path))!.fingerprint)
+    marks.add(((await files.statAll(Array(20).fill(path))) as { fingerprint: string }[])[0]!.fingerprint)
     await rmdir(path)
   }
   assert.equal(marks.size, 3)
 })
 
-test('what a get has begun stays where the rest of what was left is removed', async (context) => {
+test('removing leftovers keeps the temporary files of a resumable get', async (context) => {
   const folder = await temporaryFolder(context)
   const random = seededRandom(1)
   const [begun, left] = [temporaryPath(join(folder, 'film'), random), temporaryPath(join(folder, 'film'), random)]
@@ -43,5 +43,5 @@ test('a file that is being written is no leftover, however the disk spells it', 
 test('special mode bits of a directory are reported', { skip: process.platform === 'win32' }, async (context) => {
   const path = await temporaryFolder(context)
   await chmod(path, 0o1777)
-  assert.deepEqual((await userFiles({ random: seededRandom(1) }).look(path)).unsent, ['special mode'])
+  assert.deepEqual((await userFiles({ random: seededRandom(1) }).stat(path)).unsent, ['special mode'])
 })

@@ -1,4 +1,4 @@
-// Changes below a real folder are heard of, wherever they are.
+// The watcher reports changes anywhere in a real directory tree.
 import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync, rmdirSync, statSync, utimesSync } from 'node:fs'
 import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
@@ -8,7 +8,7 @@ import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { watchTree } from '../../../src/folders/disk/fs/watch-tree.ts'
 
-/** A folder that is watched; `until` resolves when something was heard of a path. */
+/** A watched directory; `until` resolves when a path has been reported. */
 async function watched(make: (root: string) => Promise<unknown>) {
   const root = await mkdtemp(join(tmpdir(), 'potluck-watch-'))
   await make(root)
@@ -36,13 +36,13 @@ async function watched(make: (root: string) => Promise<unknown>) {
   }
 }
 
-test('a file that is saved in a folder deep below is heard of', async () => {
+test('a file saved in a deep directory is reported', async () => {
   await using tree = await watched((root) => mkdir(join(root, 'a/b'), { recursive: true }))
   await writeFile(join(tree.root, 'a/b/file'), 'x')
   await tree.until('a/b/file')
 })
 
-test('so is one in a folder that has just been made, however soon', async () => {
+test('a file saved right after its directory was created is reported', async () => {
   await using tree = await watched(async () => {})
   await mkdir(join(tree.root, 'new/deeper'), { recursive: true })
   await writeFile(join(tree.root, 'new/deeper/file'), 'x')
@@ -51,7 +51,7 @@ test('so is one in a folder that has just been made, however soon', async () => 
   await tree.until('new/deeper/later')
 })
 
-test('a folder with another name is heard of by that', async () => {
+test('changes in a renamed directory are reported under its new name', async () => {
   await using tree = await watched((root) => mkdir(join(root, 'old/below'), { recursive: true }))
   await rename(join(tree.root, 'old'), join(tree.root, 'new'))
   await tree.until('new/below')
@@ -61,7 +61,7 @@ test('a folder with another name is heard of by that', async () => {
   assert.ok(![...tree.heard].some((path) => path?.startsWith('old')))
 })
 
-test('a folder that took the place of another one is heard of too', async () => {
+test('a directory that replaces another is watched', async () => {
   await using tree = await watched(async (root) => {
     await mkdir(join(root, 'one'))
     await mkdir(join(root, 'other/below'), { recursive: true })

@@ -1,21 +1,21 @@
-// A folder on a disk in memory, in virtual time: people and other machines change it, and the process that keeps it may end at any write.
+// A folder on an in-memory disk, in virtual time. It gets local and remote changes, and its process can crash at any write.
 
 import { textOf } from '../../../src/base/bytes.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { WorkerLoop } from '../../../src/base/worker.ts'
-import { Block, codecs } from '../../../src/core/block.ts'
-import type { Table, TableOperation } from '../../../src/core/ports.ts'
 import { walkDag } from '../../../src/content/files/read/dag.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
-import { isOutOfTheWay } from '../../../src/folders/disk/apply/aside-places.ts'
-import { Disk } from '../../../src/folders/disk/disk.ts'
-import { Memory } from '../../../src/folders/disk/index/file-index.ts'
-import { MemoryFiles } from '../../../src/lab/sim/folders/memory-files.ts'
-import type { FolderMode, Item } from '../../../src/folders/types.ts'
 import { isClone } from '../../../src/content/store/block-files.ts'
 import { openMemoryStore } from '../../../src/content/store/memory.ts'
 import { MemoryDisk } from '../../../src/content/store/memory-disk.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
+import type { Table, TableOperation } from '../../../src/core/ports.ts'
+import { isAsidePath } from '../../../src/folders/disk/apply/aside-places.ts'
+import { Disk } from '../../../src/folders/disk/disk.ts'
+import { FileIndex } from '../../../src/folders/disk/index/file-index.ts'
+import type { FolderMode, Item } from '../../../src/folders/types.ts'
+import { MemoryFiles } from '../../../src/lab/sim/folders/memory-files.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
 import { MemoryTable } from '../../twins/table.ts'
@@ -37,6 +37,8 @@ export class World {
   mode: FolderMode = 'both'
   only: string[] | undefined
   lean = false
+  /** Further options of the disk. */
+  options = {}
   /** The part of the wall time that no other machine has confirmed. */
   unprovenMs = 0
   /** Asked for each write to the table: it fails, as in a full home. */
@@ -92,8 +94,8 @@ export class World {
   }
 
   /** The index, for use while no process runs. */
-  get memory() {
-    return new Memory(this.#table, 'id')
+  get index() {
+    return new FileIndex(this.#table, 'id')
   }
 
   get store() {
@@ -143,7 +145,7 @@ export class World {
     const ports = { clock: this.clock, random: this.random, files: this.files.process(gate) }
     const passed = { expiredBeforeMs: (periodMs) => this.clock.nowMs() - this.unprovenMs - periodMs }
     const options = { path: root, mode: this.mode, id: 'id', only: this.only, lean: this.lean, passed }
-    const disk = await Disk.open({ ...deps, ...ports }, options)
+    const disk = await Disk.open({ ...deps, ...ports }, { ...options, ...this.options })
     const loops = disk.workers.map((worker) => new WorkerLoop({ worker, clock: this.clock, log: silentLog }))
     for (const loop of loops) loop.start()
     this.#process = {
@@ -219,7 +221,7 @@ export class World {
   }
 
   get onDisk(): Record<string, string> {
-    const paths = this.files.filesBelow(root).filter((path) => !isOutOfTheWay(path))
+    const paths = this.files.filesBelow(root).filter((path) => !isAsidePath(path))
     return Object.fromEntries(
       paths.map((path) => [path.slice(root.length + 1), nameOf(Buffer.from(this.files.bytesAt(path)!).toString())]),
     )

@@ -10,6 +10,9 @@ const kinds = {
   exFAT: { format: 'mkfs.exfat -c 4K', mount: `-t exfat-fuse -o loop,uid=${user.uid},gid=${user.gid}` },
   /** As `sudo mount` leaves it: everybody may write, and only root may set modes and times. */
   'exFAT of root': { format: 'mkfs.exfat -c 4K', mount: '-t exfat-fuse -o loop' },
+  /** With the naming rules of Windows. This driver then lists all names in lowercase, and limits them to 255 bytes. */
+  NTFS: { format: 'mkntfs -FQq', mount: '-t lowntfs-3g -o loop,ignore_case,windows_names' },
+  'NTFS with long names': { format: 'mkntfs -FQq', mount: '-t ntfs-3g -o loop' },
   bindfs: { ...ext4, fuse: 'bindfs' },
   'bindfs without chmod': { ...ext4, fuse: 'bindfs --chmod-deny' },
   mergerfs: { ...ext4, fuse: 'mergerfs -o allow_other,minfreespace=1M' },
@@ -24,7 +27,7 @@ export class Disk {
   /** Where the image is mounted: below the FUSE layer, if there is one. */
   readonly backing: string
   readonly kind: Kind
-  readonly #image = `${this.path}.img`
+  readonly image = `${this.path}.img`
   /** Why this machine cannot mount it. */
   skip: string | undefined
 
@@ -38,9 +41,7 @@ export class Disk {
     const { format, fuse = 'mount' } = kinds[kind]
     disk.skip = lacks(...[format, fuse].map((command) => command.split(' ')[0]))
     if (disk.skip) return disk
-    await rootShell(
-      `mkdir -p ${disk.path} ${disk.backing}; truncate -s ${size} ${disk.#image}; ${format} ${disk.#image}`,
-    )
+    await rootShell(`mkdir -p ${disk.path} ${disk.backing}; truncate -s ${size} ${disk.image}; ${format} ${disk.image}`)
     disk.skip = await disk.mount().catch((error) => `cannot mount ${kind}: ${error.stderr.trim()}`)
     if (!disk.skip && disk.isPosix)
       await rootShell(`chown ${user.uid}:${user.gid} ${disk.path}; sync -f ${disk.backing}`)
@@ -49,12 +50,12 @@ export class Disk {
 
   /** It stores modes, owners, links and holes. */
   get isPosix(): boolean {
-    return !this.kind.startsWith('exFAT')
+    return !/^(exFAT|NTFS)/.test(this.kind)
   }
 
   async mount(access: 'rw' | 'ro' = 'rw'): Promise<undefined> {
     const { mount, fuse } = kinds[this.kind]
-    await rootShell(`mount ${mount},${access} ${this.#image} ${this.backing}`)
+    await rootShell(`mount ${mount},${access} ${this.image} ${this.backing}`)
     if (fuse) await rootShell(`${fuse} ${this.backing} ${this.path}`)
   }
 
@@ -64,7 +65,7 @@ export class Disk {
       await until(`${path} is unmounted`, async () => !(await rootShell(`umount ${path} || echo busy`)), {
         everyMs: 100,
       })
-    await until('the image is detached', async () => !(await rootShell(`losetup -j ${this.#image}`)), { everyMs: 100 })
+    await until('the image is detached', async () => !(await rootShell(`losetup -j ${this.image}`)), { everyMs: 100 })
   }
 
   async remount(access?: 'rw' | 'ro'): Promise<void> {
@@ -75,9 +76,9 @@ export class Disk {
   /** Keeps only what has reached the device. Syncing another file first commits the journal, so names survive without their data. */
   async losePower(): Promise<void> {
     if (this.isPosix) await rootShell('date > other; sync other', this.backing)
-    await rootShell(`cp ${this.#image} ${this.#image}.cut`)
+    await rootShell(`cp ${this.image} ${this.image}.cut`)
     await this.unmount()
-    await rootShell(`mv ${this.#image}.cut ${this.#image}`)
+    await rootShell(`mv ${this.image}.cut ${this.image}`)
     await this.mount()
   }
 }

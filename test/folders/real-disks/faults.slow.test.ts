@@ -52,7 +52,7 @@ lab('faults under a running peer', { concurrency: 16 }, (scenario) => {
   )
 
   const failing = { on: ['XFS', 'ext4', 'mergerfs'], ownDisk: '300M', programs: ['xfs_io'] }
-  scenario('I/O errors are no deletions', failing, async ({ a, b, disk, share, synced }) => {
+  scenario('I/O errors cause no deletions', failing, async ({ a, b, disk, share, synced }) => {
     const files = await share('mkdir d; echo 1 | tee d/in > top')
     await rootShell(`xfs_io -x -c shutdown ${disk.backing}`)
     await a.sh('echo 2 > new')

@@ -6,7 +6,7 @@ const withoutStatx = 'strace -f --seccomp-bpf -o /dev/null -e trace=statx -e inj
 
 lab('without statx', { wrapper: withoutStatx, homesOnDisk: true }, (scenario) => {
   scenario(
-    'the folder keeps going, and the home is no copy',
+    'the folder keeps synchronizing, and the home directory is not mistaken for a copy',
     { on: ['ext4', 'bindfs'] },
     async ({ b, share, outage, synced }) => {
       await share('echo 1 > only')

@@ -14,7 +14,7 @@ export const node = `${scratch}/node`
 
 /** Puts the program where the user can read it, whatever the permissions of the checkout and the directories above it. */
 export async function install(): Promise<void> {
-  const checkout = join(import.meta.dirname, '../..')
+  const checkout = join(import.meta.dirname, '../../..')
   await rootShell(
     `mkdir -p ${installed}/node_modules; cp -a src package.json ${installed}; [ ! -d dist ] || cp -a dist ${installed}
      [ -z "$(find -H node_modules -maxdepth 2 ! -perm -o=r ! -path '*/.cache*')" ] || cp -a node_modules/. ${installed}/node_modules

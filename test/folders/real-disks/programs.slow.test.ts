@@ -73,7 +73,7 @@ lab('files in use', {}, (scenario) => {
       },
     )
 
-  scenario('a transaction that its program died in never travels', sqlite, async ({ a, b, share, synced }) => {
+  scenario('the transaction of a killed program is never shared', sqlite, async ({ a, b, share, synced }) => {
     await share(create('delete'))
     const app = connect(b)
     await app.ask(

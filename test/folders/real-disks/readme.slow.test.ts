@@ -7,7 +7,7 @@ import { run, scratch } from './sandbox.ts'
 
 lab('two machines in a minute', { homesOnDisk: true }, (scenario) => {
   scenario('a real tree is shared, edited and restored', { programs: ['git', 'sqlite3'] }, async ({ a, b, synced }) => {
-    await run(['sh', '-c', 'install -m 644 *.png "$0"', scratch], join(import.meta.dirname, '../../docs/pictures'))
+    await run(['sh', '-c', 'install -m 644 *.png "$0"', scratch], join(import.meta.dirname, '../../../docs/pictures'))
     await a.sh(`mkdir -p photos app/node_modules/.bin; cp ${scratch}/*.png photos; head -c 9M /dev/urandom > photos/beach.raw
       cd app; cp -r ${scratch}/program/src/base src; cp -r ${scratch}/program/node_modules/{commander,multiformats,semver} node_modules
       ln -s ../semver/bin/semver.js node_modules/.bin/semver

@@ -1,25 +1,25 @@
-// Where files are that were moved out of the way. Only within one file system can a file be moved while a program writes to it: they go to
-// the peer's home if it is on the same one, or else to a hidden folder at the top of the disk that they are on. Both are looked
-// through for a file, so that a home may move.
+// Locates set-aside files: those that a remote change replaced or deleted (asides.ts). An open file can be moved only
+// within its file system, so they are kept in the peer's home if that shares the file system, and otherwise in a hidden
+// directory at the folder's root or the nearest mount point. Lookups try both places, so the home can be moved.
 import { codeOf } from '../../../base/errors.ts'
 import { FilesError } from '../../../content/files/errors.ts'
-import { type Aside, folderOf, type Memory } from '../index/file-index.ts'
 import type { Root } from '../fs/root.ts'
-import type { Seen, UserFiles } from '../fs/user-files.ts'
+import type { FileStat, UserFiles } from '../fs/user-files.ts'
+import { type Aside, type FileIndex, parentOf } from '../index/file-index.ts'
 
 const hiddenName = '.potluck-replaced'
 const hidden = /(^|\/)\.potluck-replaced(\/|$|-[0-9a-f]{24}$)/
 
-/** True for what is none of the folder's. */
-export function isOutOfTheWay(path: string): boolean {
+/** True for the hidden paths of set-aside files, which are never shared. */
+export function isAsidePath(path: string): boolean {
   return hidden.test(path)
 }
 
 export interface AsidePlacesDeps {
   files: UserFiles
-  memory: Memory
+  index: FileIndex
   root: Root
-  /** Absolute path of a folder in the peer's home. */
+  /** Absolute path of a directory in the peer's home. */
   asides: string
 }
 
@@ -30,10 +30,10 @@ export class AsidePlaces {
     this.#deps = deps
   }
 
-  /** Moves away what is at its path, and gives the new one. */
+  /** Sets a file aside and returns its new absolute path. */
   async move(aside: Aside): Promise<string> {
     const { path, file } = aside
-    // A full disk has no block for the hidden directory, and deleting files is how space is made.
+    // On a full disk the hidden directory cannot be created. Deleting must still work there, since it frees space.
     const there = await this.moveFrom(this.#deps.root.at(path), aside).catch((error: unknown) =>
       codeOf(error) === 'DISK_FULL' ? this.#moveBeside(path, file) : Promise.reject(error),
     )
@@ -41,7 +41,7 @@ export class AsidePlaces {
     throw new FilesError('DISK_FAILED', `'${path}' cannot be moved out of the way: it is on a disk of its own`)
   }
 
-  /** Moves a file to where `aside` is kept, and gives that path. Undefined if it is on another disk. */
+  /** Moves a file to the location for `aside`, and returns that path. Undefined if it is on another file system. */
   async moveFrom(from: string, { path, file }: Aside): Promise<string | undefined> {
     const { files, asides } = this.#deps
     if (await files.rename(from, `${asides}/${file}`)) return `${asides}/${file}`
@@ -49,9 +49,9 @@ export class AsidePlaces {
     return (await files.rename(from, place)) ? place : undefined
   }
 
-  /** A hidden path in the directory of `aside`, at which `find` looks too. */
+  /** A hidden path in the directory of `aside`, which `find` also checks. */
   beside({ path, file }: Aside): string {
-    return `${this.#hiddenIn(folderOf(path))}-${file}`
+    return `${this.#hiddenIn(parentOf(path))}-${file}`
   }
 
   /** Moves a file, under its own path, into a directory called `name` that is never cleaned up. Returns that directory. */
@@ -71,14 +71,14 @@ export class AsidePlaces {
     throw new FilesError('DISK_FAILED', `'${path}' cannot be moved out of the way: it is on a disk of its own`)
   }
 
-  /** To a hidden name beside the hidden directory. */
+  /** Moves a file to a hidden name beside the hidden directory. */
   async #moveBeside(path: string, file: string): Promise<string | undefined> {
     const { files, root } = this.#deps
     const place = `${this.#hiddenIn(this.#topOf(path))}-${file}`
     if (!(await files.rename(root.at(path), place))) return undefined
-    // No private directory protects it here. The mode of a hard link is that of its other names too.
-    const now = await files.look(place)
-    if (folderOf(path) !== this.#topOf(path) && now?.kind === 'file' && !now.unsent?.includes('hard links'))
+    // No private directory protects the file here, so restrict its mode. Skip hard links, whose names share one mode.
+    const now = await files.stat(place)
+    if (parentOf(path) !== this.#topOf(path) && now?.kind === 'file' && !now.unsent?.includes('hard links'))
       await files.setAttributes(place, { mode: now.mode & 0o700 }).catch(() => {})
     return place
   }
@@ -86,24 +86,24 @@ export class AsidePlaces {
   async #makeHidden(path: string): Promise<string> {
     const { files } = this.#deps
     const folder = this.#hiddenIn(this.#topOf(path))
-    // Others may not look into the folder that it comes from. Not every disk has permissions.
+    // The file may come from a private directory. Not every disk supports modes.
     if (await files.makeFolder(folder)) await files.setAttributes(folder, { mode: 0o700 }).catch(() => {})
     return folder
   }
 
-  /** Undefined if it is nowhere. Throws FOLDER_PAUSED if that cannot be said. */
-  async find({ path, file }: Aside): Promise<{ place: string; now: Seen } | undefined> {
+  /** Undefined if the file does not exist. Throws FOLDER_PAUSED if the folder's disk is unavailable. */
+  async find({ path, file }: Aside): Promise<{ place: string; now: FileStat } | undefined> {
     const { files, root, asides } = this.#deps
-    const atHome = await files.look(`${asides}/${file}`)
+    const atHome = await files.stat(`${asides}/${file}`)
     if (atHome) return { place: `${asides}/${file}`, now: atHome }
     await root.require()
     for (let folder = path; folder !== ''; ) {
-      folder = folderOf(folder)
+      folder = parentOf(folder)
       for (const separator of ['/', '-']) {
         const place = this.#hiddenIn(folder) + separator + file
         // What was a directory above it may be a file by now.
         const now = await files
-          .look(place)
+          .stat(place)
           .catch((error: unknown) => (codeOf(error) === 'NOT_FOUND_PATH' ? undefined : Promise.reject(error)))
         if (now) return { place, now }
       }
@@ -111,25 +111,25 @@ export class AsidePlaces {
     return undefined
   }
 
-  /** Removes it for good, and the hidden folder after the last one. */
+  /** Deletes a set-aside file permanently. */
   async remove(place: string): Promise<void> {
     await this.#deps.files.remove(place)
     await this.vacated(place)
   }
 
-  /** A file is no longer at this place. */
+  /** Call after a file has left `place`. Removes the hidden directory if it is empty. */
   async vacated(place: string): Promise<void> {
-    if (folderOf(place).endsWith(`/${hiddenName}`)) await this.#deps.files.removeFolder(folderOf(place)).catch(() => {})
+    if (parentOf(place).endsWith(`/${hiddenName}`)) await this.#deps.files.removeFolder(parentOf(place)).catch(() => {})
   }
 
   #hiddenIn(folder: string): string {
     return `${this.#deps.root.at(folder)}/${hiddenName}`
   }
 
-  /** The folder on which the disk of a path is mounted. */
+  /** The nearest mount point above a path, or the folder's root. */
   #topOf(path: string): string {
-    let folder = folderOf(path)
-    while (folder !== '' && !this.#deps.memory.get(folder)?.isMount) folder = folderOf(folder)
+    let folder = parentOf(path)
+    while (folder !== '' && !this.#deps.index.get(folder)?.isMount) folder = parentOf(folder)
     return folder
   }
 }

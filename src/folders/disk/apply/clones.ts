@@ -1,20 +1,20 @@
-// A file that comes from others has been fetched into the store as blocks, and written out from there. Where the disk can clone files
-// its bytes need not stay twice: the store keeps a clone of what was written, and lets go of the blocks.
+// Avoids storing a received file twice. Where the file system supports clones, the store replaces the fetched blocks with a clone of
+// the written file.
 import type { CID } from 'multiformats/cid'
+import { leavesOf } from '../../../content/files/read/read.ts'
 import { codecs } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockStore, BlockWriter, Clone } from '../../../core/ports.ts'
-import { leavesOf } from '../../../content/files/read/read.ts'
 
 interface Written {
   cid: CID
   sizeBytes: number
-  /** Where it has just been written, and nobody else writes. */
+  /** The temporary file, to which no other program writes. */
   path: string
 }
 
-/** Gives a written file its place by `place`, and keeps its bytes once if that has been done. Throws what `place` throws. */
-export async function placeOnce(
+/** Calls `place` and, if that placed the file, replaces its blocks with a clone. Throws the errors of `place`. */
+export async function placeAndClone(
   store: BlockStore,
   { cid, sizeBytes, path }: Written,
   place: () => Promise<boolean>,
@@ -22,21 +22,21 @@ export async function placeOnce(
   if (sizeBytes <= limits.inlineBytesMax) return await place()
   using lease = store.lease('a file of a folder')
   await using writer = store.writer(lease)
-  // In its place it is its owner's, who may change it at once.
+  // Clone first: once the file is placed, the user may change it.
   const clone = await writer.clone?.(path)
   const isPlaced = await place()
-  // Where it fails the blocks are still there.
-  if (clone && isPlaced) await lieIn(clone, { store, writer, cid }).catch(() => {})
+  // After a failure the store still has the blocks.
+  if (clone && isPlaced) await storeAsClone(clone, { store, writer, cid }).catch(() => {})
   return isPlaced
 }
 
-async function lieIn(
+async function storeAsClone(
   clone: Clone,
   { store, writer, cid }: Pick<Written, 'cid'> & { store: BlockStore; writer: BlockWriter },
 ): Promise<void> {
-  // Whoever told of the file may have told a wrong size.
+  // The sender may have reported a wrong size.
   const whole = [{ cid, offset: 0, length: store.sizeOf(cid) ?? 0 }]
-  // Others have more in them than the file.
+  // Only raw leaves consist of the file's bytes alone.
   for await (const leaf of cid.code === codecs.raw ? whole : leavesOf(store, cid, { skipRaw: true }))
     if (leaf.cid.code === codecs.raw) await writer.putCloned!(leaf.cid, { clone, ...leaf })
   await writer.flush()

@@ -1,31 +1,33 @@
-// Follows another machine's rename of a directory with one `rename` call, so that its files never leave the folder, and programs keep
-// their working directories. The match only decides what is saved: the writer afterwards corrects whatever differs,
-// as it does for a directory that is not moved here.
+// Applies a remote rename of a directory with one `rename` call, so that its files never leave the folder and programs keep their
+// working directories. An inexact match is harmless: the puller afterwards corrects whatever differs.
 
+import { Breaks } from '../../../base/breaks.ts'
 import { platform } from '../../../base/platform.ts'
-import { keyOfBlock } from '../../../core/block.ts'
 import { requirePath } from '../../../content/files/write/names.ts'
+import { keyOfBlock } from '../../../core/block.ts'
 import type { Wanted } from '../../types.ts'
 import { isSameItem } from '../decide.ts'
-import { type Change, folderOf, type Known } from '../index/file-index.ts'
-import { diskLimits } from '../limits.ts'
-import { isHidden } from '../fs/inspector.ts'
-import type { Parents } from './parents.ts'
-import type { Shared } from '../parts.ts'
+import { isInaccessible } from '../fs/inspector.ts'
+import { type IndexChange, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
 import type { DirectoryMove } from '../index/rows.ts'
+import { diskLimits } from '../limits.ts'
+import type { DiskParts } from '../parts.ts'
 import { storedNothing } from '../storage.ts'
+import type { Parents } from './parents.ts'
 
-export interface DirectoryMovesDeps extends Shared {
+export interface DirectoryMovesDeps extends DiskParts {
   /** A directory has been moved, and that could not be recorded. Nothing may be scanned before `finish` succeeds. */
   onUnrecorded: () => void
+  /** Called for a locally changed path, which must be scanned before it can be written. */
+  onChanged: (path: string) => void
 }
 
-/** What a moved directory has at one path, and what is still to be done there and at its new path. */
-interface Entry {
-  known: Known
+/** An index entry in a moved directory, with the queued changes for its old and new paths. */
+interface MovedEntry {
+  entry: IndexEntry
   newPath: string
-  going: Wanted | undefined
-  coming: Wanted | undefined
+  atSource: Wanted | undefined
+  atTarget: Wanted | undefined
 }
 
 const isWithin = (path: string, directory: string): boolean => `${path}/`.startsWith(`${directory}/`)
@@ -36,7 +38,7 @@ export class DirectoryMoves {
 
   constructor(deps: DirectoryMovesDeps) {
     this.#deps = deps
-    deps.memory.onWrite((change) => {
+    deps.index.onWrite((change) => {
       if ('wanted' in change) this.#hasNewRemovals ||= !change.wanted.item
     })
   }
@@ -45,8 +47,13 @@ export class DirectoryMoves {
   async follow(parents: Pick<Parents, 'need'>, isUnderWay: (path: string) => boolean): Promise<void> {
     if (!this.#hasNewRemovals) return
     this.#hasNewRemovals = false
-    for (const move of this.#find()) {
-      await parents.need(folderOf(move.to)).catch(() => {})
+    const moves = await this.#find()
+    for (const move of moves) {
+      if (await this.#mustDivide(move)) {
+        for (const inner of this.#subdirectories(move)) moves.push(inner)
+        continue
+      }
+      await parents.need(parentOf(move.to)).catch(() => {})
       await this.#carryOut(move, isUnderWay).catch((error: unknown) => {
         this.#deps.onUnrecorded()
         throw error
@@ -54,16 +61,18 @@ export class DirectoryMoves {
     }
   }
 
-  /** The directories that are to go, and some of whose files are to come at the same places below another path. */
-  #find(): DirectoryMove[] {
-    const { memory, mode } = this.#deps
-    const isGoing = (path: string): boolean =>
-      path !== '' && memory.wanted(path) !== undefined && !memory.wanted(path)!.item
+  /** Finds directories queued for removal whose files are queued at the same relative paths below another directory. */
+  async #find(): Promise<DirectoryMove[]> {
+    const { index, mode, clock } = this.#deps
+    const breaks = new Breaks(clock)
+    const isRemoved = (path: string): boolean =>
+      path !== '' && index.wanted(path) !== undefined && !index.wanted(path)!.item
     const samples = new Map<string, { from: string; end: string }[]>()
-    let parent = { path: '', isGoing: false }
-    for (const { path: from } of mode === 'both' ? memory.allGoing() : []) {
-      if (parent.path !== folderOf(from)) parent = { path: folderOf(from), isGoing: isGoing(folderOf(from)) }
-      if (parent.isGoing || memory.get(from)?.item.type !== 'folder') continue
+    let parent = { path: '', isRemoved: false }
+    for (const { path: from } of mode === 'both' ? index.queuedRemovals() : []) {
+      await breaks.due()
+      if (parent.path !== parentOf(from)) parent = { path: parentOf(from), isRemoved: isRemoved(parentOf(from)) }
+      if (parent.isRemoved || index.get(from)?.item.type !== 'folder') continue
       for (const { path, item } of this.#below(from)
         .filter(({ item }) => item.type !== 'folder')
         .take(diskLimits.moveSamples)) {
@@ -71,91 +80,138 @@ export class DirectoryMoves {
         samples.set(key, [...(samples.get(key) ?? []), { from, end: path.slice(from.length) }])
       }
     }
-    const found = new Map<string, string>()
+    const [found, merged] = [new Map<string, string>(), new Map<string, string>()]
+    const targets = new Set<string>()
     const sources = new Set(samples.values().flatMap((some) => some.map(({ from }) => from)))
-    for (const { path, item } of samples.size > 0 ? memory.allComing() : []) {
+    for (const { path, item } of samples.size > 0 ? index.queuedWrites() : []) {
       if (found.size === sources.size) break
-      for (const { from, end } of (item && item.type !== 'folder' && samples.get(keyOfBlock(item.cid))) || []) {
-        const to = path.slice(0, -end.length)
-        if (path.endsWith(end) && !found.has(from) && !memory.get(to)) found.set(from, to)
+      await breaks.due()
+      const fitting = ((item && item.type !== 'folder' && samples.get(keyOfBlock(item.cid))) || [])
+        .filter(({ from, end }) => path.endsWith(end) && !found.has(from))
+        .map(({ from, end }) => ({ from, to: path.slice(0, -end.length) }))
+        .filter(({ to }) => !targets.has(to))
+      // Of several directories with the same files, the one that keeps its name is meant.
+      const move = fitting.find(({ from, to }) => nameOf(from) === nameOf(to)) ?? fitting[0]
+      if (move && index.get(move.to)) merged.set(move.from, move.to)
+      else if (move) {
+        found.set(move.from, move.to)
+        targets.add(move.to)
       }
     }
-    return Array.from(found, ([from, to]) => ({ from, to }))
+    return Array.from(new Map([...merged, ...found]), ([from, to]) => ({ from, to }))
+  }
+
+  /** True if the target exists, as after the first part of a large rename, or if one commit would be too large. */
+  async #mustDivide({ from, to }: DirectoryMove): Promise<boolean> {
+    const { index, clock } = this.#deps
+    if (index.get(to)) return true
+    if (index.missing.others <= diskLimits.originsKept) return false
+    const breaks = new Breaks(clock)
+    let count = 0
+    for (const _ of this.#below(from)) {
+      if (++count >= diskLimits.originsKept) return true
+      await breaks.due()
+    }
+    return false
+  }
+
+  /** The moves of those subdirectories that the target has or will get. */
+  *#subdirectories({ from, to }: DirectoryMove): Generator<DirectoryMove> {
+    const { index } = this.#deps
+    for (const { path } of index.in(from).filter(({ item }) => item.type === 'folder')) {
+      const target = to + path.slice(from.length)
+      if ((index.wanted(target) ?? index.get(target))?.item?.type === 'folder') yield { from: path, to: target }
+    }
   }
 
   #carryOut(move: DirectoryMove, isUnderWay: (path: string) => boolean): Promise<void> {
-    const { files, memory, root, turns } = this.#deps
+    const { files, index, root, turns } = this.#deps
     return turns.run(async () => {
-      const entries = this.#entriesOf(move)
-        .take(diskLimits.originsKept + 1)
-        .toArray()
+      const breaks = new Breaks(this.#deps.clock)
+      const entries: MovedEntry[] = []
+      for (const entry of this.#entriesOf(move).take(diskLimits.originsKept + 1)) {
+        entries.push(entry)
+        await breaks.due()
+      }
       if (!(await this.#isSafe(move, entries, isUnderWay).catch(() => false))) return
-      // Without it, a crash would make the move look like the user's own.
-      await memory.write([{ moving: move }])
+      // Record the intent first, or a crash would make the move look like the user's own.
+      await index.write([{ moving: move }])
       await files.rename(root.at(move.from), root.at(move.to)).catch(() => {})
+      const deleted = entries.filter(({ entry }) => this.#deps.deletions.delayed.has(entry.path))
       await this.finish(entries)
+      // Locally deleted files are now missing at their new paths, which no watcher event reports.
+      for (const { newPath } of deleted) this.#deps.onChanged(newPath)
     })
   }
 
-  /** Records an intended move if it has happened. Call it during a turn, and after a start before any scan. */
-  async finish(read?: readonly Entry[]): Promise<void> {
-    const { files, memory, root, storage, damage } = this.#deps
-    const { from, to } = memory.moving ?? {}
+  /** Indexes an intended move if it has happened. Call it under the `turns` lock, also at startup before any scan. */
+  async finish(read?: readonly MovedEntry[]): Promise<void> {
+    const { files, index, root, storage, damage } = this.#deps
+    const { from, to } = index.moving ?? {}
     if (from === undefined || to === undefined) return
-    const [top, now] = [memory.get(from), await files.look(root.at(to)).catch(() => undefined)]
-    if (!top || now?.kind !== 'folder' || now.mark !== top.seen.mark) return await memory.write([{ moving: undefined }])
-    for (const parent of new Set([from, to].map(folderOf))) await files.sync(root.at(parent))
+    const [top, now] = [index.get(from), await files.stat(root.at(to)).catch(() => undefined)]
+    if (!top || now?.kind !== 'folder' || now.fingerprint !== top.stat.fingerprint)
+      return await index.write([{ moving: undefined }])
+    for (const parent of new Set([from, to].map(parentOf))) await files.sync(root.at(parent))
     const entries = read ?? [...this.#entriesOf({ from, to })]
     await storage.record([
-      ...entries.map(({ known }) => storedNothing(root.at(known.path))),
-      ...entries.map(({ newPath, known }) => storage.at(newPath, known.item, known.seen)),
+      ...entries.map(({ entry }) => storedNothing(root.at(entry.path))),
+      ...entries.map(({ newPath, entry }) => storage.at(newPath, entry.item, entry.stat)),
     ])
-    await memory.write([
-      ...entries.flatMap(({ known: { path }, going }) => [
+    await index.write([
+      ...entries.flatMap(({ entry: { path }, atSource }) => [
         { forget: path },
-        { done: path, ...(going && { was: going }) },
+        { done: path, ...(atSource && { was: atSource }) },
       ]),
       ...entries.flatMap(arrived),
-      damage.written(new Set(entries.map(({ newPath }) => folderOf(newPath)))),
+      damage.written(new Set(entries.map(({ newPath }) => parentOf(newPath)))),
       { moving: undefined },
     ])
   }
 
-  /** They are valid until the turn ends. */
-  *#entriesOf({ from, to }: DirectoryMove): Generator<Entry> {
-    const { memory } = this.#deps
-    const entryOf = (known: Known): Entry => {
-      const newPath = to + known.path.slice(from.length)
-      return { known, newPath, going: memory.wanted(known.path), coming: memory.wanted(newPath) }
+  /** The moved directory's entry and all entries below it. They are valid only while the `turns` lock is held. */
+  *#entriesOf({ from, to }: DirectoryMove): Generator<MovedEntry> {
+    const { index } = this.#deps
+    const entryOf = (entry: IndexEntry): MovedEntry => {
+      const newPath = to + entry.path.slice(from.length)
+      return { entry, newPath, atSource: index.wanted(entry.path), atTarget: index.wanted(newPath) }
     }
-    const top = memory.get(from)
+    const top = index.get(from)
     if (top) yield entryOf(top)
     yield* this.#below(from).map(entryOf)
   }
 
   async #isSafe(
     { from, to }: DirectoryMove,
-    entries: readonly Entry[],
+    entries: readonly MovedEntry[],
     isUnderWay: (path: string) => boolean,
   ): Promise<boolean> {
-    const { files, root, looking, held, readOnly, leftOut } = this.#deps
+    const { files, root, inspector, held, readOnly, exclusions } = this.#deps
     requirePath(to, platform.name)
-    const isWhole = (path: string): boolean => leftOut.selected.relation(path) === 'selected'
+    const isWhole = (path: string): boolean => exclusions.selected.relation(path) === 'selected'
     const isSpecial = [...held.paths, ...readOnly.paths].some((path) => isWithin(path, from) || isWithin(path, to))
     if (isSpecial || !isWhole(from) || !isWhole(to) || isWithin(to, from)) return false
-    const [source, target] = await looking.at([from, to])
-    if (isHidden(source!) || isHidden(target!) || target!.now || target!.known || target!.isTaken || !target!.parent)
+    const [source, target] = await inspector.at([from, to])
+    if (
+      isInaccessible(source!) ||
+      isInaccessible(target!) ||
+      target!.now ||
+      target!.entry ||
+      target!.isTaken ||
+      !target!.parent
+    )
       return false
-    const { known, now, volume, isMount } = source!
-    // The mark is how a start tells whether the move has happened.
-    if (!known || now?.mark !== known.seen.mark || now.isMarkWeak || isMount || volume.remote) return false
-    const all = entries.map(({ known }) => known)
+    const { entry, now, volume, isMount } = source!
+    // Recovery uses the fingerprint to determine whether the move happened.
+    if (!entry || now?.fingerprint !== entry.stat.fingerprint || now.isFingerprintWeak || isMount || volume.remote)
+      return false
+    const all = entries.map(({ entry }) => entry)
     let alike = 0
-    for (const { known, newPath, going, coming } of entries) {
-      const { path, item, isMount, tag, losses } = known
-      const isGoing = going ? !going.item : tag === undefined
-      if (!isGoing || isMount || losses?.includes('journal') || isUnderWay(path) || isUnderWay(newPath)) return false
-      if (coming?.item && isSameItem(item, coming.item)) alike++
+    for (const { entry, newPath, atSource, atTarget } of entries) {
+      const { path, item, isMount, tag, losses } = entry
+      const isRemoved = atSource ? !atSource.item : tag === undefined
+      if (!isRemoved || isMount || losses?.includes('journal') || isUnderWay(path) || isUnderWay(newPath)) return false
+      if (atTarget?.item && isSameItem(item, atTarget.item)) alike++
     }
     if (all.length > diskLimits.originsKept || 2 * alike < all.length) return false
     // SQLite would go on making its journals at the old path.
@@ -163,40 +219,44 @@ export class DirectoryMoves {
     return used.size === 0 && (await this.#keepsRules(all, { from, to }))
   }
 
-  /** False if a rule applies under only one of the two names: an ignored file would be shared, or a shared one hidden. */
-  async #keepsRules(all: readonly Known[], { from, to }: DirectoryMove): Promise<boolean> {
-    const { files, root, leftOut } = this.#deps
-    const byPath = new Map(all.map((known) => [known.path, known]))
+  /** False if an ignore rule applies under only one of the two names, so that the move would share or hide a file. */
+  async #keepsRules(all: readonly IndexEntry[], { from, to }: DirectoryMove): Promise<boolean> {
+    const { files, root, exclusions } = this.#deps
+    const byPath = new Map(all.map((entry) => [entry.path, entry]))
     const directories = all.filter(({ item }) => item.type === 'folder').map(({ path }) => path)
     const mounts = await files.mountPoints()
     for (const directory of directories) {
       const { names, misnamed } = await files.list(root.at(directory))
       if (misnamed.length > 0) return false
       for (const path of names.map((name) => `${directory}/${name}`)) {
-        const known = byPath.get(path)
-        const isFolder = (known?.seen ?? (await files.look(root.at(path))))?.kind === 'folder'
-        const isLeftOut = leftOut.has(path, isFolder)
-        if (isLeftOut !== leftOut.has(to + path.slice(from.length), isFolder) || mounts.has(root.at(path))) return false
-        if (isFolder && !known && !isLeftOut) directories.push(path)
+        const entry = byPath.get(path)
+        const isFolder = (entry?.stat ?? (await files.stat(root.at(path))))?.kind === 'folder'
+        const isLeftOut = exclusions.has(path, isFolder)
+        if (isLeftOut !== exclusions.has(to + path.slice(from.length), isFolder) || mounts.has(root.at(path)))
+          return false
+        if (isFolder && !entry && !isLeftOut) directories.push(path)
       }
     }
     return true
   }
 
-  *#below(directory: string): Generator<Known> {
+  *#below(directory: string): Generator<IndexEntry> {
     const waiting = [directory]
     for (const path of waiting)
-      for (const known of this.#deps.memory.in(path)) {
-        yield known
-        if (known.item.type === 'folder') waiting.push(known.path)
+      for (const entry of this.#deps.index.in(path)) {
+        yield entry
+        if (entry.item.type === 'folder') waiting.push(entry.path)
       }
   }
 }
 
-/** One that keeps its old tag is replaced or removed in its turn. A local edit of it becomes a conflict. */
-function arrived({ known: before, newPath: path, coming }: Entry): Change[] {
-  const known = { ...before, path }
-  if (!coming?.item) return [{ known }, { wanted: { path, item: undefined, tag: undefined } }]
-  if (!isSameItem(known.item, coming.item)) return [{ known }]
-  return [{ known: { ...known, tag: coming.tag, item: coming.item } }, { done: path, was: coming }]
+/**
+ * Indexes an entry at its new path. If it differs from the item queued there, it keeps its old version tag. It is then
+ * replaced or removed later, and a local edit becomes a conflict.
+ */
+function arrived({ entry: before, newPath: path, atTarget }: MovedEntry): IndexChange[] {
+  const entry = { ...before, path }
+  if (!atTarget?.item) return [{ entry }, { wanted: { path, item: undefined, tag: undefined } }]
+  if (!isSameItem(entry.item, atTarget.item)) return [{ entry }]
+  return [{ entry: { ...entry, tag: atTarget.tag, item: atTarget.item } }, { done: path, was: atTarget }]
 }

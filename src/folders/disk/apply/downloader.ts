@@ -1,21 +1,21 @@
-// Fetches one file of a folder and writes it to a temporary name beside its path. On a lean disk the leaves go straight into that
-// file and never into the store; those that other files on this machine have are read from there.
+// Fetches one file of a folder and writes it to a temporary name beside its path. In a lean folder the leaves go
+// straight into that file and never into the store. Leaves that other local files contain are read from those files.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { Lru } from '../../../base/lru.ts'
-import { type Block, codecs } from '../../../core/block.ts'
-import { limits } from '../../../core/limits.ts'
-import type { BlockReader, BlockWriter, Using } from '../../../core/ports.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
+import { type Block, codecs } from '../../../core/block.ts'
+import type { BlockReader, BlockWriter, Using } from '../../../core/ports.ts'
 import type { FolderState, Item, Wanted } from '../../types.ts'
 import { ownersMode } from '../decide.ts'
-import { placeOnce } from './clones.ts'
-import type { Shared } from '../parts.ts'
-import type { Placing } from './placer.ts'
+import { diskLimits } from '../limits.ts'
+import type { DiskParts } from '../parts.ts'
 import type { DiskStore } from '../storage.ts'
+import { placeAndClone } from './clones.ts'
+import type { Placer } from './placer.ts'
 
-export interface ReceivingDeps extends Shared {
-  placing: Placing
+export interface DownloaderDeps extends DiskParts {
+  placer: Placer
 }
 
 type FileItem = Extract<Item, { type: 'file' }>
@@ -23,22 +23,22 @@ type FileItem = Extract<Item, { type: 'file' }>
 interface ReceiveOptions extends Abortable {
   /** An earlier attempt has failed. */
   isRetry: boolean
-  /** Called when the file only waits to be given its name. */
+  /** Called when the temporary file is complete, and only waits to be renamed into place. */
   onWritten: () => void
 }
 
-export class Receiving {
-  readonly #deps: ReceivingDeps
+export class Downloader {
+  readonly #deps: DownloaderDeps
   /** By file CID, the leaf at which the last attempt failed. */
-  readonly #lacking = new Lru<string, CID>(limits.folderFilesUnderWay)
+  readonly #lacking = new Lru<string, CID>(diskLimits.filesUnderWay)
 
-  constructor(deps: ReceivingDeps) {
+  constructor(deps: DownloaderDeps) {
     this.#deps = deps
   }
 
-  /** Resolves when the file has its name, or is not wanted any more. Throws what fetching, writing and placing throw. */
+  /** Resolves when the file is in place, or no longer wanted. Throws the errors of fetching, writing and placing. */
   async receive(wanted: Wanted, item: FileItem, options: ReceiveOptions): Promise<void> {
-    const { files, root, state, store, storage, placing } = this.#deps
+    const { files, root, state, store, storage, placer } = this.#deps
     const { signal, isRetry, onWritten } = options
     const isSmall = item.sizeBytes <= defaultProfile.chunkBytes
     const write = (reader: BlockReader, finish: (path: string, place: () => Promise<boolean>) => Promise<boolean>) => {
@@ -46,9 +46,9 @@ export class Receiving {
       return files.write(root.at(wanted.path), { reader, cid: item.cid, signal }, attributes, async (path) => {
         const isPlaced = await finish(path, () => {
           onWritten()
-          return placing.place(wanted, { path, isSynced: !isSmall })
+          return placer.place(wanted, { path, isSynced: !isSmall })
         })
-        // It stays if the same is there already, or something else shall be by now.
+        // The temporary file is unused if the path is up to date or another version is wanted.
         if (!isPlaced) await files.remove(path).catch(() => {})
       })
     }
@@ -56,7 +56,7 @@ export class Receiving {
       using lease = store.lease('a file of a folder')
       await using writer = store.writer(lease)
       const reader = new LeanReader(this.#deps, writer)
-      // A failed attempt keeps nothing, so the next one begins only when the leaf that was lacking can be had.
+      // A failed attempt keeps nothing, so the next one begins only when the missing leaf is available.
       const lacking = this.#lacking.get(`${item.cid}`)
       if (lacking) await reader.use(lacking, async () => {}, { signal })
       this.#lacking.delete(`${item.cid}`)
@@ -67,12 +67,12 @@ export class Receiving {
       }
     }
     using _room = await storage.roomFor(item, state.reader, { signal })
-    // A large file is written while it comes. One that could not be had may lack its last piece for long, and waits for it.
+    // A large file is written as it downloads. A retry fetches all blocks first, because one may be unavailable for a long time.
     const isHere = isSmall || isRetry
     if (isHere) await state.bring(item.cid, { signal })
     await write(isHere ? store : state.reader, async (path, place) => {
       if (!isHere) await state.bring(item.cid, { signal })
-      return await placeOnce(store, { ...item, path }, place)
+      return await placeAndClone(store, { ...item, path }, place)
     })
   }
 }

@@ -1,32 +1,33 @@
-// Putting things where they shall be on this disk, many at a time, and alone: nobody looks for changes meanwhile. What is in the way is
-// never overwritten: it is exchanged with the new file, or moved aside first, looked at once more there, and put back if somebody has just changed it. Before that
-// the disk remembers it, so that a crash between the two cannot make it seem deleted by somebody.
+// Applies batches of remote changes to the file system, under the lock that excludes scans (`turns`). An existing file
+// is never overwritten: it is exchanged with the new one or set aside, checked again, and restored if it has just
+// changed. The index records the move beforehand, so that a crash in between is not mistaken for a deletion.
 import { sleep } from '../../../base/clock.ts'
-import { limits } from '../../../core/limits.ts'
-import { times } from '../../../core/times.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { Lanes } from '../../../content/files/lanes.ts'
+import { limits } from '../../../core/limits.ts'
 import { FoldersError } from '../../errors.ts'
+import { folderLimits } from '../../limits.ts'
 import type { Wanted } from '../../types.ts'
 import { stepTo } from '../decide.ts'
+import { type Inspected, inUse, isInaccessible } from '../fs/inspector.ts'
 import { heldHere } from '../holds/held-files.ts'
-import { type Aside, type Change, folderOf } from '../index/file-index.ts'
-import { inUse, isHidden, type Looked } from '../fs/inspector.ts'
-import type { Shared } from '../parts.ts'
+import { type Aside, type IndexChange, parentOf } from '../index/file-index.ts'
+import { diskLimits } from '../limits.ts'
+import type { DiskParts } from '../parts.ts'
 import { databaseOf, hasDatabaseSize } from '../sqlite/journals.ts'
-import { changedHere, type Placement, Steps, seenOfGone, type Temporary } from './steps.ts'
 import { type Stored, storedAside, storedNothing } from '../storage.ts'
+import { changedHere, type Placement, Steps, statOfGone, type Temporary } from './steps.ts'
 
-export interface PlacingDeps extends Shared {
-  /** Files that are on their way here. */
+export interface PlacerDeps extends DiskParts {
+  /** The number of paths being pulled. */
   underWay: () => number
-  /** Is told when files have taken their places and that could not be recorded, as with a full home. */
+  /** Called when files were placed but could not be recorded, for example because the home is full. */
   onUnrecorded: () => void
 }
 
 interface Waiting {
   wanted: Wanted
-  /** Where the file has been written, if it is one. */
+  /** The downloaded file, if the item is a file. */
   temporary: Temporary | undefined
   settled: PromiseWithResolvers<boolean>
 }
@@ -35,25 +36,24 @@ type Placed = Waiting & Placement
 
 interface Result {
   one: Placed
-  changes?: Change[]
+  changes?: IndexChange[]
   error?: unknown
 }
 
-export class Placing {
-  readonly #deps: PlacingDeps
+export class Placer {
+  readonly #deps: PlacerDeps
   readonly #steps: Steps
   #waiting: Waiting[] = []
   #isRunning = false
 
-  constructor(deps: PlacingDeps) {
+  constructor(deps: PlacerDeps) {
     this.#deps = deps
     this.#steps = new Steps(deps)
   }
 
   /**
-   * Resolves when the path has what shall be there, for certain, or something else shall be there by now; true if the temporary
-   * file has taken its place. Throws FILE_CHANGED if somebody has changed what is there and it has not been looked at since,
-   * FOLDER_PAUSED, and what the disk throws.
+   * Resolves when the change is durable or has been superseded; true if the temporary file was used. Throws FILE_CHANGED if the path
+   * has an unscanned local change, FOLDER_PAUSED, and file system errors.
    */
   place(wanted: Wanted, temporary?: Temporary): Promise<boolean> {
     const settled = Promise.withResolvers<boolean>()
@@ -64,12 +64,12 @@ export class Placing {
 
   async #run(): Promise<void> {
     this.#isRunning = true
-    // What the rest of this turn brings goes with it.
+    // Calls made in the same tick join the batch.
     await Promise.resolve()
     while (this.#waiting.length > 0) {
-      // So does what is nearly there: the folder above is looked at, and the list written, once for all.
-      if (this.#deps.underWay() > this.#waiting.length) await sleep(this.#deps.clock, times.folderGatherMs)
-      const batch = this.#waiting.splice(0, limits.folderEditsAtOnce)
+      // Wait briefly for running downloads: a batch inspects each parent and writes the index only once.
+      if (this.#deps.underWay() > this.#waiting.length) await sleep(this.#deps.clock, diskLimits.gatherMs)
+      const batch = this.#waiting.splice(0, folderLimits.editsAtOnce)
       const unsynced = batch.flatMap(({ temporary }) => (temporary?.isSynced === false ? [temporary.path] : []))
       await this.#deps.files
         .syncAll(unsynced)
@@ -81,25 +81,25 @@ export class Placing {
     this.#isRunning = false
   }
 
-  /** Those that can take their places now; the others are settled. */
+  /** Returns the requests that can be applied now, and settles the others. */
   async #admit(batch: Waiting[]): Promise<Placed[]> {
-    const { memory, root, looking, databases, mode } = this.#deps
+    const { index, root, inspector, databases, mode } = this.#deps
     await root.require()
-    const looked = await looking.at(batch.map(({ wanted }) => wanted.path))
+    const inspected = await inspector.at(batch.map(({ wanted }) => wanted.path))
     const placed: Placed[] = []
     for (const [at, one] of batch.entries()) {
-      const seen = looked[at]!
-      const latest = memory.wanted(one.wanted.path)
+      const current = inspected[at]!
+      const latest = index.wanted(one.wanted.path)
       if (!latest || latest.tag !== one.wanted.tag) one.settled.resolve(false)
-      else if (isHidden(seen)) one.settled.reject(new FoldersError('FOLDER_PAUSED', seen.why))
-      else if (this.#deps.held.has(seen.path)) one.settled.reject(heldHere(seen.path))
-      else if (!seen.parent && one.wanted.item) one.settled.reject(changedHere(seen.path))
-      else if (seen.isTaken && one.wanted.item) one.settled.reject(nameTaken(seen.path))
-      else if (one.wanted.item?.type === 'link' && seen.volume.probed && !seen.volume.symlinks)
+      else if (isInaccessible(current)) one.settled.reject(new FoldersError('FOLDER_PAUSED', current.why))
+      else if (this.#deps.held.has(current.path)) one.settled.reject(heldHere(current.path))
+      else if (!current.parent && one.wanted.item) one.settled.reject(changedHere(current.path))
+      else if (current.isTaken && one.wanted.item) one.settled.reject(nameTaken(current.path))
+      else if (one.wanted.item?.type === 'link' && current.volume.probed && !current.volume.symlinks)
         one.settled.reject(
-          new FilesError('SPECIAL_FILE', `'${seen.path}' is a symbolic link, which this disk cannot store`),
+          new FilesError('SPECIAL_FILE', `'${current.path}' is a symbolic link, which this disk cannot store`),
         )
-      else placed.push({ ...one, ...seen, aside: this.#asideOf(one.wanted, seen), isMoved: false })
+      else placed.push({ ...one, ...current, aside: this.#asideOf(one.wanted, current), isMoved: false })
     }
     const vacant = placed.filter(({ now, wanted: { item } }) => !now && item?.type === 'file' && hasDatabaseSize(item))
     const orphans = await databases.journalsOf(vacant.map(({ path }) => path))
@@ -109,23 +109,23 @@ export class Placing {
         one.isJournal ||= await databases.isJournal(one.path, one.temporary.path)
       if (one.isJournal) one.aside = undefined
     }
-    const isDisplaced = ({ aside, isJournal, wanted, known, now }: Placed): boolean =>
-      aside !== undefined || (mode === 'receive' && !isJournal && stepTo(wanted, known, now) === 'look')
-    const used = await looking.inUse(placed.filter(isDisplaced))
+    const isDisplaced = ({ aside, isJournal, wanted, entry, now }: Placed): boolean =>
+      aside !== undefined || (mode === 'receive' && !isJournal && stepTo(wanted, entry, now) === 'scan')
+    const used = await inspector.inUse(placed.filter(isDisplaced))
     for (const { path, settled } of placed) if (used.has(path)) settled.reject(inUse(path))
     return placed.filter(({ path }) => !used.has(path))
   }
 
   async #placeAll(batch: Waiting[]): Promise<void> {
-    const { memory, root, files, readOnly, places, damage, storage } = this.#deps
+    const { index, root, files, readOnly, places, damage, storage } = this.#deps
     const placed = await this.#admit(batch)
-    for (const [folder, parent] of new Map(placed.map(({ path, parent }) => [folderOf(path), parent])))
+    for (const [folder, parent] of new Map(placed.map(({ path, parent }) => [parentOf(path), parent])))
       await readOnly.unlock(folder, parent).catch(() => {})
     const asides = placed.flatMap(({ aside }) => (aside ? [{ aside }] : []))
-    if (asides.length > 0) await memory.write(asides)
+    if (asides.length > 0) await index.write(asides)
     const results: Result[] = []
     const areNew = Map.groupBy(placed, isNewFile)
-    // One after the other: what goes from a folder goes before the folder.
+    // Sequential, because a directory's contents must be removed before it.
     for (const one of areNew.get(false) ?? [])
       try {
         results.push({ one, changes: await this.#steps.carryOut(one) })
@@ -135,16 +135,16 @@ export class Placing {
     results.push(...(await this.#putAll(areNew.get(true) ?? [])))
     const changed = results.filter(({ changes }) => changes !== undefined)
     await using lanes = new Lanes(limits.filesInFlightMax, {})
-    const directories = new Set(changed.map(({ one }) => folderOf(one.wanted.path)))
+    const directories = new Set(changed.map(({ one }) => parentOf(one.wanted.path)))
     for (const folder of directories) await lanes.start(() => files.sync(root.at(folder)).catch(() => {}))
     await lanes.idle()
-    // FUSE may ignore the sync of a directory. That of a file commits its new name too.
+    // FUSE may ignore the sync of a directory. Syncing the file itself makes its new name durable too.
     const unsure = changed.filter(({ one }) => one.isMoved && one.volume.remote)
     await files.syncAll(unsure.map(({ one }) => root.at(one.path))).catch(() => {})
     try {
       await storage.record(changed.flatMap((result) => this.#storedOf(result)))
       if (changed.length > 0)
-        await memory.write([...changed.flatMap(({ changes }) => changes!), damage.written(directories)])
+        await index.write([...changed.flatMap(({ changes }) => changes!), damage.written(directories)])
     } catch (error) {
       this.#deps.onUnrecorded()
       throw error
@@ -166,7 +166,7 @@ export class Placing {
     return stored
   }
 
-  /** New files, which need not wait for each other. */
+  /** Moves new files into place in one call, since their order does not matter. */
   async #putAll(all: Placed[]): Promise<Result[]> {
     const { files, root } = this.#deps
     if (all.length === 0) return []
@@ -177,26 +177,26 @@ export class Placing {
       const now = moved[at]
       if (now === undefined || now instanceof Error) return { one, error: now ?? changedHere(one.path) }
       one.isMoved = true
-      return { one, changes: this.#steps.placed(one, now ?? seenOfGone(one)) }
+      return { one, changes: this.#steps.placed(one, now ?? statOfGone(one)) }
     })
   }
 
-  /** What is to be moved out of the way, if anything is. */
-  #asideOf(wanted: Wanted, { known, now }: Looked): Aside | undefined {
+  /** The record for the file that must be set aside, if any. */
+  #asideOf(wanted: Wanted, { entry, now }: Inspected): Aside | undefined {
     const { random, clock, state } = this.#deps
-    const step = stepTo(wanted, known, now)
-    if (!known || !now || now.kind === 'folder' || (step !== 'replace' && step !== 'remove')) return undefined
+    const step = stepTo(wanted, entry, now)
+    if (!entry || !now || now.kind === 'folder' || (step !== 'replace' && step !== 'remove')) return undefined
     const file = Buffer.from(random.bytes(12)).toString('hex')
     const atMs = Math.max(0, Math.round(clock.nowMs()))
-    const cid = known.item.type === 'folder' ? undefined : known.item.cid
-    const mtimeMs = known.item.type === 'file' ? known.item.mtimeMs : undefined
-    return { file, path: wanted.path, tag: known.tag, seen: known.seen, root: state.root, atMs, cid, mtimeMs }
+    const cid = entry.item.type === 'folder' ? undefined : entry.item.cid
+    const mtimeMs = entry.item.type === 'file' ? entry.item.mtimeMs : undefined
+    return { file, path: wanted.path, tag: entry.tag, stat: entry.stat, root: state.root, atMs, cid, mtimeMs }
   }
 }
 
-function isNewFile({ wanted, known, now, temporary, isJournal, journals }: Placed): boolean {
+function isNewFile({ wanted, entry, now, temporary, isJournal, journals }: Placed): boolean {
   if (isJournal || journals.paths.length > 0) return false
-  return wanted.item?.type === 'file' && temporary !== undefined && stepTo(wanted, known, now) === 'put'
+  return wanted.item?.type === 'file' && temporary !== undefined && stepTo(wanted, entry, now) === 'put'
 }
 
 export function nameTaken(path: string): FilesError {

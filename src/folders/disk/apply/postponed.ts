@@ -4,8 +4,9 @@
 import { backOffMs } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
-import { times } from '../../../core/times.ts'
+import { folderLimits } from '../../limits.ts'
 import { longNamesIn } from '../../map/names.ts'
+import { diskLimits } from '../limits.ts'
 
 interface Failure {
   code: string | undefined
@@ -14,7 +15,9 @@ interface Failure {
   failures: number
 }
 
-/** Drivers for FAT, NTFS and SMB refuse a name with "no such file" or "invalid argument", which says nothing to its owner. */
+/**
+ * Explains a failed write. FAT, NTFS and SMB refuse bad names with an unhelpful "no such file" or "invalid argument".
+ */
 function reasonOf(path: string, error: unknown): string {
   if (error instanceof Error && codeOf(error.cause) === 'ENAMETOOLONG' && longNamesIn(path).length > 0)
     return `cannot write '${path}': the name is too long for this disk; shorten it on another machine, or with 'potluck folder mv'`
@@ -46,12 +49,12 @@ export class Postponed extends Map<string, Failure> {
   }
 
   fail(path: string, error: unknown): void {
-    // A path that left the list during its write is never tried again, so nothing would end its failure.
+    // A path that left the queue during its write is never retried, so its failure would never be cleared.
     if (!this.#isWanted(path)) return
     const [code, failures] = [codeOf(error), (this.get(path)?.failures ?? 0) + 1]
-    // No event says that a file has been closed.
-    const mostMs = code === 'FILE_IN_USE' ? times.folderInUseMs : times.folderRetryMostMs
-    const untilMs = this.#clock.monotonicMs() + backOffMs(failures, { firstMs: times.folderRetryFirstMs, mostMs })
+    // Retry a file in use more often, because no event reports that it has been closed.
+    const mostMs = code === 'FILE_IN_USE' ? diskLimits.inUseMs : folderLimits.retryMostMs
+    const untilMs = this.#clock.monotonicMs() + backOffMs(failures, { firstMs: diskLimits.retryFirstMs, mostMs })
     this.set(path, { code, why: reasonOf(path, error), untilMs, failures })
   }
 
@@ -64,7 +67,7 @@ export class Postponed extends Map<string, Failure> {
     return (this.get(path)?.untilMs ?? 0) <= this.#clock.monotonicMs()
   }
 
-  /** Ends their wait. False if none was waiting. */
+  /** Makes these paths due now. False if none was postponed. */
   retry(paths: Iterable<string>): boolean {
     const waiting = Array.from(paths).flatMap((path) => this.get(path) ?? [])
     for (const failure of waiting) failure.untilMs = 0

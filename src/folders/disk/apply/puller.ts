@@ -1,159 +1,160 @@
-// Writing out what others changed. What is to be done is put on a durable list first; then files are fetched and written beside their
-// places, many at a time, and each takes its place when it is whole. One that nobody has now, or that cannot be written, waits and
-// holds up no other.
+// Applies remote changes. They are first added to a durable queue in the index. Files are then downloaded concurrently to temporary
+// names, and renamed when complete. A file that is unavailable or cannot be written is postponed and blocks no other.
 
 import { type Abortable, abortable } from '../../../base/abort.ts'
 import { Breaks } from '../../../base/breaks.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { platform } from '../../../base/platform.ts'
-import { limits } from '../../../core/limits.ts'
 import { discardingWriter } from '../../../content/files/add/add.ts'
 import { AddRun } from '../../../content/files/add/add-file.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
 import { requirePath } from '../../../content/files/write/names.ts'
+import { folderLimits } from '../../limits.ts'
 import { longNamesIn } from '../../map/names.ts'
 import type { Changes, DiskStatus, Wanted } from '../../types.ts'
-import type { Asides } from './asides.ts'
 import { ownersMode, stepTo } from '../decide.ts'
-import { DirectoryMoves, type DirectoryMovesDeps } from './directory-moves.ts'
-import { type Change, folderOf, versionOf } from '../index/file-index.ts'
-import { inUse, isHidden } from '../fs/inspector.ts'
-import { Parents } from './parents.ts'
+import { inUse, isInaccessible } from '../fs/inspector.ts'
+import type { FileStat } from '../fs/user-files.ts'
 import { PathSet } from '../holds/path-set.ts'
-import { Postponed } from './postponed.ts'
-import { Receiving, type ReceivingDeps } from './downloader.ts'
-import { bringTogether, isSmall, type SmallWanted } from './small-files.ts'
-import type { Seen } from '../fs/user-files.ts'
+import { type IndexChange, parentOf, versionOf } from '../index/file-index.ts'
+import { diskLimits } from '../limits.ts'
 import { groupsOf } from '../scan/walk.ts'
+import type { Asides } from './asides.ts'
+import { DirectoryMoves, type DirectoryMovesDeps } from './directory-moves.ts'
+import { Downloader, type DownloaderDeps } from './downloader.ts'
+import { Parents } from './parents.ts'
+import { nameTaken } from './placer.ts'
+import { Postponed } from './postponed.ts'
+import { isSmall, pullSmallFiles, type SmallWanted } from './small-files.ts'
 
-export interface WritingDeps extends ReceivingDeps, DirectoryMovesDeps {
+export interface PullerDeps extends DownloaderDeps, DirectoryMovesDeps {
   setAside: Asides
-  /** Is told of paths that somebody has changed, which must be looked at before anything can be written there. */
-  onChanged: (path: string) => void
-  /** Is told when there may be something to do again. */
+  /** Called when there may be more work. */
   onFree: () => void
 }
 
 interface UnderWay {
   stop: AbortController
   ended: Promise<void>
-  /** With others, which go on when this one is outdated. */
-  isTogether: boolean
+  /** Part of a batch, which continues even if this file becomes outdated. */
+  isBatched: boolean
   isOutdated: boolean
 }
 
-export class Writing implements AsyncDisposable {
-  readonly #deps: WritingDeps
+export class Puller implements AsyncDisposable {
+  readonly #deps: PullerDeps
   readonly #underWay = new Map<string, UnderWay>()
-  /** Small files that could not be had with others. */
-  readonly #alone = new Set<string>()
-  /** Files that are being fetched and written; those that only wait to take their places are not among them. */
+  /** Small files whose batch failed. They are retried individually. */
+  readonly #unbatched = new Set<string>()
+  /** Downloads in progress, without the files that only wait for the placer. */
   readonly #running = { large: 0, small: 0 }
-  /** Resolves when one of them is written, or in its place. */
+  /** Resolves when the next file has been downloaded or placed. */
   #nextDone = Promise.withResolvers<void>()
   readonly #postponed: Postponed
   readonly #parents: Parents
-  readonly #receiving: Receiving
+  readonly #downloader: Downloader
   readonly directoryMoves: DirectoryMoves
   /** A write has found the disk full since space was last made. */
   #needsSpace = false
 
-  constructor(deps: WritingDeps) {
+  constructor(deps: PullerDeps) {
     this.#deps = deps
-    this.#postponed = new Postponed(deps.clock, (path) => deps.memory.wanted(path) !== undefined)
+    this.#postponed = new Postponed(deps.clock, (path) => deps.index.wanted(path) !== undefined)
     this.#parents = new Parents(deps)
-    this.#receiving = new Receiving(deps)
+    this.#downloader = new Downloader(deps)
     this.directoryMoves = new DirectoryMoves(deps)
-    deps.memory.onWrite((change) => {
+    deps.index.onWrite((change) => {
       if ('done' in change) this.#postponed.delete(change.done)
       else if ('released' in change && this.#postponed.delete(change.released)) deps.onFree()
     })
   }
 
   get missing(): DiskStatus['missing'] {
-    const { files, bytes, others } = this.#deps.memory.missing
+    const { files, bytes, others } = this.#deps.index.missing
     return { files: files || others, bytes, why: this.#postponed.commonestReason, cause: this.#postponed.cause }
   }
 
-  /** True while something is on the list that has not failed yet. */
+  /** True while the queue has a path that has not failed yet. */
   get isBusy(): boolean {
-    const { files, others } = this.#deps.memory.missing
+    const { files, others } = this.#deps.index.missing
     return files + others > this.#postponed.size
   }
 
-  /** True while a write is on its first or second attempt, or has been told to try again. Later attempts rarely end better. */
+  /** True while a write is on its first or second attempt, or a retry was requested. Later attempts rarely succeed. */
   get isTrying(): boolean {
     const isEarly = (path: string): boolean => (this.#postponed.get(path)?.failures ?? 0) < 2
     return this.#underWay.keys().some(isEarly) || this.#postponed.values().some(({ untilMs }) => untilMs === 0)
   }
 
-  whyUnwritten(path: string): string | undefined {
-    const { memory, leftOut } = this.#deps
-    if (!leftOut.selected.has(path)) return undefined
-    if (leftOut.ignores(path, false)) return 'an ignore rule excludes it'
-    const known = memory.get(path)
-    if (!known || memory.wanted(path)) return this.#postponed.get(path)?.why ?? 'it is not written yet'
-    return known.losses?.includes('journal') ? 'the journal of a database is never written to a directory' : undefined
+  whyUnwritten(stored: string): string | undefined {
+    const { index, exclusions, spellings } = this.#deps
+    const path = index.wanted(stored) ? stored : spellings.local(stored)
+    if (!exclusions.selected.has(path)) return undefined
+    if (exclusions.matchesRule(path, false)) return 'an ignore rule excludes it'
+    const entry = index.get(path)
+    if (!entry || index.wanted(path)) return this.#postponed.get(path)?.why ?? 'it is not written yet'
+    return entry.losses?.includes('journal') ? 'the journal of a database is never written to a directory' : undefined
   }
 
   get underWay(): number {
     return this.#underWay.size
   }
 
-  /** Puts on the list what has changed in the folder's state. */
-  async takeOn({ signal }: Abortable = {}): Promise<void> {
-    const { state, memory, turns, leftOut } = this.#deps
-    const enters = (directory: string): boolean => leftOut.selected.has(directory)
+  /** Adds the changes of the shared state to the queue. */
+  async enqueueChanges({ signal }: Abortable = {}): Promise<void> {
+    const { state, index, turns, exclusions } = this.#deps
+    const enters = (directory: string): boolean => exclusions.selected.has(directory)
     await turns.run(async () => {
       let listed: Changes
-      do listed = state.changes({ signal, isAll: leftOut.areNew, enters })
+      do listed = state.changes({ signal, isAll: exclusions.areNew, enters })
       while (await this.#deps.selectionMoves.followFolder())
       const { root, isAll, wanted: all } = listed
-      if (root === '' || (root === state.done && !isAll)) return await leftOut.settled()
-      // Nearly always nothing is on the list, and of all there is nearly all is there: it is not looked for one by one.
-      const hasWanted = memory.hasWanted
-      let changes: Change[] = []
-      for await (const wanted of isAll ? withRest(this.#deps, all, { signal }) : all) {
+      if (root === '' || (root === state.done && !isAll)) return await exclusions.settled()
+      // The queue is usually empty, which saves a lookup for each path.
+      const hasWanted = index.hasWanted
+      let changes: IndexChange[] = []
+      for await (const wanted of isAll ? withRemovals(this.#deps, all, { signal }) : all) {
         const { path, item, tag } = wanted
-        const old = hasWanted ? memory.wanted(path) : undefined
-        // The removal of a deselected file stays on the list.
-        if (old && !old.item && !leftOut.selected.has(path) && memory.get(path)) continue
-        const isSettled = !leftOut.selected.has(path) || leftOut.has(path, item?.type === 'folder')
-        const known = isSettled ? undefined : memory.get(path)
-        const isThere = isSettled || (item ? known?.tag === tag : !known)
-        // A later edit must not spread the mode that this disk happens to show.
-        if (isThere && known && item && versionOf(known) !== versionOf(wanted))
-          changes.push({ known: { ...known, item } })
+        const old = hasWanted ? index.wanted(path) : undefined
+        // The removal of a deselected file stays queued.
+        if (old && !old.item && !exclusions.selected.has(path) && index.get(path)) continue
+        const isSettled = !exclusions.selected.has(path) || exclusions.matchesRule(path, item?.type === 'folder')
+        const entry = isSettled ? undefined : index.get(path)
+        const isThere = isSettled || (item ? entry?.tag === tag : !entry)
+        // Index the shared mode, so that a later edit does not spread the mode that this disk happens to show.
+        if (isThere && entry && item && versionOf(entry) !== versionOf(wanted))
+          changes.push({ entry: { ...entry, item } })
         if (isThere && !old) continue
         changes.push(isThere ? { done: wanted.path } : { wanted })
         this.#postponed.delete(wanted.path)
         const underWay = this.#underWay.get(wanted.path)
-        if (underWay?.isTogether) underWay.isOutdated = true
+        if (underWay?.isBatched) underWay.isOutdated = true
         else underWay?.stop.abort(new Error('there is a newer version'))
-        if (changes.length < limits.folderEditsAtOnce) continue
-        await memory.write(changes)
+        if (changes.length < folderLimits.editsAtOnce) continue
+        await index.write(changes)
         changes = []
       }
-      if (changes.length > 0) await memory.write(changes, { isDeferred: changes.every((one) => this.#replaces(one)) })
+      if (changes.length > 0) await index.write(changes, { isDeferred: changes.every((one) => this.#replaces(one)) })
       await state.written(root)
-      await leftOut.settled()
+      await exclusions.settled()
     })
   }
 
-  /** A file is replaced only after a durable note about the old one, which commits the list too. */
-  #replaces(change: Change): boolean {
+  /** True if a change replaces a file. Its queue row can be deferred, since setting the old file aside commits it. */
+  #replaces(change: IndexChange): boolean {
     if (!('wanted' in change)) return false
-    const [{ item }, old] = [change.wanted, this.#deps.memory.get(change.wanted.path)?.item]
+    const [{ item }, old] = [change.wanted, this.#deps.index.get(change.wanted.path)?.item]
     return this.#deps.mode === 'both' && item?.type === 'file' && old?.type === 'file' && !old.cid.equals(item.cid)
   }
 
-  /** Begins what can begin. Resolves to when there is more to do; undefined if nothing waits for a time. */
+  /** Starts the work that is due. Returns the delay until the next retry, or undefined if there is none. */
   async work({ signal }: Abortable = {}): Promise<number | undefined> {
-    const { memory, clock } = this.#deps
+    const { index, clock } = this.#deps
     let nextMs: number | undefined
-    const isDue = ({ path }: Wanted) => {
+    const isDue = (wanted: Wanted) => {
+      const { path } = wanted
       signal?.throwIfAborted()
-      if (this.#underWay.has(path)) return false
+      if (this.#underWay.has(path) || this.#deps.deletions.blocks(wanted)) return false
       const untilMs = this.#postponed.get(path)?.untilMs ?? 0
       if (untilMs <= clock.monotonicMs()) return true
       nextMs = Math.min(nextMs ?? Number.POSITIVE_INFINITY, untilMs)
@@ -161,90 +162,101 @@ export class Writing implements AsyncDisposable {
     }
     await this.#checkInUse()
     await this.directoryMoves.follow(this.#parents, (path) => this.#underWay.has(path))
-    // What goes makes room for what comes.
+    // Removals come first, because they free space and names.
     let hasRemoved = false
-    for (const going of groupsOf(memory.allGoing().filter(isDue), limits.folderSmallEditsAtOnce)) {
-      await this.#remove(going)
-      if (await this.#parents.listLeftBehind(going)) this.#deps.onFree()
-      hasRemoved ||= going.some(({ path }) => !this.#postponed.has(path))
+    for (const removals of groupsOf(index.queuedRemovals().filter(isDue), folderLimits.smallEditsAtOnce)) {
+      await this.#remove(removals)
+      if (await this.#parents.listLeftBehind(removals)) this.#deps.onFree()
+      hasRemoved ||= removals.some(({ path }) => !this.#postponed.has(path))
     }
     if (hasRemoved) this.#postponed.retry(this.#postponed.failedWith('DISK_FULL', 'TARGET_EXISTS'))
     let small: SmallWanted[] = []
     let smallBytes = 0
     const beginSmall = async () => {
-      while (this.#underWay.size + small.length > limits.folderFilesUnderWay)
+      while (this.#underWay.size + small.length > diskLimits.filesUnderWay)
         await abortable(this.#nextDone.promise, signal)
-      this.#beginTogether(small)
+      this.#beginBatch(small)
       small = []
       smallBytes = 0
     }
     const breaks = new Breaks(clock)
-    for (const wanted of memory.allComing()) {
+    for (const wanted of index.queuedWrites()) {
       await breaks.due({ signal })
       const { item } = wanted
       if (!item || !isDue(wanted)) continue
       try {
         requirePath(wanted.path, platform.name)
-        // Otherwise each attempt would write the whole file before the disk refuses its name.
-        if (longNamesIn(wanted.path).length > 0) await this.#deps.files.look(this.#deps.root.at(wanted.path))
+        if (!this.#deps.twins.admit(wanted)) throw nameTaken(wanted.path)
+        // Test a long name with `stat`, or each attempt would write the whole file before the disk refuses the name.
+        if (longNamesIn(wanted.path).length > 0) await this.#deps.files.stat(this.#deps.root.at(wanted.path))
       } catch (error) {
         this.#postpone(wanted.path, error)
         continue
       }
-      if (isSmall(wanted) && this.#comesAnew(wanted)) {
+      if (isSmall(wanted) && this.#isBatchable(wanted)) {
         small.push(wanted)
         smallBytes += wanted.item.sizeBytes
-        if (small.length >= limits.folderSmallTogether || smallBytes >= limits.folderSmallTogetherBytes)
-          await beginSmall()
+        if (small.length >= diskLimits.smallTogether || smallBytes >= diskLimits.smallTogetherBytes) await beginSmall()
         continue
       }
       const isLarge =
-        item.type !== 'folder' && item.sizeBytes > limits.folderLargeFileBytes && !this.#deps.setAside.sourceOf(wanted)
-      if (isLarge && this.#running.large >= limits.folderLargeFilesAtOnce) continue
-      while (this.#running.small >= limits.folderFilesAtOnce || this.#underWay.size >= limits.folderFilesUnderWay)
+        item.type !== 'folder' && item.sizeBytes > diskLimits.largeFileBytes && !this.#deps.setAside.sourceOf(wanted)
+      if (isLarge && this.#running.large >= diskLimits.largeFilesAtOnce) continue
+      while (this.#running.small >= diskLimits.filesAtOnce || this.#underWay.size >= diskLimits.filesUnderWay)
         await abortable(this.#nextDone.promise, signal)
       const ended = this.#begin(wanted, isLarge)
       // Nothing can be written into a directory before it has replaced the file of its name.
-      if (item.type === 'folder' && (memory.get(wanted.path)?.item.type ?? 'folder') !== 'folder')
+      if (item.type === 'folder' && (index.get(wanted.path)?.item.type ?? 'folder') !== 'folder')
         await abortable(ended, signal)
     }
     if (small.length > 0) await beginSmall()
     return nextMs === undefined ? undefined : Math.max(0, nextMs - clock.monotonicMs())
   }
 
-  /** After `work`, which has taken the set-aside files that renames need. Returns whether there is more to try at once. */
+  /**
+   * Cleans up leftover directories and set-aside files, and returns true if there is more to try at once. Call it after
+   * `work`, which reuses set-aside files for renames.
+   */
   async tidy(options: Abortable): Promise<boolean> {
+    const { leftovers } = this.#deps
+    if (this.#underWay.size === 0 && ((await leftovers.tidy((path) => this.#parents.need(path))) || leftovers.isDue))
+      return true
     if (this.#underWay.size === 0) await this.#parents.release()
     const needsSpace = this.#needsSpace
     this.#needsSpace = false
     const hasFreed = await this.#deps.setAside.tidy({ ...options, needsSpace })
-    await this.#deps.rolledBack.afterWriting()
+    await this.#deps.rollbackDetector.afterWriting()
     return hasFreed && this.#postponed.retry(this.#postponed.failedWith('DISK_FULL'))
   }
 
-  /** Asks first, so that a new version is not written again and again beside a file that stays open. */
+  /** Postpones the files that are still in use again, so that their new versions are not downloaded for each retry. */
   async #checkInUse(): Promise<void> {
-    const { looking } = this.#deps
+    const { inspector } = this.#deps
     const paths = this.#postponed.failedWith('FILE_IN_USE')
     if (!paths.some((path) => this.#postponed.isDue(path))) return
-    const used = await looking.inUse((await looking.at(paths)).flatMap((each) => (isHidden(each) ? [] : [each])))
+    const used = await inspector.inUse(
+      (await inspector.at(paths)).flatMap((each) => (isInaccessible(each) ? [] : [each])),
+    )
     for (const path of used) this.#postponed.fail(path, inUse(path))
   }
 
-  /** The deepest first: a folder that still has something in it stays. */
+  /** Removes the deepest paths first, because only an empty directory can be removed. */
   async #remove(gone: readonly Wanted[]): Promise<void> {
     const byDepth = [...Map.groupBy(gone, ({ path }) => path.split('/').length)].sort(([a], [b]) => b - a)
     for (const [, level] of byDepth)
-      for (let at = 0; at < level.length; at += limits.folderEditsAtOnce)
-        await Promise.all(level.slice(at, at + limits.folderEditsAtOnce).map((wanted) => this.#begin(wanted, false)))
+      for (let at = 0; at < level.length; at += folderLimits.editsAtOnce)
+        await Promise.all(level.slice(at, at + folderLimits.editsAtOnce).map((wanted) => this.#begin(wanted, false)))
   }
 
-  /** What had to wait for these paths to be looked at need not wait any more; false if nothing had to. */
-  looked(paths: Iterable<string>): boolean {
-    return this.#postponed.retry(Array.from(paths).filter((path) => this.#postponed.get(path)?.code !== 'FILE_IN_USE'))
+  /** Retries the postponed writes to paths that have just been scanned. False if there were none. */
+  retryScanned(paths: Iterable<string>): boolean {
+    // If the scanner could not read a changed file, a retry would fail and ask for another scan, without end.
+    const mayWork = (path: string): boolean =>
+      this.#postponed.get(path)?.code !== 'FILE_IN_USE' && !this.#deps.reports.problems.has(path)
+    return this.#postponed.retry(Array.from(paths).filter(mayWork))
   }
 
-  /** Nothing waits for its time any more. */
+  /** Makes all postponed writes due now. */
   retryAll(): void {
     this.#postponed.retry(this.#postponed.keys())
   }
@@ -259,25 +271,26 @@ export class Writing implements AsyncDisposable {
   #isDone(): void {
     this.#nextDone.resolve()
     this.#nextDone = Promise.withResolvers()
-    if (this.#underWay.size === 0 && this.#deps.readOnly.paths.length > 0) this.#deps.onFree()
+    if (this.#underWay.size === 0 && (this.#deps.readOnly.paths.length > 0 || this.#deps.leftovers.isDue))
+      this.#deps.onFree()
   }
 
-  #comesAnew(wanted: Wanted): boolean {
+  #isBatchable(wanted: Wanted): boolean {
     const { path } = wanted
     if (this.#deps.setAside.sourceOf(wanted) || this.#deps.held.has(path)) return false
-    return this.#deps.mode !== 'receive' && !this.#alone.has(path) && !this.#deps.memory.get(path)
+    return this.#deps.mode !== 'receive' && !this.#unbatched.has(path) && !this.#deps.index.get(path)
   }
 
-  #beginTogether(all: SmallWanted[]): void {
+  #beginBatch(all: SmallWanted[]): void {
     const stop = new AbortController()
     const deps = { ...this.#deps, needFolder: (folder: string) => this.#parents.need(folder) }
     const end = (failed: ReadonlyMap<string, unknown>) => {
       for (const { path } of all) if (!failed.has(path)) this.#postponed.delete(path)
       for (const [path, error] of failed) this.#postpone(path, error)
     }
-    const ended = bringTogether(deps, all, { signal: stop.signal })
+    const ended = pullSmallFiles(deps, all, { signal: stop.signal })
       .then(end, () => {
-        for (const { path } of all) this.#alone.add(path)
+        for (const { path } of all) this.#unbatched.add(path)
         underWay.isOutdated = true
       })
       .finally(() => {
@@ -285,7 +298,7 @@ export class Writing implements AsyncDisposable {
         this.#isDone()
         if (underWay.isOutdated || all.some(({ path }) => this.#postponed.has(path))) this.#deps.onFree()
       })
-    const underWay: UnderWay = { stop, ended, isTogether: true, isOutdated: false }
+    const underWay: UnderWay = { stop, ended, isBatched: true, isOutdated: false }
     for (const { path } of all) this.#underWay.set(path, underWay)
   }
 
@@ -300,11 +313,11 @@ export class Writing implements AsyncDisposable {
       this.#isDone()
     }
     this.#running[kind]++
-    const ended = this.#bringAbout(wanted, stop.signal, onWritten)
+    const ended = this.#pull(wanted, stop.signal, onWritten)
       .then(
         () => {
           this.#postponed.delete(path)
-          this.#alone.delete(path)
+          this.#unbatched.delete(path)
         },
         (error: unknown) => {
           if (!stop.signal.aborted) this.#postpone(path, error)
@@ -315,53 +328,53 @@ export class Writing implements AsyncDisposable {
         onWritten()
         if (isLarge || stop.signal.aborted || this.#postponed.has(path)) this.#deps.onFree()
       })
-    this.#underWay.set(path, { stop, ended, isTogether: false, isOutdated: false })
+    this.#underWay.set(path, { stop, ended, isBatched: false, isOutdated: false })
     return ended
   }
 
-  async #bringAbout(wanted: Wanted, signal: AbortSignal, onWritten: () => void): Promise<void> {
-    const { files, root, memory, state, mode, held, onChanged } = this.#deps
+  async #pull(wanted: Wanted, signal: AbortSignal, onWritten: () => void): Promise<void> {
+    const { files, root, index, state, mode, held, onChanged } = this.#deps
     const { path, item } = wanted
     if (held.has(path)) await held.admit(wanted).then(() => onChanged(path))
-    const known = memory.get(path)
-    // Where nothing was known to be nothing is, nearly always, and it is looked at again before anything is put there.
-    const now = known || mode === 'receive' ? await files.look(root.at(path)) : undefined
-    // The log of a database is looked at when its turn has come.
-    const step = item && stepTo(wanted, known, now && { ...now, journal: known?.seen.journal })
+    const entry = index.get(path)
+    // A path without an index entry is nearly always vacant, and the placer checks it anyway.
+    const now = entry || mode === 'receive' ? await files.stat(root.at(path)) : undefined
+    // The placer checks the log of a database.
+    const step = item && stepTo(wanted, entry, now && { ...now, journal: entry?.stat.journal })
     const needsBytes = step === 'put' || step === 'replace'
     if (item?.type === 'file' && needsBytes && (await this.#move(wanted, { mode: ownersMode(item) }, onWritten))) return
-    // What was changed here is told to nobody: it makes room, unless it is what shall be there.
-    const isInTheWay = step === 'look' && mode === 'receive' && !(await this.#isThere(wanted, now))
+    // A receive-only disk shares no local change. The file is renamed, unless it already has the wanted content.
+    const isInTheWay = step === 'scan' && mode === 'receive' && !(await this.#isThere(wanted, now))
     if (item && (needsBytes || isInTheWay)) {
-      await this.#parents.need(folderOf(path))
+      await this.#parents.need(parentOf(path))
       if (item.type === 'link') await state.bring(item.cid, { signal })
       if (item.type === 'file')
-        return await this.#receiving.receive(wanted, item, { signal, onWritten, isRetry: this.#postponed.has(path) })
+        return await this.#downloader.receive(wanted, item, { signal, onWritten, isRetry: this.#postponed.has(path) })
     }
-    await this.#deps.placing.place(wanted)
+    await this.#deps.placer.place(wanted)
   }
 
-  /** True, and known from then on, if a file that nobody has told of has the content that shall be there. */
-  async #isThere({ path, item, tag }: Wanted, now: Seen | undefined): Promise<boolean> {
-    const { files, root, memory, turns, storage } = this.#deps
+  /** If a local file already has the wanted content, indexes it and returns true. */
+  async #isThere({ path, item, tag }: Wanted, now: FileStat | undefined): Promise<boolean> {
+    const { files, root, index, turns, storage } = this.#deps
     if (item?.type !== 'file' || now?.kind !== 'file' || now.sizeBytes !== item.sizeBytes) return false
     const run = new AddRun(discardingWriter, { profile: defaultProfile })
     const { cid } = await files.add(run, root.at(path))
     if (!cid.equals(item.cid)) return false
     await storage.record([storage.at(path, item)])
-    await turns.run(() => memory.write([{ known: { path, tag, item, seen: now, isMount: false } }]))
+    await turns.run(() => index.write([{ entry: { path, tag, item, stat: now, isMount: false } }]))
     return true
   }
 
   /** A rename arrives as a deletion and a new file. True if the deleted file has been moved to the new path. */
   #move(wanted: Wanted, attributes: { mode: number }, onWritten: () => void): Promise<boolean> {
-    const { setAside, files, placing } = this.#deps
+    const { setAside, files, placer } = this.#deps
     return setAside.reuse(wanted, async (path, aside) => {
-      await this.#parents.need(folderOf(wanted.path))
+      await this.#parents.need(parentOf(wanted.path))
       await files.setAttributes(path, attributes)
       onWritten()
-      // From one disk to another it has to be written.
-      return await placing
+      // A file cannot be renamed across file systems; it is then written normally.
+      return await placer
         .place(wanted, { path, isSynced: true, aside })
         .catch((error: unknown) => (codeOf(error) === 'DISK_FAILED' ? false : Promise.reject(error)))
     })
@@ -376,9 +389,9 @@ export class Writing implements AsyncDisposable {
   }
 }
 
-/** What does not come among all that shall be there shall go. */
-async function* withRest(
-  { memory, clock }: WritingDeps,
+/** Yields a full listing, and then a removal for each indexed or queued path that it lacks. */
+async function* withRemovals(
+  { index, clock }: PullerDeps,
   all: AsyncIterable<Wanted>,
   options: Abortable,
 ): AsyncGenerator<Wanted> {
@@ -387,7 +400,7 @@ async function* withRest(
     yield wanted
     listed.add(wanted.path)
   }
-  for (const path of memory.paths()) {
+  for (const path of index.paths()) {
     await breaks.due(options)
     if (!listed.has(path)) yield { path, item: undefined, tag: undefined }
   }

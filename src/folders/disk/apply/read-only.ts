@@ -1,15 +1,15 @@
-// Read-only directories. One is made writable while files are written into it, and gets its mode back afterwards. The mode is recorded
-// first, so that neither a scan nor a crash can turn the temporary one into a change.
+// Unlocks read-only directories: makes them writable while files are written into them, and then restores their modes.
+// The real mode is recorded first, so that the temporary mode is never shared as a change, even after a crash.
 import { TurnsByKey } from '../../../base/turns.ts'
-import type { Memory } from '../index/file-index.ts'
 import type { Root } from '../fs/root.ts'
-import type { Seen, UserFiles } from '../fs/user-files.ts'
+import type { FileStat, UserFiles } from '../fs/user-files.ts'
+import type { FileIndex } from '../index/file-index.ts'
 
 const writable = 0o200
 
 interface ReadOnlyDeps {
   files: UserFiles
-  memory: Memory
+  index: FileIndex
   root: Root
 }
 
@@ -21,30 +21,30 @@ export class ReadOnlyDirectories {
 
   constructor(deps: ReadOnlyDeps) {
     this.#deps = deps
-    this.#unlocked = new Map(deps.memory.unlocked())
+    this.#unlocked = new Map(deps.index.unlocked())
   }
 
   get paths(): string[] {
     return [...this.#unlocked.keys()]
   }
 
-  /** A directory with its real mode. */
-  shown(path: string, seen: Seen): Seen {
-    const mode = seen.kind === 'folder' ? this.#unlocked.get(path) : undefined
-    return mode !== undefined && seen.mode === (mode | writable) ? { ...seen, mode } : seen
+  /** Replaces the temporary mode of an unlocked directory with its real one. */
+  shown(path: string, stat: FileStat): FileStat {
+    const mode = stat.kind === 'folder' ? this.#unlocked.get(path) : undefined
+    return mode !== undefined && stat.mode === (mode | writable) ? { ...stat, mode } : stat
   }
 
-  /** The root is left alone: its mode is not a part of the folder. */
-  async unlock(path: string, seen: Seen | undefined): Promise<void> {
-    if (path !== '' && seen && !(seen.mode & writable)) await this.setMode(path, seen.mode)
+  /** Makes a read-only directory writable. The root is left alone, since its mode is not part of the folder. */
+  async unlock(path: string, stat: FileStat | undefined): Promise<void> {
+    if (path !== '' && stat && !(stat.mode & writable)) await this.setMode(path, stat.mode)
   }
 
   /** True if `setMode` would change nothing. */
-  hasMode(path: string, seen: Seen, mode: number): boolean {
-    return seen.mode === mode && (mode & writable) === writable && !this.#unlocked.has(path)
+  hasMode(path: string, stat: FileStat, mode: number): boolean {
+    return stat.mode === mode && (mode & writable) === writable && !this.#unlocked.has(path)
   }
 
-  /** A mode without write permission takes effect with `lock`. */
+  /** Sets a directory's mode, but keeps the directory writable until `lock` is called. */
   setMode(path: string, mode: number): Promise<void> {
     const { files, root } = this.#deps
     return this.#turns.run(path, async () => {
@@ -53,12 +53,12 @@ export class ReadOnlyDirectories {
     })
   }
 
-  /** `seen`: what is at the path now, as `shown` gives it. */
-  lock(path: string, seen: Seen | undefined): Promise<void> {
+  /** Restores the real mode. `stat` is the current one, as `shown` returns it. */
+  lock(path: string, stat: FileStat | undefined): Promise<void> {
     const { files, root } = this.#deps
     return this.#turns.run(path, async () => {
-      if (seen?.kind === 'folder' && seen.mode === this.#unlocked.get(path)) {
-        await files.setAttributes(root.at(path), { mode: seen.mode })
+      if (stat?.kind === 'folder' && stat.mode === this.#unlocked.get(path)) {
+        await files.setAttributes(root.at(path), { mode: stat.mode })
         await files.sync(root.at(path))
       }
       await this.#record(path, undefined)
@@ -67,7 +67,7 @@ export class ReadOnlyDirectories {
 
   async #record(path: string, mode: number | undefined): Promise<void> {
     if (this.#unlocked.get(path) === mode) return
-    await this.#deps.memory.write([{ unlocked: path, mode }])
+    await this.#deps.index.write([{ unlocked: path, mode }])
     if (mode === undefined) this.#unlocked.delete(path)
     else this.#unlocked.set(path, mode)
   }

@@ -1,28 +1,28 @@
-// Small files that come anew, hundreds at a time: fetched as one, written by one call to another thread, and given their places
-// together. By itself each of them would cost several times as much as its bytes do.
+// Pulls new small files in batches of hundreds: one fetch, one call to a worker thread, and one placement. Individually, the overhead
+// of each file would be several times the cost of its content.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { textOf } from '../../../base/bytes.ts'
+import { FilesError } from '../../../content/files/errors.ts'
 import { type Block, codecs } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
-import { FilesError } from '../../../content/files/errors.ts'
 import type { FolderState, Item, Wanted } from '../../types.ts'
 import { ownersMode } from '../decide.ts'
-import { folderOf } from '../index/file-index.ts'
-import type { Placing } from './placer.ts'
-import { LeanReader, readLocal } from './downloader.ts'
 import type { Root } from '../fs/root.ts'
-import type { DiskStore, Storage } from '../storage.ts'
 import type { UserFiles } from '../fs/user-files.ts'
+import { parentOf } from '../index/file-index.ts'
+import type { DiskStore, Storage } from '../storage.ts'
+import { LeanReader, readLocal } from './downloader.ts'
+import type { Placer } from './placer.ts'
 
-export interface TogetherDeps {
+export interface SmallFilesDeps {
   files: UserFiles
   root: Root
-  placing: Placing
+  placer: Placer
   state: Pick<FolderState, 'bringAll' | 'reader'>
   store: DiskStore
   storage: Storage
-  /** Makes a folder with those above it. */
+  /** Creates a directory and its parents. */
   needFolder: (folder: string) => Promise<void>
 }
 
@@ -30,20 +30,20 @@ export interface SmallWanted extends Wanted {
   item: Extract<Item, { type: 'file' }>
 }
 
-/** All of it is one block, which lies in the catalog: larger ones lie on the disk once, and are written by themselves for that. */
+/** True for a single block that is stored inline in the catalog. Larger files are written individually, so that they can be cloned. */
 export function isSmall(wanted: Wanted): wanted is SmallWanted {
   const { item } = wanted
   return item?.type === 'file' && item.cid.code === codecs.raw && item.sizeBytes <= limits.inlineBytesMax
 }
 
-/** Gives what went wrong, by path. Throws what fetching throws, and then none of them is there. */
-export async function bringTogether(
-  { files, root, placing, state, store, storage, needFolder }: TogetherDeps,
+/** Returns the errors by path. If the fetch fails, it throws and writes no file. */
+export async function pullSmallFiles(
+  { files, root, placer, state, store, storage, needFolder }: SmallFilesDeps,
   all: readonly SmallWanted[],
   { signal }: Abortable,
 ): Promise<Map<string, unknown>> {
   const failed = new Map<string, unknown>()
-  await Promise.all(Array.from(new Set(all.map(({ path }) => folderOf(path))), needFolder))
+  await Promise.all(Array.from(new Set(all.map(({ path }) => parentOf(path))), needFolder))
   const contents = await contentsOf(
     { state, store, storage },
     all.map(({ item }) => item.cid),
@@ -56,9 +56,9 @@ export async function bringTogether(
     if (temporary instanceof Error) throw temporary
     let isMoved = false
     try {
-      isMoved = await placing.place(wanted, { path: temporary, isSynced: false })
+      isMoved = await placer.place(wanted, { path: temporary, isSynced: false })
     } finally {
-      // It stays if something else shall be there by now, or is.
+      // The temporary file is unused if the path is up to date or another version is wanted.
       if (!isMoved) await files.remove(temporary).catch(() => {})
     }
   }
@@ -72,32 +72,32 @@ export async function bringTogether(
 }
 
 /**
- * They are in the store by then, unless the disk is lean. Whoever told of them may have told wrong sizes, and so many large ones
- * would fill the memory.
+ * Fetches the contents, and stores them unless the disk is lean. Oversized blocks are not retained: the sender may have reported wrong
+ * sizes, and a batch of large blocks would exhaust memory.
  */
 async function contentsOf(
-  { state, store, storage }: Pick<TogetherDeps, 'state' | 'store' | 'storage'>,
+  { state, store, storage }: Pick<SmallFilesDeps, 'state' | 'store' | 'storage'>,
   cids: CID[],
   { signal }: Abortable,
 ): Promise<Uint8Array[]> {
-  const came = new Map<string, Uint8Array | undefined>()
+  const received = new Map<string, Uint8Array | undefined>()
   const keyOf = (cid: CID): string => textOf(cid.bytes)
   const onLeaf = (cid: CID, block: Block) => {
-    came.set(keyOf(cid), block.bytes.byteLength <= limits.inlineBytesMax ? block.lasting().bytes : undefined)
+    received.set(keyOf(cid), block.bytes.byteLength <= limits.inlineBytesMax ? block.lasting().bytes : undefined)
   }
   if (storage.isLean) {
     for (const cid of cids.filter((cid) => store.readable.has(cid))) {
-      const block = came.has(keyOf(cid)) ? undefined : await readLocal(store, cid, { signal })
+      const block = received.has(keyOf(cid)) ? undefined : await readLocal(store, cid, { signal })
       if (block) onLeaf(cid, block)
     }
-    const remote = cids.filter((cid) => !came.has(keyOf(cid)))
+    const remote = cids.filter((cid) => !received.has(keyOf(cid)))
     await state.bringAll(remote, { signal, onLeaf, isKept: false })
   } else await state.bringAll(cids, { signal, onLeaf })
   const reader = storage.isLean ? new LeanReader({ state, store }) : store
   const contents: Uint8Array[] = []
   for (const cid of cids) {
-    if (!came.has(keyOf(cid))) onLeaf(cid, await reader.get(cid, { signal }))
-    const bytes = came.get(keyOf(cid))
+    if (!received.has(keyOf(cid))) onLeaf(cid, await reader.get(cid, { signal }))
+    const bytes = received.get(keyOf(cid))
     if (!bytes) throw new FilesError('DAG_INVALID', 'a file is larger than another machine reported')
     contents.push(bytes)
   }

@@ -1,85 +1,88 @@
-// Carries out the step that brings one path to what is wanted there. The caller has its turn, and makes the result durable.
+// Carries out the step (decide.ts) that applies a remote change to one path. The caller holds the lock that excludes
+// scans, and makes the result durable.
+
 import type { CID } from 'multiformats/cid'
 import { FilesError } from '../../../content/files/errors.ts'
 import { unixfsOf } from '../../../content/files/unixfs/unixfs.ts'
 import { isTemporary } from '../../../content/files/write/temporary.ts'
+import { attributeFileBytes, isAttributeFile, isViewFile } from '../../ignore/system-files.ts'
 import { nameBeside, timeInName } from '../../map/conflict-names.ts'
 import type { Item, Loss, Wanted } from '../../types.ts'
-import { noJournals, withJournal } from '../sqlite/databases.ts'
 import { hasSameBytes, isRacy, ownersMode, stepTo, unappliedOf } from '../decide.ts'
-import { type Aside, type Change, folderOf, type Known, nameOf } from '../index/file-index.ts'
-import { isDeep, type Looked, pathIn } from '../fs/inspector.ts'
-import type { Shared } from '../parts.ts'
-import { hasDatabaseSize } from '../sqlite/journals.ts'
+import { type Inspected, isDeep, isInaccessible, pathIn } from '../fs/inspector.ts'
+import type { FileStat } from '../fs/user-files.ts'
 import { unverified } from '../holds/bit-rot.ts'
-import type { Seen } from '../fs/user-files.ts'
+import { type Aside, type IndexChange, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
+import type { DiskParts } from '../parts.ts'
+import { noJournals, withJournal } from '../sqlite/databases.ts'
+import { hasDatabaseSize } from '../sqlite/journals.ts'
 
 export interface Temporary {
   path: string
-  /** False: its bytes are not on the disk for certain yet. */
+  /** False if its content is not durable yet. */
   isSynced: boolean
-  /** Its name among the set-aside files, if it is one that a rename takes from there. */
+  /** The file's name among the set-aside files (asides.ts), if a rename reuses it from there. */
   aside?: string
 }
 
-/** A path when its turn has come. */
-export interface Placement extends Looked {
+/** A path that is being updated, as inspected under the lock. */
+export interface Placement extends Inspected {
   wanted: Wanted
-  /** Where the file has been written, if it is one. */
+  /** The downloaded file, if the item is a file. */
   temporary: Temporary | undefined
   aside: Aside | undefined
-  /** The temporary file has taken its place. */
+  /** The temporary file has been renamed to the path. */
   isMoved: boolean
   /** Where the file that was there has been moved. */
   asidePlace?: string
 }
 
 export class Steps {
-  readonly #deps: Shared
+  readonly #deps: DiskParts
 
-  constructor(deps: Shared) {
+  constructor(deps: DiskParts) {
     this.#deps = deps
   }
 
-  async carryOut(one: Placement): Promise<Change[]> {
+  async carryOut(one: Placement): Promise<IndexChange[]> {
     const { files, root } = this.#deps
-    const { wanted, known, now, aside } = one
+    const { wanted, entry, now, aside } = one
     const { path, item, tag } = wanted
     const done = { done: path, was: wanted }
     const place = root.at(path)
-    if (one.isJournal) return [passedOver(one), done]
+    if (one.isJournal) return [skippedJournal(one), done]
     let lost: readonly Loss[] = []
-    switch (stepTo(wanted, known, now)) {
+    switch (stepTo(wanted, entry, now)) {
       case 'none':
-        return known && !item ? [{ forget: path }, done] : [done]
-      case 'look':
+        return entry && !item ? [{ forget: path }, done] : [done]
+      case 'scan':
         if (this.#deps.mode !== 'receive') throw changedHere(path)
-        // It may only look changed.
-        if (known?.tag !== undefined && !this.#deps.localChanges.confirms(one)) throw changedHere(path)
-        // What somebody has changed here is his alone from now on.
+        // The stat may differ although the content is the same.
+        if (entry?.tag !== undefined && !this.#deps.localChanges.confirms(one)) throw changedHere(path)
+        // A locally changed file is kept, and only leaves the index.
         if (!item) return [{ forget: path }, done]
         if (now) await this.#putBeside(path, [path, ...one.journals.paths])
         break
       case 'adjust':
-        return [{ known: await this.#adjust(item!, tag!, one) }, done]
+        return [{ entry: await this.#adjust(item!, tag!, one) }, done]
       case 'remove':
         if (aside) one.asidePlace = await this.#setAside(one, aside)
-        else if (!(await files.removeFolder(place))) {
+        else if (!(await this.#removeDirectory(path))) {
           if (await this.#isEmptySoon(path))
             throw new FilesError('TARGET_EXISTS', `the contents of '${path}' must be removed first`, {
               retryable: true,
             })
-          // The folder has let it go, but something is in it that is none of the folder's, or not yet.
-          return [{ known: { ...known!, tag: undefined } }, done]
+          // The directory was deleted remotely, but still contains ignored or unscanned files.
+          return [{ entry: { ...entry!, tag: undefined } }, done]
         }
         return [{ forget: path }, done]
       case 'replace':
         if (item!.type === 'file' && !one.temporary) throw changedHere(path)
         if (now!.kind === 'file' && one.temporary) lost = await files.inherit(place, one.temporary.path)
         if (aside && (await this.#exchange(one, aside)))
-          return this.placed(one, (await files.look(place)) ?? seenOfGone(one), lost)
+          return this.placed(one, (await files.stat(place)) ?? statOfGone(one), lost)
         if (aside) one.asidePlace = await this.#setAside(one, aside)
-        else if (!(await files.removeFolder(place)))
+        else if (!(await this.#removeDirectory(path)))
           throw new FilesError(
             'TARGET_EXISTS',
             `'${path}' cannot be written, because a directory with other files is in its place`,
@@ -97,29 +100,29 @@ export class Steps {
     }
   }
 
-  /** What to record of something that has just been put at its path. */
-  placed({ wanted, temporary, volume }: Placement, now: Seen, lost: readonly Loss[] = []): Change[] {
+  /** The index changes for an item that has just been placed. */
+  placed({ wanted, temporary, volume }: Placement, now: FileStat, lost: readonly Loss[] = []): IndexChange[] {
     const { path, tag } = wanted
     const [item, atMs] = [wanted.item!, this.#deps.clock.nowMs()]
     const losses = [...unappliedOf(item, now, volume), ...lost]
-    // Somebody may have been quick enough to change it since: what does not look as it was written is read again.
+    // A program may already have changed the file. If its stat is not as written, the next scan reads it.
     const isSame =
       item.type !== 'file' ||
       (now.sizeBytes === item.sizeBytes && Math.abs(now.mtimeMs - item.mtimeMs) < volume.timeStepMs)
-    const seen = isSame && !isRacy(now, volume, atMs) ? now : { ...now, changedMs: 0 }
-    const known = {
+    const stat = isSame && !isRacy(now, volume, atMs) ? now : { ...now, changedMs: 0 }
+    const entry = {
       path,
       tag,
       item,
-      seen,
+      stat,
       isMount: false,
       receivedAtMs: atMs,
       losses: losses.length > 0 ? losses : undefined,
     }
-    return [{ known }, { done: path, was: wanted }, ...(temporary?.aside ? [{ dropped: temporary.aside }] : [])]
+    return [{ entry }, { done: path, was: wanted }, ...(temporary?.aside ? [{ dropped: temporary.aside }] : [])]
   }
 
-  /** Gives what is at a path, and its journals, another name, under which it is none of the folder's. */
+  /** Renames a local file and its journals to an unused name that is not in the shared state. */
   async #putBeside(path: string, [first, ...rest]: readonly string[]): Promise<void> {
     const { files, root, clock, random } = this.#deps
     for (
@@ -127,7 +130,7 @@ export class Steps {
       ;
       tail = `${tail} ${Buffer.from(random.bytes(2)).toString('hex')}`
     ) {
-      const beside = pathIn(folderOf(path), nameBeside(nameOf(path), tail))
+      const beside = pathIn(parentOf(path), nameBeside(nameOf(path), tail))
       const move = (from: string): Promise<boolean> =>
         files.move(root.at(from), root.at(beside + from.slice(path.length)))
       if (!(await move(first!))) continue
@@ -136,15 +139,45 @@ export class Steps {
     }
   }
 
-  /** True if only that is in a folder which goes by itself: files on their way that are not wanted any more, and what is to go too. */
-  async #isEmptySoon(path: string): Promise<boolean> {
-    const { files, root, memory } = this.#deps
+  /**
+   * Removes a directory; false if it is not empty. A file manager's view settings are deleted with it, or every
+   * directory that was ever opened would stay.
+   */
+  async #removeDirectory(path: string): Promise<boolean> {
+    const { files, root } = this.#deps
+    if (await files.removeFolder(root.at(path))) return true
     const { names } = await files.list(root.at(path)).catch(() => ({ names: [] }))
-    const isToGo = (wanted: Wanted | undefined) => wanted !== undefined && wanted.item === undefined
-    return names.every((name) => isTemporary(name) || isToGo(memory.wanted(`${path}/${name}`)))
+    if (names.length === 0 || !(await this.#areDisposable(path, names))) return false
+    for (const name of names) await files.remove(root.at(pathIn(path, name))).catch(() => {})
+    return await files.removeFolder(root.at(path))
   }
 
-  async #put(one: Placement): Promise<Seen> {
+  /** True if a directory's remaining entries are only view settings and the `._` attribute files of deleted files. */
+  async #areDisposable(directory: string, names: readonly string[]): Promise<boolean> {
+    const { exclusions, files, root, state } = this.#deps
+    const isLeftOut = (path: string): boolean =>
+      exclusions.isSystemFile(path, false) && !exclusions.matchesRule(path, false)
+    if (!names.every((name) => isLeftOut(pathIn(directory, name)))) return false
+    const others = names.filter((name) => !isViewFile(name))
+    for (const name of others) {
+      const place = root.at(pathIn(directory, name))
+      if (!name.startsWith('._') || !(await files.read(place, attributeFileBytes).then(isAttributeFile, () => false)))
+        return false
+    }
+    // Keep the attribute files if the directory was moved, since they will follow it.
+    return others.length === 0 || !(await state.locateDirectories?.([directory]))?.has(directory)
+  }
+
+  /** True if a directory contains only temporary files and paths that are queued for removal. */
+  async #isEmptySoon(path: string): Promise<boolean> {
+    const { inspector, index } = this.#deps
+    const { names } = await inspector.list(path).catch(() => ({ names: [] }))
+    const isRemoval = (wanted: Wanted | undefined) => wanted !== undefined && wanted.item === undefined
+    const staying = names.filter((name) => !isTemporary(name) && !isRemoval(index.wanted(pathIn(path, name))))
+    return staying.length === 0 || (await this.#areDisposable(path, staying))
+  }
+
+  async #put(one: Placement): Promise<FileStat> {
     const { path, item } = one.wanted
     const { files, root, readOnly } = this.#deps
     const place = root.at(path)
@@ -152,13 +185,16 @@ export class Steps {
     if (item!.type === 'file')
       one.isMoved = isFree = one.temporary !== undefined && (await files.move(one.temporary.path, place))
     else if (item!.type === 'folder') {
-      // One that somebody has made just now, perhaps for what comes into it, is as good.
-      if (!(await files.makeFolder(place))) isFree = (await files.look(place))?.kind === 'folder'
+      // The directory may have just been created, for example as the parent of an incoming file, and perhaps in another case.
+      if (!(await files.makeFolder(place))) {
+        const [there] = await this.#deps.inspector.at([path])
+        isFree = !isInaccessible(there!) && there!.now?.kind === 'folder'
+      }
       if (isFree) await readOnly.setMode(path, ownersMode(item!))
     } else await this.#makeLink(item!.cid, path, place)
-    const now = await files.look(place)
+    const now = await files.stat(place)
     if (!isFree) throw changedHere(path)
-    return now ? readOnly.shown(path, now) : seenOfGone(one)
+    return now ? readOnly.shown(path, now) : statOfGone(one)
   }
 
   async #makeLink(cid: CID, path: string, place: string): Promise<void> {
@@ -180,15 +216,15 @@ export class Steps {
     const source = temporary?.path ?? places.beside(aside)
     if (item.type === 'link') await this.#makeLink(item.cid, path, source)
     const staged = await places.moveFrom(source, aside).catch(() => undefined)
-    const fresh = await files.look(staged ?? source)
+    const fresh = await files.stat(staged ?? source)
     try {
       if (staged === undefined || !(await this.#swapIn(one, aside, staged))) return false
       one.asidePlace = staged
       one.isMoved = temporary !== undefined
       return true
     } finally {
-      // If somebody has written to it meanwhile, it stays aside and returns as a conflict copy.
-      const now = one.asidePlace === undefined ? await files.look(staged ?? source) : undefined
+      // Undo the preparation. If a program has written to the new file, it stays aside and becomes a conflict copy.
+      const now = one.asidePlace === undefined ? await files.stat(staged ?? source) : undefined
       if (now && fresh && hasSameBytes(fresh, now)) {
         if (staged !== undefined) await files.rename(staged, source).then(() => places.vacated(staged))
         if (!temporary) await files.remove(source)
@@ -196,81 +232,81 @@ export class Steps {
     }
   }
 
-  /** Throws FILE_CHANGED, after exchanging them back, if the file that came out is not the one that was looked at. */
+  /** If the displaced file is not the inspected one, exchanges them back and throws FILE_CHANGED. */
   async #swapIn(one: Placement, aside: Aside, staged: string): Promise<boolean> {
     const { files, root } = this.#deps
     const place = root.at(one.path)
     await this.#requireSameJournals(one, aside)
     if (!(await files.exchange(staged, place))) return false
-    const old = await files.look(staged)
-    if (old && hasSameBytes(aside.seen, old)) return true
+    const old = await files.stat(staged)
+    if (old && hasSameBytes(aside.stat, old)) return true
     if (!(await files.exchange(staged, place))) await files.move(staged, place)
     throw changedHere(one.path)
   }
 
-  /** A program that opens a database makes journals, perhaps since this batch was looked at. */
-  async #requireSameJournals({ path, journals }: Placement, { seen }: Aside): Promise<void> {
-    const latest = (hasDatabaseSize(seen) && (await this.#deps.databases.journalsOf([path])).get(path)) || noJournals
-    const { journal } = withJournal({ ...seen, journal: undefined }, latest)
-    if (latest.paths.length !== journals.paths.length || journal !== seen.journal) throw changedHere(path)
+  /** A program may have opened the database and created journals since this batch was inspected. */
+  async #requireSameJournals({ path, journals }: Placement, { stat }: Aside): Promise<void> {
+    const latest = (hasDatabaseSize(stat) && (await this.#deps.databases.journalsOf([path])).get(path)) || noJournals
+    const { journal } = withJournal({ ...stat, journal: undefined }, latest)
+    if (latest.paths.length !== journals.paths.length || journal !== stat.journal) throw changedHere(path)
   }
 
-  async #adjust(item: Item, tag: string, { path, known, now, isMount, volume }: Placement): Promise<Known> {
+  async #adjust(item: Item, tag: string, { path, entry, now, isMount, volume }: Placement): Promise<IndexEntry> {
     const { files, root, readOnly } = this.#deps
     const place = root.at(path)
-    // Each level of a new chain comes here, usually with the right mode.
+    // Saves system calls in a new deep tree, whose directories were usually created with the right mode.
     const isRight = item.type === 'folder' && isDeep(path) && readOnly.hasMode(path, now!, ownersMode(item))
     if (item.type === 'folder' && !isRight) await readOnly.setMode(path, ownersMode(item))
     if (item.type === 'file') await files.setAttributes(place, { mode: ownersMode(item), mtimeMs: item.mtimeMs })
-    const after = isRight ? now! : ((await files.look(place)) ?? now!)
-    // Somebody may have written to the file just before it got its old time: it is read again.
-    const seen = item.type === 'file' ? { ...unverified(after), journal: now!.journal } : readOnly.shown(path, after)
+    const after = isRight ? now! : ((await files.stat(place)) ?? now!)
+    // Setting the time could hide a write made just before, so the next scan reads the file.
+    const stat = item.type === 'file' ? { ...unverified(after), journal: now!.journal } : readOnly.shown(path, after)
     return {
       path,
       tag,
       item,
-      seen,
+      stat,
       isMount,
-      receivedAtMs: known?.receivedAtMs,
+      receivedAtMs: entry?.receivedAtMs,
       losses: unappliedOf(item, after, volume),
-      mayChangeUnseen: known?.mayChangeUnseen,
+      mayChangeUnseen: entry?.mayChangeUnseen,
     }
   }
 
-  /** Gives the path where it is then. */
+  /** Returns the file's new absolute path. */
   async #setAside(one: Placement, aside: Aside): Promise<string> {
     const { files, places, root } = this.#deps
     const { path, journals } = one
     const place = root.at(path)
     await this.#requireSameJournals(one, aside)
     const to = await places.move(aside)
-    const now = await files.look(to)
-    if (now && hasSameBytes(aside.seen, now)) {
-      // Their commits are in the version that is being replaced.
+    const now = await files.stat(to)
+    if (now && hasSameBytes(aside.stat, now)) {
+      // Delete the database's journals. Their commits are in the version that is being replaced.
       for (const each of journals.paths) await files.remove(root.at(each))
       return to
     }
-    // Where somebody has put something else there meanwhile, it stays aside, and is told from there.
+    // If the path is occupied again, the file stays aside and later becomes a conflict copy.
     await files.move(to, place)
     throw changedHere(aside.path)
   }
 }
 
 /**
- * Stands in for the look of something that was deleted or renamed as soon as it had its name. It has been here, so the next look
- * reports its deletion; unrecorded, it would be written again.
+ * A substitute stat for an item that was deleted or renamed right after it was placed. With an index entry, the next scan reports the
+ * deletion; without one, the item would be written again.
  */
-export function seenOfGone({ wanted, parent }: Placement): Seen {
+export function statOfGone({ wanted, parent }: Placement): FileStat {
   const item = wanted.item!
   const mode = item.type === 'link' ? 0 : ownersMode(item)
-  return { kind: item.type, sizeBytes: 0, mode, mtimeMs: 0, mark: '', changedMs: 0, device: parent!.device }
+  return { kind: item.type, sizeBytes: 0, mode, mtimeMs: 0, fingerprint: '', changedMs: 0, device: parent!.device }
 }
 
-/** A journal that release 0.1 has shared is recorded, and the disk is left as it is. */
-function passedOver({ wanted: { path, item, tag }, known, parent }: Placement): Change {
+/** Indexes a shared SQLite journal, such as potluck 0.1 produced, without changing the disk. */
+function skippedJournal({ wanted: { path, item, tag }, entry, parent }: Placement): IndexChange {
   if (!item) return { forget: path }
-  const seen = known?.seen ?? { ...parent!, kind: 'other' }
-  return { known: { path, tag, item, seen, isMount: false, losses: ['journal'] } }
+  const stat = entry?.stat ?? { ...parent!, kind: 'other' }
+  return { entry: { path, tag, item, stat, isMount: false, losses: ['journal'] } }
 }
 
 export function changedHere(path: string): FilesError {

@@ -1,95 +1,105 @@
-// Looking at paths of a folder without being led astray: a link above a path leads out of the folder, and where a disk was mounted that
-// is not mounted now, nothing can be said of what is below.
+// Gets the stat and index entry of paths, and checks their ancestors: a symbolic link would lead out of the folder, and the state of
+// anything below an unmounted mount point is unknown.
+
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { platform } from '../../../base/platform.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import type { Capabilities } from '../../../content/files/system/capabilities.ts'
-import { type Databases, type Journals, noJournals, withJournal } from '../sqlite/databases.ts'
-import { folderOf, type Known, type Memory, nameOf } from '../index/file-index.ts'
-import { diskLimits } from '../limits.ts'
+import { stubOf } from '../../../content/files/system/placeholders.ts'
 import type { ReadOnlyDirectories } from '../apply/read-only.ts'
-import type { Root } from './root.ts'
+import { type FileIndex, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
+import { diskLimits } from '../limits.ts'
+import { type Databases, type Journals, noJournals, withJournal } from '../sqlite/databases.ts'
 import { databaseOf, hasDatabaseSize } from '../sqlite/journals.ts'
-import type { Seen, UserFiles } from './user-files.ts'
+import type { Spellings } from '../unicode/spellings.ts'
+import type { Root } from './root.ts'
+import type { FileStat, UserFiles } from './user-files.ts'
 import type { Volumes } from './volumes.ts'
 
-/** A path as it is remembered, and as it is now. */
-export interface Looked {
+/** A path with its index entry and its current stat. */
+export interface Inspected {
   path: string
-  known: Known | undefined
-  now: Seen | undefined
-  /** True for a folder on which another disk is mounted. */
+  entry: IndexEntry | undefined
+  now: FileStat | undefined
+  /** True for a mount point. */
   isMount: boolean
-  /** What is there has another name, which this disk takes for the same. */
+  /** The path is occupied by a different name that this file system treats as equal. */
   isTaken: boolean
-  /** Undefined if what is above is no folder now: a link there would lead elsewhere. */
-  parent: Seen | undefined
+  /** Undefined if the parent is missing or not a directory, such as a symbolic link. */
+  parent: FileStat | undefined
   volume: Capabilities
-  /** Those beside it, if it is a database. */
+  /** Its journals, if it is a database. */
   journals: Journals
   /** It is, or was, the journal of a database. */
   isJournal: boolean
 }
 
-/** Why nothing can be said of a path now. */
-export interface Hidden {
+/** A path whose state cannot be determined, with the reason. */
+export interface Inaccessible {
   path: string
   why: string
+  /** iCloud has replaced it with a stub. */
+  isEvicted?: true
 }
 
-type Above = Pick<Looked, 'parent' | 'volume'> | Hidden
+type Above = Pick<Inspected, 'parent' | 'volume'> | Inaccessible
 
-/** What has been looked at in one call. */
+/** Caches for the duration of one call. */
 interface Call {
-  earlier?: ReadonlyMap<string, Looked> | undefined
+  earlier?: ReadonlyMap<string, Inspected> | undefined
   aboves: Map<string, Promise<Above>>
-  /** Of what is in a folder. */
-  names: Map<string, Promise<ReadonlySet<string> | undefined>>
+  /** Listings by directory, grouped by NFC. */
+  names: Map<string, Promise<ReadonlyMap<string, string[]> | undefined>>
   mounts: { has(path: string): boolean }
-  /** Deep directories, which are looked at together. */
-  seen: Map<string, Seen | undefined | Error>
-  /** Shared with the calls of the last moment. */
-  deep: Map<string, { parent: Seen; volume: Capabilities }>
+  /** The stats of deep directories, fetched in one batch. */
+  stats: Map<string, FileStat | undefined | Error>
+  /** The deep directories (see `isDeep`) that passed their check. Shared between calls for `deepCheckedMs`. */
+  deep: Map<string, { parent: FileStat; volume: Capabilities }>
 }
 
-/** Paths that are looked at together. */
-export const looksAtOnce = 1_000
+/** The batch size for `statAll`. */
+export const statsAtOnce = 1_000
 
-interface LookingDeps {
+interface InspectorDeps {
   files: UserFiles
-  memory: Memory
+  index: FileIndex
   root: Root
   volumes: Volumes
+  spellings: Spellings
   databases: Databases
   readOnly: ReadOnlyDirectories
   clock: Clock
 }
 
-export class Looking {
-  readonly #deps: LookingDeps
+export class Inspector {
+  readonly #deps: InspectorDeps
   /** Deep directories whose whole path was checked since `sinceMs`. */
   #deep: { sinceMs: number; checked: Call['deep'] } = { sinceMs: Number.NEGATIVE_INFINITY, checked: new Map() }
 
-  constructor(deps: LookingDeps) {
+  constructor(deps: InspectorDeps) {
     this.#deps = deps
   }
 
-  /** In the order of the paths. `earlier`: looks of the same turn, whose rows need not be read again. Throws FOLDER_PAUSED. */
-  async at(paths: readonly string[], earlier?: ReadonlyMap<string, Looked>): Promise<(Looked | Hidden)[]> {
+  /**
+   * Inspects paths, in order. `earlier`: results whose index entries are still valid, for reuse. Throws FOLDER_PAUSED.
+   */
+  async at(paths: readonly string[], earlier?: ReadonlyMap<string, Inspected>): Promise<(Inspected | Inaccessible)[]> {
     const { files, root, databases } = this.#deps
     const call = { ...(await this.#call()), earlier }
-    const found: (Looked | Hidden)[] = []
-    for (let at = 0; at < paths.length; at += looksAtOnce) {
-      const some = paths.slice(at, at + looksAtOnce)
-      await this.#seeDeep(new Set(some.map(folderOf)), call)
-      const aboves = await Promise.all(some.map((path) => this.#above(folderOf(path), call)))
-      const hasParent = aboves.some((above) => !isHidden(above) && above.parent)
-      const seen = hasParent ? await files.lookAll(some.map((path) => root.at(path))) : []
-      for (const [at, path] of some.entries()) found.push(await this.#looked(path, aboves[at]!, seen[at], call))
+    const found: (Inspected | Inaccessible)[] = []
+    for (let at = 0; at < paths.length; at += statsAtOnce) {
+      const some = paths.slice(at, at + statsAtOnce)
+      await this.#statDeep(new Set(some.map(parentOf)), call)
+      const aboves = await Promise.all(some.map((path) => this.#above(parentOf(path), call)))
+      const hasParent = aboves.some((above) => !isInaccessible(above) && above.parent)
+      const stats = hasParent ? await files.statAll(some.map((path) => root.at(path))) : []
+      for (const [at, path] of some.entries()) found.push(await this.#inspected(path, aboves[at]!, stats[at], call))
     }
+    await this.#markEvicted(found)
     await this.#confirmMissing(found)
     const sized = found.filter(
-      (each): each is Looked => !isHidden(each) && each.now?.kind === 'file' && hasDatabaseSize(each.now),
+      (each): each is Inspected => !isInaccessible(each) && each.now?.kind === 'file' && hasDatabaseSize(each.now),
     )
     const journals = await databases.journalsOf(sized.map(({ path }) => path))
     for (const each of sized) {
@@ -106,158 +116,191 @@ export class Looking {
     return {
       aboves: new Map(),
       names: new Map(),
-      seen: new Map(),
+      stats: new Map(),
       deep: this.#deep.checked,
       mounts: await files.mountPoints(),
     }
   }
 
-  /** One request for the deep directories that `#above` will check: a request costs many times more than its system call. */
-  async #seeDeep(folders: Iterable<string>, call: Call): Promise<void> {
+  /**
+   * Prefetches the stats of the deep directories that `#above` will check. One batch is far cheaper than single calls.
+   */
+  async #statDeep(folders: Iterable<string>, call: Call): Promise<void> {
     const { files, root } = this.#deps
     const needed = new Set<string>()
     for (let folder of folders)
-      for (; !needed.has(folder) && !call.aboves.has(folder) && isDeep(folder); folder = folderOf(folder)) {
+      for (; !needed.has(folder) && !call.aboves.has(folder) && isDeep(folder); folder = parentOf(folder)) {
         needed.add(folder)
         if (call.deep.has(folder)) break
       }
     if (needed.size === 0) return
     const paths = [...needed].sort()
-    const seen = await files.lookAll(paths.map((path) => root.at(path)))
-    for (const [at, path] of paths.entries()) call.seen.set(path, seen[at])
+    const stats = await files.statAll(paths.map((path) => root.at(path)))
+    for (const [at, path] of paths.entries()) call.stats.set(path, stats[at])
   }
 
-  async #see(folder: string, { seen }: Call): Promise<Seen | undefined | Error> {
+  async #statDirectory(folder: string, { stats }: Call): Promise<FileStat | undefined | Error> {
     const { files, root } = this.#deps
-    return seen.has(folder) ? seen.get(folder) : (await files.lookAll([root.at(folder)]))[0]
+    return stats.has(folder) ? stats.get(folder) : (await files.statAll([root.at(folder)]))[0]
   }
 
-  /** A disk may have been unmounted after the directories above a path were checked, and before the path itself was. */
-  async #confirmMissing(found: (Looked | Hidden)[]): Promise<void> {
-    let call: Call | undefined
-    for (const [at, each] of found.entries()) {
-      if (isHidden(each) || !each.known || each.now) continue
-      call ??= await this.#call()
-      const above = await this.#above(folderOf(each.path), call)
-      if (isHidden(above)) found[at] = above
+  /**
+   * Marks missing paths that have an iCloud stub as inaccessible. They were not deleted, and writing them could replace
+   * content that only iCloud has.
+   */
+  async #markEvicted(found: (Inspected | Inaccessible)[]): Promise<void> {
+    const { files, root, index } = this.#deps
+    const vacant = found.flatMap((each, at) => (!isInaccessible(each) && !each.now && each.parent ? at : []))
+    while (vacant.length > 0) {
+      const some = vacant.splice(-statsAtOnce)
+      const stubs = await files.statAll(some.map((at) => root.at(stubOf(found[at]!.path))))
+      for (const [position, at] of some.entries()) {
+        const [stub, { path }] = [stubs[position], found[at]!]
+        if (stub instanceof Error || stub?.kind !== 'file') continue
+        // Potluck 0.4 shared stubs as files. Only on a Mac can a received stub also be iCloud's own.
+        if (platform.name !== 'darwin' && index.get(stubOf(path))?.receivedAtMs !== undefined) continue
+        found[at] = { path, why: `'${path}' is only in iCloud, and is updated once you download it`, isEvicted: true }
+      }
     }
   }
 
-  /** The names in a directory as the folder spells them, also where the disk rewrites them to another Unicode form. */
+  /** Checks the ancestors of missing paths again, because their disk may have been unmounted since the first check. */
+  async #confirmMissing(found: (Inspected | Inaccessible)[]): Promise<void> {
+    let call: Call | undefined
+    for (const [at, each] of found.entries()) {
+      if (isInaccessible(each) || !each.entry || each.now) continue
+      call ??= await this.#call()
+      const above = await this.#above(parentOf(each.path), call)
+      if (isInaccessible(above)) found[at] = above
+    }
+  }
+
+  /** The names in a directory in the Unicode forms that the index uses. */
   async list(folder: string): ReturnType<UserFiles['list']> {
-    const { files, root, memory, volumes } = this.#deps
+    const { files, root, spellings } = this.#deps
     const listed = await files.list(root.at(folder))
-    if (volumes.containing(folder)?.unicode !== 'rewritten') return listed
-    const spellings = new Map(Array.from(memory.in(folder), ({ path }) => [nameOf(path).normalize(), nameOf(path)]))
-    const isExpected = (name: string): boolean => memory.wanted(pathIn(folder, name))?.item !== undefined
-    const names = listed.names.map(
-      (name) => spellings.get(name.normalize()) ?? (isExpected(name) ? name : name.normalize()),
-    )
+    if (!spellings.foldsIn(folder)) return listed
+    const all = new Set(listed.names)
+    // The disk's Unicode tables may be older than ours, and let it have both forms of some names.
+    const names = listed.names.map((name) => {
+      const spelling = spellings.listed(folder, name)
+      return all.has(spelling) ? name : spelling
+    })
     return { ...listed, names }
   }
 
   /** The paths that must not be replaced or deleted now, because a program is using the file. */
-  async inUse(looked: readonly Looked[]): Promise<Set<string>> {
+  async inUse(inspected: readonly Inspected[]): Promise<Set<string>> {
     const { files, root } = this.#deps
-    const placesOf = ({ path, journals }: Looked): string[] => [path, ...journals.paths].map((each) => root.at(each))
-    const present = looked.filter(({ now }) => now?.kind === 'file')
+    const placesOf = ({ path, journals }: Inspected): string[] => [path, ...journals.paths].map((each) => root.at(each))
+    const present = inspected.filter(({ now }) => now?.kind === 'file')
     const open = await files.inUse(present.flatMap(placesOf))
-    // Where programs may be out of sight, a log with commits is the only sign of them.
-    const isUsed = (each: Looked): boolean =>
+    // Where open files cannot be detected, a log with commits is the only sign of use.
+    const isUsed = (each: Inspected): boolean =>
       each.journals.isHot ||
       (each.journals.wal !== undefined && (each.volume.remote || each.volume.type === 'unknown')) ||
       placesOf(each).some((place) => open.has(place))
     return new Set(present.filter(isUsed).map(({ path }) => path))
   }
 
-  /** The folder at a path, with a memory, since many paths have it above them. */
+  /** Inspects a parent directory. The result is cached, since many paths share it. */
   #above(folder: string, call: Call): Promise<Above> {
     const { root, volumes } = this.#deps
     const cached = call.aboves.get(folder)
     if (cached) return cached
-    const look = async (): Promise<Above> => {
+    const inspect = async (): Promise<Above> => {
       if (folder === '') {
         const parent = await root.require()
         return { parent, volume: await volumes.at('', parent) }
       }
       const recalled = call.deep.has(folder) && (await this.#recall(folder, call))
       if (recalled) return recalled
-      const above = await this.#above(folderOf(folder), call)
-      if (isHidden(above) || !above.parent) return await this.#aboveOf(folder, above, undefined, call)
-      return await this.#aboveOf(folder, above, await this.#see(folder, call), call)
+      const above = await this.#above(parentOf(folder), call)
+      if (isInaccessible(above) || !above.parent) return await this.#aboveOf(folder, above, undefined, call)
+      return await this.#aboveOf(folder, above, await this.#statDirectory(folder, call), call)
     }
-    const looking = look()
-    call.aboves.set(folder, looking)
-    return looking
+    const pending = inspect()
+    call.aboves.set(folder, pending)
+    return pending
   }
 
-  async #aboveOf(folder: string, above: Above, seen: Seen | undefined | Error, call: Call): Promise<Above> {
-    const looked = await this.#looked(folder, above, seen, call)
-    if (isHidden(looked)) return looked
-    const { now, volume } = looked
+  async #aboveOf(folder: string, above: Above, stat: FileStat | undefined | Error, call: Call): Promise<Above> {
+    const found = [await this.#inspected(folder, above, stat, call)]
+    if (!stat) await this.#markEvicted(found)
+    const inspected = found[0]!
+    if (isInaccessible(inspected)) return inspected
+    const { now, volume } = inspected
     if (now?.kind !== 'folder') return { parent: undefined, volume }
-    if (now.mark !== '' && isDeep(folder)) call.deep.set(folder, { parent: now, volume })
+    if (now.fingerprint !== '' && isDeep(folder)) call.deep.set(folder, { parent: now, volume })
     return { parent: now, volume }
   }
 
   /**
-   * Checking every level for every path would cost the square of the depth. If the path still leads to the very directory that
-   * was checked a moment ago, no link or mount above it leads anywhere else.
+   * Reuses the recent check of a deep directory if its path still leads to the same directory, since no link or mount
+   * above it can then lead elsewhere. Checking every level for every path would cost the square of the depth.
    */
   async #recall(folder: string, call: Call): Promise<Above | undefined> {
     const { readOnly } = this.#deps
     const { parent, volume } = call.deep.get(folder)!
-    const seen = await this.#see(folder, call)
-    if (seen instanceof Error || seen?.kind !== 'folder') return undefined
-    const isSame = seen.mark === parent.mark && seen.device === parent.device
-    return isSame ? { parent: readOnly.shown(folder, seen), volume } : undefined
+    const stat = await this.#statDirectory(folder, call)
+    if (stat instanceof Error || stat?.kind !== 'folder') return undefined
+    const isSame = stat.fingerprint === parent.fingerprint && stat.device === parent.device
+    return isSame ? { parent: readOnly.shown(folder, stat), volume } : undefined
   }
 
-  async #looked(path: string, above: Above, seen: Seen | undefined | Error, call: Call): Promise<Looked | Hidden> {
-    if (isHidden(above)) return above
-    const { memory, root, volumes, databases, readOnly } = this.#deps
+  async #inspected(
+    path: string,
+    above: Above,
+    stat: FileStat | undefined | Error,
+    call: Call,
+  ): Promise<Inspected | Inaccessible> {
+    if (isInaccessible(above)) return above
+    const { index, root, volumes, databases, readOnly } = this.#deps
     const { parent } = above
-    const { known } = call.earlier?.get(path) ?? { known: memory.get(path) }
-    let now: Seen | undefined
+    const { entry } = call.earlier?.get(path) ?? { entry: index.get(path) }
+    let now: FileStat | undefined
     let isTaken = false
-    if (parent && seen) {
-      if (seen instanceof Error) return { path, why: seen.message }
-      isTaken = !(await this.#isSpeltSo(path, above.volume, call))
-      if (!isTaken) now = readOnly.shown(path, seen)
+    if (parent && stat) {
+      if (stat instanceof Error) return { path, why: stat.message }
+      isTaken = !(await this.#hasExactName(path, above.volume, call))
+      if (!isTaken) now = readOnly.shown(path, stat)
     }
     const isMount =
       now !== undefined && (call.mounts.has(root.at(path)) || (now.kind === 'folder' && now.device !== parent?.device))
-    if (known?.isMount && !isMount) {
+    if (entry?.isMount && !isMount) {
       root.isAway(path)
       volumes.forget(path)
       return { path, why: `the disk that was mounted at '${path}' is not there` }
     }
     const mounted = isMount && now?.kind === 'folder' ? now : undefined
-    if (mounted && known && !(await root.isSame(path, known.seen, mounted)))
+    if (mounted && entry && !(await root.isSame(path, entry.stat, mounted)))
       return { path, why: `another disk is mounted at '${path}', and has none of the files that were there` }
     const volume = mounted ? await volumes.at(path, mounted) : above.volume
     const isJournal =
       databaseOf(path) !== undefined &&
-      ((!now && known?.losses?.includes('journal')) || (parent !== undefined && (await databases.isJournal(path))))
-    return { path, known, now, isMount, isTaken, parent, volume, journals: noJournals, isJournal }
+      ((!now && entry?.losses?.includes('journal')) || (parent !== undefined && (await databases.isJournal(path))))
+    return { path, entry, now, isMount, isTaken, parent, volume, journals: noJournals, isJournal }
   }
 
   /**
-   * False if what was found has a name that only this disk takes for the same: who gives `Photo` the name `photo` has not two of them, and
-   * when one of the two is deleted elsewhere the other must stay. Only the listing tells: two spellings need not share an inode.
+   * False if `stat` matched only because the disk folds names. Renaming `Photo` to `photo` must not yield two files, and a remote
+   * deletion of one spelling must not remove the other. Only a listing shows this: two spellings need not report the same inode.
    */
-  async #isSpeltSo(path: string, { foldsCase, unicode }: Capabilities, { names }: Call): Promise<boolean> {
+  async #hasExactName(path: string, { foldsCase, unicode }: Capabilities, { names }: Call): Promise<boolean> {
     if (!foldsCase && unicode === 'distinct') return true
-    const folder = folderOf(path)
-    // Who may not list a folder has to believe what is found in it.
+    const { files, root, spellings } = this.#deps
+    const [folder, name] = [parentOf(path), nameOf(path)]
+    // If the directory cannot be listed, trust `stat`.
     const listed =
       names.get(folder) ??
-      this.list(folder).then(
-        (all) => new Set(all.names),
-        (error: unknown) => (codeOf(error) === 'NOT_FOUND_PATH' ? new Set<string>() : undefined),
+      files.list(root.at(folder)).then(
+        (all) => Map.groupBy(all.names, (one) => one.normalize()),
+        (error: unknown) => (codeOf(error) === 'NOT_FOUND_PATH' ? new Map<string, string[]>() : undefined),
       )
     names.set(folder, listed)
-    return (await listed)?.has(nameOf(path)) ?? true
+    const all = await listed
+    const forms = all?.get(name.normalize()) ?? []
+    return !all || (forms.length === 1 ? spellings.listed(folder, forms[0]!) === name : forms.includes(name))
   }
 }
 
@@ -265,8 +308,8 @@ export function isDeep(path: string): boolean {
   return path.split('/', diskLimits.levelsAlwaysChecked + 1).length > diskLimits.levelsAlwaysChecked
 }
 
-export function isHidden(looked: Looked | Above): looked is Hidden {
-  return 'why' in looked
+export function isInaccessible(inspected: Inspected | Above): inspected is Inaccessible {
+  return 'why' in inspected
 }
 
 export function pathIn(folder: string, name: string): string {

@@ -1,34 +1,35 @@
-// The folder's own root on this disk. Whether it is the one that was opened decides over all that is in it: where a disk is not
-// mounted everything is missing, and nothing has been deleted.
+// Verifies that a folder's root directory is the one that was opened. Otherwise an unmounted disk would look like the deletion of all
+// its files.
 
 import { dirname, join, sep } from 'node:path'
 import { sentenceOf } from '../../../base/errors.ts'
 import { pathIn } from '../../../content/files/write/names.ts'
 import { FoldersError } from '../../errors.ts'
 import { isShifted } from '../decide.ts'
-import { type Memory, nameOf } from '../index/file-index.ts'
+import { type FileIndex, nameOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
-import type { Seen, UserFiles } from './user-files.ts'
+import type { FileStat, UserFiles } from './user-files.ts'
 
-/** What is looked for where another disk seems to be. */
-const lookedFor = 1_000
+/** The most entries that are examined to recognize a directory. */
+const examinedMax = 1_000
 
-const undoing = "If it was deleted by mistake, 'potluck folder restore' brings it back"
+const restoreHint =
+  "If it was moved, give its new path with 'potluck folder set NAME --path DIR'. If it was deleted by mistake, 'potluck folder restore' brings it back"
 
 export const silentText = (path: string): string => `the disk of '${path}' does not answer`
 
 export class Root {
-  /** Absolute, and no link. */
+  /** Absolute, with symbolic links resolved. */
   readonly path: string
   readonly #files: UserFiles
-  readonly #memory: Memory
-  /** Folders that have not been away since something known was found in them. */
-  readonly #sure = new Set<string>()
+  readonly #index: FileIndex
+  /** Directories that were recognized by their contents and have been present since. */
+  readonly #verified = new Set<string>()
 
-  constructor(deps: { files: UserFiles; memory: Memory }, path: string) {
+  constructor(deps: { files: UserFiles; index: FileIndex }, path: string) {
     this.path = path
     this.#files = deps.files
-    this.#memory = deps.memory
+    this.#index = deps.index
   }
 
   at(path: string): string {
@@ -36,82 +37,88 @@ export class Root {
     return sep === '/' ? pathIn(this.path, path) : join(this.path, path)
   }
 
-  /** Set while its disk hangs. */
+  /** A status message while the root's disk hangs; otherwise undefined. */
   get silence(): string | undefined {
     return (this.#files.silentMs?.(this.path) ?? 0) >= diskLimits.silentMs ? silentText(this.path) : undefined
   }
 
-  /** True if anything is at this path, or that cannot be told. */
+  /** True if the path exists or cannot be checked. */
   has(path: string): Promise<boolean> {
-    return this.#files.look(this.at(path)).then(Boolean, () => true)
+    return this.#files.stat(this.at(path)).then(Boolean, () => true)
   }
 
-  /** Throws FOLDER_PAUSED, with the reason, if the root is not there or another one is. */
-  async require(): Promise<Seen> {
-    const now = await this.#files.look(this.path).catch((error: unknown) => {
+  /** Throws FOLDER_PAUSED, with the reason, if the root is missing or is a different directory. */
+  async require(): Promise<FileStat> {
+    const now = await this.#files.stat(this.path).catch((error: unknown) => {
       this.isAway('')
       throw new FoldersError('FOLDER_PAUSED', `${sentenceOf(error)}; is its disk connected?`)
     })
     if (now?.kind !== 'folder') {
       this.isAway('')
-      throw new FoldersError('FOLDER_PAUSED', `'${this.path}' is not there; is its disk connected? ${undoing}`)
+      throw new FoldersError('FOLDER_PAUSED', `'${this.path}' is not there; is its disk connected? ${restoreHint}`)
     }
-    const { opening } = this.#memory
+    const { opening } = this.#index
     if (!(await this.isSame('', opening, now)))
       throw new FoldersError(
         'FOLDER_PAUSED',
-        `'${this.path}' is not the folder that was opened, and has none of its files; connect its disk, or close the folder and open it again to have all files written there. ${undoing}`,
+        `'${this.path}' is not the folder that was opened, and has none of its files; connect its disk, or close the folder and open it again to have all files written there. ${restoreHint}`,
       )
-    if (opening?.device !== now.device || opening.mark !== now.mark)
-      await this.#memory.write([{ opening: { device: now.device, mark: now.mark } }])
+    if (opening?.device !== now.device || opening.fingerprint !== now.fingerprint)
+      await this.#index.write([{ opening: { device: now.device, fingerprint: now.fingerprint } }])
     return now
   }
 
   /**
-   * False if a folder, which may be a disk's, is another one than it was, and has nothing of what was there. Disks get other
-   * numbers when a machine starts, and a copy is as good.
+   * False if the root or a mount point has a different identity and none of its indexed files. Identity alone is not enough: device
+   * numbers change at boot, and a copy of the directory is acceptable.
    */
-  async isSame(path: string, before: Pick<Seen, 'mark' | 'device'> | undefined, now: Seen): Promise<boolean> {
-    const isWeak = now.mark !== '' && now.isMarkWeak === true
-    if (before?.mark === now.mark && ((now.mark !== '' && !isWeak) || this.#sure.has(path))) return true
-    this.#sure.delete(path)
-    const looksSame = before?.mark === now.mark && before.device === now.device
-    const hasKnown = await this.#hasKnown(path, { byName: isWeak, looksSame })
-    if (!hasKnown && !(now.isMarkWeak && (await this.#hasRenamed(path)))) return false
-    this.#sure.add(path)
+  async isSame(
+    path: string,
+    before: Pick<FileStat, 'fingerprint' | 'device'> | undefined,
+    now: FileStat,
+  ): Promise<boolean> {
+    const isWeak = now.fingerprint !== '' && now.isFingerprintWeak === true
+    if (before?.fingerprint === now.fingerprint && ((now.fingerprint !== '' && !isWeak) || this.#verified.has(path)))
+      return true
+    this.#verified.delete(path)
+    const looksSame = before?.fingerprint === now.fingerprint && before.device === now.device
+    const hasIndexed = await this.#hasIndexed(path, { byName: isWeak, looksSame })
+    if (!hasIndexed && !(now.isFingerprintWeak && (await this.#hasRenamed(path)))) return false
+    this.#verified.add(path)
     return true
   }
 
-  /** True if it is gone, or an empty folder is in its place, though the disk on which it was is there. */
+  /** True if the root was deleted or replaced by an empty directory, while its disk is still mounted. */
   async wasRemoved(): Promise<boolean> {
-    const { opening } = this.#memory
-    const now = await this.#files.look(this.path)
+    const { opening } = this.#index
+    const now = await this.#files.stat(this.path)
     if (now && (now.kind !== 'folder' || (await this.isSame('', opening, now)))) return false
-    const above = await this.#files.look(dirname(this.path))
+    const above = await this.#files.stat(dirname(this.path))
     if (!above || above.device !== opening?.device) return false
     return !now || (now.device === above.device && (await this.#files.list(this.path)).names.length === 0)
   }
 
-  /** A folder, or the disk in its place, is not there now: another one may come. */
+  /** Records that a directory is missing, so that it is verified again when it returns. */
   isAway(path: string): void {
-    this.#sure.delete(path)
+    this.#verified.delete(path)
   }
 
   /**
-   * True if a file is there that was, or nothing is missing. Folders say little: many disks have some of the same names. With
-   * `looksSame`, missing ones count only if files were known too; otherwise removing the last empty ones would pause it for good.
+   * True if an indexed file is present, or nothing is missing. Directories are weak evidence, since many disks have the
+   * same directory names. With `looksSame`, missing directories count only if files were indexed too; otherwise
+   * removing the last empty directories would pause the folder forever.
    */
-  async #hasKnown(top: string, { byName, looksSame }: { byName: boolean; looksSame: boolean }): Promise<boolean> {
+  async #hasIndexed(top: string, { byName, looksSame }: { byName: boolean; looksSame: boolean }): Promise<boolean> {
     const folders = [top]
-    let [looked, missing] = [0, 0]
+    let [examined, missing] = [0, 0]
     for (let folder = folders.pop(); folder !== undefined; folder = folders.pop())
-      for (const { path, seen, isMount } of this.#memory.in(folder)) {
-        if (++looked > lookedFor) return false
-        const now = await this.#files.look(this.at(path)).catch(() => undefined)
-        // Another disk, which is checked by itself.
+      for (const { path, stat, isMount } of this.#index.in(folder)) {
+        if (++examined > examinedMax) return false
+        const now = await this.#files.stat(this.at(path)).catch(() => undefined)
+        // A mount point is verified separately.
         if (isMount && now && byName) continue
-        if (now?.kind === 'folder' && seen.kind === 'folder') folders.push(path)
-        else if (now && seen.kind !== 'folder' && isAlike(seen, now)) return true
+        if (now?.kind === 'folder' && stat.kind === 'folder') folders.push(path)
+        else if (now && stat.kind !== 'folder' && isAlike(stat, now)) return true
         else if (!(byName && now)) missing++
       }
     return missing === 0 || (looksSame && this.#hadOnlyFolders(top))
@@ -120,30 +127,30 @@ export class Root {
   #hadOnlyFolders(top: string): boolean {
     const folders = [top]
     for (const folder of folders)
-      for (const { path, seen, isMount } of this.#memory.in(folder))
-        if (seen.kind !== 'folder' || isMount || folders.push(path) > lookedFor) return false
+      for (const { path, stat, isMount } of this.#index.in(folder))
+        if (stat.kind !== 'folder' || isMount || folders.push(path) > examinedMax) return false
     return true
   }
 
-  /** True if a known file is there after it, or a directory above it, was renamed in place. */
+  /** True if an indexed file is present after it, or a directory above it, was renamed in place. */
   async #hasRenamed(top: string): Promise<boolean> {
     const pairs = [{ folder: top, place: this.at(top) }]
-    let looked = 0
-    for (let pair = pairs.pop(); pair && looked < lookedFor; pair = pairs.pop()) {
+    let examined = 0
+    for (let pair = pairs.pop(); pair && examined < examinedMax; pair = pairs.pop()) {
       const { folder, place } = pair
-      const known = this.#memory.in(folder).take(lookedFor).toArray()
-      const names = (await this.#files.list(place).catch(() => ({ names: [] }))).names.slice(0, lookedFor)
-      const found = await this.#files.lookAll(names.map((name) => join(place, name)))
-      looked += 1 + names.length
+      const entries = this.#index.in(folder).take(examinedMax).toArray()
+      const names = (await this.#files.list(place).catch(() => ({ names: [] }))).names.slice(0, examinedMax)
+      const found = await this.#files.statAll(names.map((name) => join(place, name)))
+      examined += 1 + names.length
       for (const [at, name] of names.entries()) {
         const now = found[at]
         if (!now || now instanceof Error) continue
-        const namesake = known.find(({ path }) => nameOf(path) === name)
-        for (const { path, seen } of namesake ? [namesake] : known) {
-          if (seen.kind === 'folder' && now.kind === 'folder' && pairs.length < lookedFor)
+        const namesake = entries.find(({ path }) => nameOf(path) === name)
+        for (const { path, stat } of namesake ? [namesake] : entries) {
+          if (stat.kind === 'folder' && now.kind === 'folder' && pairs.length < examinedMax)
             pairs.push({ folder: path, place: join(place, name) })
           // Times must be equal: among many raw photos of one size, some are a time zone apart by chance.
-          else if (now.sizeBytes > 0 && now.sizeBytes === seen.sizeBytes && now.mtimeMs === seen.mtimeMs) return true
+          else if (now.sizeBytes > 0 && now.sizeBytes === stat.sizeBytes && now.mtimeMs === stat.mtimeMs) return true
         }
       }
     }
@@ -151,8 +158,8 @@ export class Root {
   }
 }
 
-/** Memory cards give files other numbers each time, and a copy has others too. */
-function isAlike(before: Seen, now: Seen): boolean {
+/** Compares kind, size and time, but not inodes, which differ in a copy and after each mount of a memory card. */
+function isAlike(before: FileStat, now: FileStat): boolean {
   return (
     before.kind === now.kind &&
     before.sizeBytes === now.sizeBytes &&

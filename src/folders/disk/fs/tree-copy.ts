@@ -1,10 +1,12 @@
-// Moves a directory tree to another file system, ignored files included. The copy grows in a hidden directory of the target, and
-// takes its place when it is complete and durable. An original is removed only if its copy is there.
-import { constants, type Stats } from 'node:fs'
+// Moves a directory tree to another file system, ignored files included. The copy is built in a hidden directory inside
+// the target, and is moved into place when it is complete and durable. An original is removed only if its copy exists.
+
+import { constants } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Abortable } from '../../../base/abort.ts'
 import { diskError, FilesError } from '../../../content/files/errors.ts'
+import type { Stats } from '../../../content/files/system/disk.ts'
 import { describe, makeFolders, readFolder, syncPath } from '../../../content/files/system/disk.ts'
 import { inheritAttributes } from '../../../content/files/system/local-attributes.ts'
 import { filesInUse } from '../../../content/files/system/many-files.ts'
@@ -12,13 +14,13 @@ import { syncTogether } from '../../../content/files/system/sync-together.ts'
 import { diskLimits } from '../limits.ts'
 import { groupsOf } from '../scan/walk.ts'
 
-/** A name that every folder leaves out. */
+/** The hidden directory's name. It has the form of a set-aside file's name, so no folder shares it. */
 export const stagingName = `.potluck-replaced-${'0'.repeat(24)}`
 
 export class TreeCopy {
   readonly #from: string
   readonly #staging: string
-  /** By original, how it looked before it was copied. */
+  /** By source path, its size and times before it was copied. */
   readonly #copied = new Map<string, string>()
   readonly #onCopied: (bytes: number) => void
 
@@ -28,7 +30,7 @@ export class TreeCopy {
     this.#onCopied = onCopied
   }
 
-  /** Starts from nothing, because the copy of an interrupted attempt may be incomplete. */
+  /** Makes the first copy. It discards that of an interrupted attempt, whose files may be incomplete. */
   async begin(options: Abortable): Promise<void> {
     await this.discard()
     await makeFolders(this.#staging)
@@ -53,7 +55,7 @@ export class TreeCopy {
     await removeTree(this.#staging)
   }
 
-  /** Returns one of the paths that had to be copied or removed. */
+  /** Updates the copy of a directory. Returns one of the changed paths, or undefined if it was up to date. */
   async #update(from: string, to: string, { signal }: Abortable): Promise<string | undefined> {
     const { entries, misnamed } = await readFolder(from)
     if (misnamed[0] !== undefined)
@@ -82,11 +84,11 @@ export class TreeCopy {
     return changed
   }
 
-  /** False if the copy is up to date. Creating never replaces, so two names that the target takes for one fail. */
+  /** Copies an entry; false if it was up to date. Fails instead of overwriting if the target disk equates two names. */
   async #copy(source: string, target: string, stats: Stats): Promise<boolean> {
-    const look = stats.isDirectory() ? 'directory' : `${stats.size} ${stats.mtimeMs} ${stats.ctimeMs}`
+    const signature = stats.isDirectory() ? 'directory' : `${stats.size} ${stats.mtimeMs} ${stats.ctimeMs}`
     const before = this.#copied.get(source)
-    if (before === look && (await describe(target))) return false
+    if (before === signature && (await describe(target))) return false
     try {
       if (before !== undefined) await removeTree(target)
       if (stats.isDirectory()) await fs.mkdir(target)
@@ -99,7 +101,7 @@ export class TreeCopy {
       if (!(await describe(source))) return true
       throw diskError(error, 'copy', source)
     }
-    this.#copied.set(source, look)
+    this.#copied.set(source, signature)
     this.#onCopied(stats.isFile() ? stats.size : 0)
     return true
   }
@@ -117,7 +119,10 @@ export async function finishCopy(from: string, to: string): Promise<void> {
   await removeCopied(from, to)
 }
 
-/** What cannot be removed stays. Directories get their modes here, so that a read-only one could be filled. */
+/**
+ * Removes the originals that have a matching copy, ignoring errors. Copied directories get their modes only now,
+ * because a read-only directory could not have been filled.
+ */
 async function removeCopied(from: string, to: string): Promise<void> {
   const [original, copy] = await Promise.all([from, to].map((path) => describe(path).catch(() => undefined)))
   if (!original || !copy || (original.mode & constants.S_IFMT) !== (copy.mode & constants.S_IFMT)) return

@@ -1,5 +1,5 @@
-// A user's own files, as far as a shared folder needs them: a few calls, each with absolute paths, that follow no link. Their twin in
-// memory is in memory-files.ts. Nothing here replaces anything: a file takes its place only where there is none.
+// The file system port of the sync engine; sim/folders/memory-files.ts simulates it. Calls take absolute paths and follow no symbolic
+// links. A file is only ever moved to a vacant path.
 
 import { constants } from 'node:fs'
 import type { CID } from 'multiformats/cid'
@@ -7,7 +7,6 @@ import type { Abortable } from '../../../base/abort.ts'
 import { onDisk, silentMs } from '../../../base/disk-calls.ts'
 import { codeOf } from '../../../base/errors.ts'
 import type { Random } from '../../../base/random.ts'
-import type { BlockReader } from '../../../core/ports.ts'
 import { type AddRun, addFile } from '../../../content/files/add/add-file.ts'
 import { hasBirthTime } from '../../../content/files/system/birth-time.ts'
 import { type Capabilities, probeCapabilities } from '../../../content/files/system/capabilities.ts'
@@ -31,6 +30,7 @@ import {
   syncPath,
 } from '../../../content/files/system/disk.ts'
 import { exchangePaths } from '../../../content/files/system/exchange.ts'
+import type { FileId } from '../../../content/files/system/file-id.ts'
 import {
   hasExtendedAttributes,
   inheritAttributes,
@@ -49,42 +49,47 @@ import {
   writeAll,
 } from '../../../content/files/system/many-files.ts'
 import { mountInstanceOf, readMounts } from '../../../content/files/system/mounts.ts'
+import { isPlaceholder, lacksBlocks } from '../../../content/files/system/placeholders.ts'
 import { syncTogether } from '../../../content/files/system/sync-together.ts'
 import type { Part } from '../../../content/files/unixfs/unixfs.ts'
 import { fillFrom } from '../../../content/files/write/fill.ts'
 import { fillWhole, removeLeftovers } from '../../../content/files/write/temporary.ts'
+import type { BlockReader } from '../../../core/ports.ts'
 import { fileTimeOf } from '../../map/dates.ts'
 import type { Loss } from '../../types.ts'
 import { type Watcher, watchTree } from './watch-tree.ts'
 
-/** What is seen of something without reading it. */
-export interface Seen {
+/** The metadata of a directory entry. */
+export interface FileStat {
   kind: 'file' | 'link' | 'folder' | 'other'
   sizeBytes: number
   /** Permission bits. */
   mode: number
-  /** When its bytes changed last, in whole milliseconds since 1970. */
+  /** The modification time, in whole milliseconds since 1970. */
   mtimeMs: number
   /**
-   * Which one of the disk it is, and exactly when its bytes changed last, or, if it is a folder, when it was made: other disks have
-   * folders of the same number. Empty for the top of a disk that tells neither.
+   * For a file, its inode (if stable) and exact modification time. For a directory, its inode and birth time or device, since other
+   * disks use the same inodes. Empty for the root of a file system that provides no identity. Inodes above 2^53 are rounded here,
+   * as existing indexes have them; `hasSameBytes` also compares the exact ones.
    */
-  mark: string
-  /** When anything about it changed last, its name included; nobody can set this back. */
+  fingerprint: string
+  /** The ctime, which a rename also updates and no program can set back. 0 for a directory. */
   changedMs: number
-  /** The file system on which it is. */
+  /** The device number of its file system. */
   device: number
   /** A hint only: not every disk keeps it. */
-  inode?: number | undefined
-  /** Of a file, where the disk tells when it was created. Not stored. */
+  inode?: FileId | undefined
+  /** The birth time of a file, if available. Index entries written by older versions have none, or an upper bound. */
   bornMs?: number | undefined
   /** Of a database: identifies the state of its write-ahead log. */
   journal?: string | undefined
-  /** Of a directory without a birth time: another one may have the same mark, and this one may get another. Not stored. */
-  isMarkWeak?: boolean
+  /** Set for a directory without a birth time, whose fingerprint is neither unique nor stable. Not stored. */
+  isFingerprintWeak?: boolean
   /** The change time of a directory. Not stored. */
   directoryChangedMs?: number | undefined
-  /** What a file has that the folder's format has no place for. Not stored. */
+  /** Its content is only in a cloud, and reading would download it. Not stored. */
+  isPlaceholder?: boolean
+  /** Attributes that the folder format cannot represent. Not stored. */
   unsent?: readonly Loss[] | undefined
 }
 
@@ -93,51 +98,51 @@ export interface OpenFile extends AsyncDisposable {
   read(offset: number, length: number): Promise<Uint8Array>
 }
 
-/** A file as blocks that are here, or come from others. */
+/** A file's content as local or remote blocks. */
 export interface Content extends Abortable {
   reader: BlockReader
   cid: CID
 }
 
 export interface UserFiles {
-  /** What the file system of a directory can do. From then on, marks on it do not depend on inodes unless those are stable. */
+  /** Probes the file system of a directory. Afterwards, fingerprints of its files include inodes only if those are stable. */
   capabilities(folder: string, options: { mayWrite: boolean }): Promise<Capabilities>
   /** The mount points that the system lists, bind mounts included. */
   mountPoints(): Promise<{ has(path: string): boolean }>
-  /** Stays the same for as long as a device stays mounted, where the system tells. */
+  /** An ID that is constant while a device stays mounted, if the system provides one. */
   mountInstanceOf?(device: number): Promise<string | undefined>
   /** For how long the disk of a path has answered no call. */
   silentMs?(path: string): number
   /** Grows whenever this process reads from a device and not from a cache. */
   deviceReads?(): number
-  /** Those of the files that a program has open for writing or locked, as far as the system tells. */
+  /** The files that a program has locked or open for writing, as far as the system reports. */
   inUse(paths: string[]): Promise<ReadonlySet<string>>
-  /** Those on which SQLite holds its exclusive lock, as far as the system tells. */
+  /** The files on which SQLite holds its exclusive lock, as far as the system reports. */
   lockedBySqlite(paths: string[]): Promise<ReadonlySet<string>>
   open(path: string): Promise<OpenFile>
   hasExtendedAttributes(path: string): Promise<boolean>
   /** An extended attribute as text; undefined where there is none. */
   note(path: string, name: string): Promise<string | undefined>
-  /** Does nothing on a disk without extended attributes. */
+  /** Sets an extended attribute, or removes it if `text` is undefined. Does nothing on a disk without them. */
   setNote(path: string, name: string, text: string | undefined): Promise<void>
   /** Gives a new file the owner, group and extended attributes of an old one; returns those that could not be set. */
   inherit(from: string, to: string): Promise<LocalAttribute[]>
   /** Undefined if nothing is there. */
-  look(path: string): Promise<Seen | undefined>
-  /** The same for many paths; an error where nobody can say. */
-  lookAll(paths: string[]): Promise<(Seen | undefined | Error)[]>
-  /** Names of what is in a folder, in no order, and how those read that are not UTF-8. */
+  stat(path: string): Promise<FileStat | undefined>
+  /** `stat` for many paths. Errors are returned per path. */
+  statAll(paths: string[]): Promise<(FileStat | undefined | Error)[]>
+  /** The names in a directory, unordered. `misnamed` has printable forms of those that are not UTF-8. */
   list(folder: string): Promise<{ names: string[]; misnamed: string[] }>
-  /** A small file. Throws NOT_FOUND_PATH, and SPECIAL_FILE if it is no file or too large. */
+  /** Reads a small file. Throws NOT_FOUND_PATH, and SPECIAL_FILE if it is too large or not a regular file. */
   read(path: string, mostBytes: number): Promise<Uint8Array>
   /** Adds the file's blocks. Throws FILE_CHANGED if it is being written. */
   add(run: AddRun, path: string): Promise<Part>
-  /** The same for many small ones; undefined for one that has to be added by itself. */
+  /** `add` for many small files; undefined for one that must be added individually. */
   addAll(run: AddRun, paths: string[]): Promise<(Part | undefined)[]>
   readLink(path: string): Promise<Uint8Array>
   /**
-   * Writes a file beside its path, its blocks as they come, and gives it to `place`; what that leaves under the temporary path is
-   * removed. It is on the disk for certain by then, unless `isSynced` is false.
+   * Streams content to a temporary file beside `path`, syncs it unless `isSynced` is false, and calls `place`. The temporary file is
+   * removed if `place` leaves it.
    */
   write(
     path: string,
@@ -145,61 +150,55 @@ export interface UserFiles {
     attributes: Attributes & { isSynced?: boolean },
     place: (temporary: string) => Promise<void>,
   ): Promise<void>
-  /**
-   * The same for many small files, which are not on the disk for certain, and whose temporary paths are removed by `place`. An
-   * error in the place of a path: why that one could not be written.
-   */
+  /** `write` for many small files, without syncing. `place` gets a temporary path or an error for each, and must remove unused files. */
   writeAll(files: readonly SmallFile[], place: (temporaries: (string | Error)[]) => Promise<void>): Promise<void>
   /** Throws TARGET_EXISTS. */
   makeLink(target: Uint8Array, path: string): Promise<void>
-  /** False if something is there. */
+  /** False if the path exists. */
   makeFolder(path: string): Promise<boolean>
-  /** False if something is in it. */
+  /** False if the directory is not empty. */
   removeFolder(path: string): Promise<boolean>
-  /** Gives a file or link another path; false if something is there already. */
+  /** Moves a file or link; false if the target exists. */
   move(from: string, to: string): Promise<boolean>
-  /** The same for many, with what is at their new paths then; undefined where something was there already, null if nothing is. */
-  moveAll(moves: { from: string; to: string }[]): Promise<(Seen | null | undefined | Error)[]>
-  /** The same at once, to a path that nobody else uses; false if that is on another disk. */
+  /** `move` for many files. Returns each new stat: undefined if the target existed, null if the file vanished after the move. */
+  moveAll(moves: { from: string; to: string }[]): Promise<(FileStat | null | undefined | Error)[]>
+  /** Renames atomically, to a path that no other program uses; false if that is on another file system. */
   rename(from: string, to: string): Promise<boolean>
   /** Swaps what is at two paths of one local disk, atomically. False if that was not possible, and nothing has changed. */
   exchange(a: string, b: string): Promise<boolean>
   remove(path: string): Promise<void>
   setAttributes(path: string, attributes: Attributes): Promise<void>
-  /** Resolves when a file, or the names in a folder, are on the disk for certain. */
+  /** Makes a file, or the entries of a directory, durable. */
   sync(path: string): Promise<void>
-  /** The same for the bytes of many files, which is faster. */
+  /** Makes the content of many files durable, faster than `sync` on each. */
   syncAll(paths: readonly string[]): Promise<void>
-  /** Removes what a dead process had begun to write in a folder. */
+  /** Removes the temporary files that a dead process left in a directory. */
   removeLeftovers(folder: string): Promise<void>
-  /**
-   * Tells the paths below a folder at which something changes, relative to it; undefined for "anywhere". `fail` is called when
-   * that ends.
-   */
-  watch(folder: string, tell: (path: string | undefined) => void, fail: (error: Error) => void): Watcher
+  /** Reports changed paths relative to the directory; undefined means that anything may have changed. Calls `fail` if watching stops. */
+  watch(folder: string, onChange: (path: string | undefined) => void, fail: (error: Error) => void): Watcher
 }
 
-/** For fewer it is not worth it to ask another thread. */
+/** Fewer paths are not worth a call to a worker thread. */
 const manyPaths = 16
 
 const errorOf = (error: unknown) => error as Error
 
-function seenOf(stats: Described, hasStableInode: boolean): Seen {
+function statOf(stats: Described, hasStableInode: boolean): FileStat {
   const { mode, size, mtimeMs, ctimeMs, ino, dev } = stats
   const kind = kinds.get(mode & constants.S_IFMT) ?? 'other'
   return {
     kind,
-    // The size and the time of a folder change with what is in it, and that is looked at by itself.
+    // A directory's size and times change with its entries, which are checked separately.
     sizeBytes: kind === 'folder' ? 0 : size,
     mode: mode & 0o777,
     mtimeMs: fileTimeOf(mtimeMs),
-    mark: kind === 'folder' ? markOfFolder(stats) : `${hasStableInode ? ino : '-'} ${mtimeMs}`,
+    fingerprint: kind === 'folder' ? directoryFingerprint(stats) : `${hasStableInode ? Number(ino) : '-'} ${mtimeMs}`,
     changedMs: kind === 'folder' ? 0 : ctimeMs,
     device: dev,
     inode: ino,
     bornMs: kind === 'file' && hasBirthTime(stats) ? stats.birthtimeMs : undefined,
     directoryChangedMs: kind === 'folder' ? ctimeMs : undefined,
-    isMarkWeak: kind === 'folder' && !hasBirthTime(stats),
+    isFingerprintWeak: kind === 'folder' && !hasBirthTime(stats),
     unsent: kind === 'file' ? unsentOf(stats) : kind === 'folder' && mode & 0o7000 ? ['special mode'] : undefined,
   }
 }
@@ -211,14 +210,14 @@ function unsentOf({ mode, nlink }: Described): Loss[] {
   return unsent
 }
 
-function markOfFolder(stats: Described): string {
-  const { ino, birthtimeMs, dev } = stats
+function directoryFingerprint(stats: Described): string {
+  const [{ birthtimeMs, dev }, ino] = [stats, Number(stats.ino)]
   if (hasBirthTime(stats)) return `${ino} ${birthtimeMs}`
-  // So is the top of every memory card.
+  // The root of every memory card has inode 1.
   return ino === 1 ? '' : `${ino} on ${dev}`
 }
 
-const kinds = new Map<number, Seen['kind']>([
+const kinds = new Map<number, FileStat['kind']>([
   [constants.S_IFREG, 'file'],
   [constants.S_IFDIR, 'folder'],
   [constants.S_IFLNK, 'link'],
@@ -226,14 +225,14 @@ const kinds = new Map<number, Seen['kind']>([
 
 export interface UserFilesDeps {
   random: Random
-  /** Temporary files that somebody will go on with. */
+  /** Temporary files of downloads that will be resumed. */
   begun?: (() => ReadonlySet<string>) | undefined
 }
 
 export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
   const unstableDevices = new Set<number>()
-  const seen = (stats: Described): Seen => seenOf(stats, !unstableDevices.has(stats.dev))
-  const seenOrNot = (found: Described | undefined | Error) => (found && 'ino' in found ? seen(found) : found)
+  const stat = (stats: Described): FileStat => statOf(stats, !unstableDevices.has(stats.dev))
+  const statOrError = (found: Described | undefined | Error) => (found && 'ino' in found ? stat(found) : found)
   return {
     async capabilities(folder, { mayWrite }) {
       const [capabilities, stats] = await Promise.all([
@@ -253,13 +252,13 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
     hasExtendedAttributes: (path) => onDisk(path, () => hasExtendedAttributes(path)),
     inherit: (from, to) => onDisk(from, () => inheritAttributes(from, to)),
     ...{ note: readNote, setNote: writeNote },
-    async look(path) {
+    async stat(path) {
       const stats = await describe(path)
-      return stats && seen(stats)
+      return stats && (lacksBlocks(stats) ? await withPlaceholder(path, stats, stat(stats)) : stat(stats))
     },
-    async lookAll(paths) {
-      if (paths.length < manyPaths) return await Promise.all(paths.map((path) => this.look(path).catch(errorOf)))
-      return (await describeAll(paths)).map(seenOrNot)
+    async statAll(paths) {
+      if (paths.length < manyPaths) return await Promise.all(paths.map((path) => this.stat(path).catch(errorOf)))
+      return await statMany(paths, stat)
     },
     async list(folder) {
       const { entries, misnamed } = await readFolder(folder)
@@ -277,12 +276,12 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
     removeFolder,
     move: moveNew,
     async moveAll(moves) {
-      const moved = (await moveAll(moves)).map((found) => found && seenOrNot(found))
-      // No second names on this disk.
+      const moved = (await moveAll(moves)).map((found) => found && statOrError(found))
+      // The batch uses hard links, which this disk may not support.
       for (const [at, { from, to }] of moves.entries())
         if (moved[at] instanceof Error)
           moved[at] = await this.move(from, to)
-            .then(async (isMoved) => (isMoved ? ((await this.look(to)) ?? null) : undefined))
+            .then(async (isMoved) => (isMoved ? ((await this.stat(to)) ?? null) : undefined))
             .catch(errorOf)
       return moved
     },
@@ -295,6 +294,19 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
     removeLeftovers: async (folder) => void (await removeLeftovers(folder, begun?.())),
     watch: watchTree,
   }
+}
+
+async function withPlaceholder(path: string, stats: Described, stat: FileStat): Promise<FileStat> {
+  return { ...stat, isPlaceholder: await isPlaceholder(path, stats) }
+}
+
+async function statMany(paths: string[], stat: (stats: Described) => FileStat): ReturnType<UserFiles['statAll']> {
+  const all: (FileStat | undefined | Error)[] = []
+  for (const [at, found] of (await describeAll(paths)).entries()) {
+    if (!found || found instanceof Error) all.push(found)
+    else all.push(lacksBlocks(found) ? await withPlaceholder(paths[at]!, found, stat(found)) : stat(found))
+  }
+  return all
 }
 
 async function renameOnOneDisk(from: string, to: string): Promise<boolean> {

@@ -1,12 +1,12 @@
-// The file systems that a folder lies on: that of its root, and those mounted inside it. Each is probed once while it stays mounted.
+// The file systems of a folder: that of its root, and those mounted inside it. Each is probed once while it stays mounted.
 
 import type { Clock } from '../../../base/clock.ts'
-import { times } from '../../../core/times.ts'
 import type { Capabilities } from '../../../content/files/system/capabilities.ts'
 import type { FolderMode, Volume } from '../../types.ts'
-import { folderOf } from '../index/file-index.ts'
+import { parentOf } from '../index/file-index.ts'
+import { diskLimits } from '../limits.ts'
 import type { Root } from './root.ts'
-import type { Seen, UserFiles } from './user-files.ts'
+import type { FileStat, UserFiles } from './user-files.ts'
 
 interface VolumesDeps {
   files: UserFiles
@@ -27,23 +27,25 @@ export class Volumes {
     return Array.from(this.#mounted, ([path, { capabilities }]) => ({ path, ...capabilities }))
   }
 
-  /** `path` is the root or a mount point. A disk that was full or read-only is probed again from time to time. */
-  async at(path: string, { device }: Seen): Promise<Capabilities> {
+  /** The capabilities at the root or a mount point. A disk that was full or read-only is probed again periodically. */
+  async at(path: string, { device }: FileStat): Promise<Capabilities> {
     const { files, root, mode, clock } = this.#deps
     const [cached, atMs] = [this.#mounted.get(path), clock.monotonicMs()]
-    if (cached?.device === device && (cached.capabilities.probed || atMs - cached.atMs < times.folderWatchAgainMs))
+    if (cached?.device === device && (cached.capabilities.probed || atMs - cached.atMs < diskLimits.watchAgainMs))
       return cached.capabilities
     const capabilities = await files.capabilities(root.at(path), { mayWrite: mode !== 'send' })
     this.#mounted.set(path, { device, atMs, capabilities })
     return capabilities
   }
 
-  /** That of a directory, if it has been probed. */
+  /** The capabilities of a directory's file system, if it has been probed. */
   containing(folder: string): Capabilities | undefined {
-    return this.#mounted.get(folder)?.capabilities ?? (folder === '' ? undefined : this.containing(folderOf(folder)))
+    return this.#mounted.get(folder)?.capabilities ?? (folder === '' ? undefined : this.containing(parentOf(folder)))
   }
 
-  /** The next disk at this path may have the same device number. */
+  /**
+   * Discards the cached probe of an unmounted disk, since the next disk at this path may have the same device number.
+   */
   forget(path: string): void {
     this.#mounted.delete(path)
   }

@@ -1,6 +1,5 @@
-// Hearing of all changes below a folder. Where the system tells of a whole tree, it does. On Linux it tells of one folder at a time: each
-// has a watcher, and files cost nothing. Node.js has that as well, but keeps the path of every file, and goes through all of them
-// whenever one is removed.
+// Watches a directory tree, with the system's recursive watcher where there is one. On Linux each directory has its own watcher, and
+// files cost nothing. Node's emulation is not used: it keeps the path of every file, and iterates over all of them on each removal.
 
 import { type FSWatcher, lstatSync, readdirSync, watch } from 'node:fs'
 import { lstat, readdir, statfs } from 'node:fs/promises'
@@ -11,7 +10,7 @@ import { platform } from '../../../base/platform.ts'
 import { countEvent, diskEvents } from '../../../content/files/system/disk-events.ts'
 import { isTemporary } from '../../../content/files/write/temporary.ts'
 
-type Tell = (path: string | undefined) => void
+type ChangeListener = (path: string | undefined) => void
 
 export interface Watcher {
   /** True while the directories that were there at the start are being listed. Changes in those not yet reached are missed. */
@@ -20,19 +19,19 @@ export interface Watcher {
 }
 
 /**
- * Tells the paths at which something changes, relative to the folder, levels separated by `/`; undefined for "anywhere". `fail` is
- * called when that ends. Throws what the system throws.
+ * Reports changed paths, relative to `root` and separated by `/`; undefined means that anything may have changed. Calls `fail` if
+ * watching stops. Throws system errors.
  */
-export function watchTree(root: string, tell: Tell, fail: (error: Error) => void): Watcher {
-  if (platform.hasLinuxCalls) return new WatchedTree(root, tell, fail)
-  const watcher = watch(root, { recursive: true }, (_, name) => tell(name?.replaceAll('\\', '/')))
+export function watchTree(root: string, onChange: ChangeListener, fail: (error: Error) => void): Watcher {
+  if (platform.hasLinuxCalls) return new WatchedTree(root, onChange, fail)
+  const watcher = watch(root, { recursive: true }, (_, name) => onChange(name?.replaceAll('\\', '/')))
   watcher.on('error', fail)
   return { isStarting: false, close: () => watcher.close() }
 }
 
 interface Watched {
   watcher: FSWatcher
-  /** Folders in it, by name. */
+  /** Subdirectories by name. */
   below: Map<string, Watched>
   identity: string | undefined
   isClosed: boolean
@@ -40,13 +39,13 @@ interface Watched {
 
 /** Directories that are listed at the same time while watching starts. */
 const listingsAtOnce = 16
-/** Three quarters of the kernel's default queue. Smaller bursts are too common to list the tree after each. */
+/** A burst of this many events counts as an overflow: 3/4 of the kernel's default queue. Smaller bursts are common. */
 const overflowEvents = 12_288
 
 class WatchedTree implements Watcher {
   isStarting = true
   readonly #root: string
-  readonly #tell: Tell
+  readonly #onChange: ChangeListener
   readonly #fail: (error: Error) => void
   readonly #stopListening: () => void
   #top: Watched
@@ -54,9 +53,9 @@ class WatchedTree implements Watcher {
   #previous: Watched | undefined
   #hasOverflowed = false
 
-  constructor(root: string, tell: Tell, fail: (error: Error) => void) {
+  constructor(root: string, onChange: ChangeListener, fail: (error: Error) => void) {
     this.#root = root
-    this.#tell = tell
+    this.#onChange = onChange
     this.#fail = (error) => fail(explained(error))
     this.#top = this.#watch('')
     this.#stopListening = diskEvents.onOverflow((events) => {
@@ -79,11 +78,11 @@ class WatchedTree implements Watcher {
       await this.#start()
       close(this.#previous)
       this.#previous = undefined
-      if (!this.#top.isClosed) this.#tell(undefined)
+      if (!this.#top.isClosed) this.#onChange(undefined)
     }
   }
 
-  /** Not synchronous: listing a million files would block the process for seconds. */
+  /** Watches all existing subdirectories. It is asynchronous, since listing a million files would block for seconds. */
   async #start(): Promise<void> {
     const unlisted: [Watched, string][] = [[this.#top, '']]
     const device = await deviceCountingLinks(this.#root).catch(() => undefined)
@@ -125,41 +124,41 @@ class WatchedTree implements Watcher {
     const identity = identityOf(join(this.#root, path))
     const watcher = watch(join(this.#root, path), (event, name) => {
       countEvent()
-      if (name === null) return this.#tell(undefined)
+      if (name === null) return this.#onChange(undefined)
       if (isTemporary(name)) return
       const place = path === '' ? name : `${path}/${name}`
       try {
-        // Whatever comes, goes or gets another name, is called so. So is a change of a directory's attributes.
-        if (event === 'rename') this.#look(self, place, name)
+        // 'rename' also covers creations, deletions and changes of a directory's attributes.
+        if (event === 'rename') this.#refresh(self, place, name)
       } catch (error) {
         return this.#fail(error as Error)
       }
-      this.#tell(place)
+      this.#onChange(place)
     })
     watcher.on('error', this.#fail)
     const self = { watcher, below, identity, isClosed: false }
     return self
   }
 
-  /** A folder may have come or gone there, or another one may have taken its place. */
-  #look(above: Watched, path: string, name: string): void {
-    const known = above.below.get(name)
-    if (known) {
-      if (known.identity !== undefined && known.identity === identityOf(join(this.#root, path))) return
-      close(known)
+  /** Updates the watchers of a path at which a directory may have been created, removed or replaced. */
+  #refresh(above: Watched, path: string, name: string): void {
+    const existing = above.below.get(name)
+    if (existing) {
+      if (existing.identity !== undefined && existing.identity === identityOf(join(this.#root, path))) return
+      close(existing)
       above.below.delete(name)
     }
     if (lstatSync(join(this.#root, path), { throwIfNoEntry: false })?.isDirectory()) this.#add(above, path, name)
   }
 
-  /** What is in a new folder may have come before it was watched, and is told. */
+  /** Watches a new directory and reports its entries, which may predate the watcher. */
   #add(above: Watched, path: string, name: string): void {
     try {
       const watched = this.#watch(path)
       above.below.set(name, watched)
       for (const entry of readdirSync(join(this.#root, path), { withFileTypes: true })) {
         const place = `${path}/${entry.name}`
-        if (!isTemporary(entry.name)) this.#tell(place)
+        if (!isTemporary(entry.name)) this.#onChange(place)
         if (entry.isDirectory()) this.#add(watched, place, entry.name)
       }
     } catch (error) {
@@ -169,8 +168,8 @@ class WatchedTree implements Watcher {
 }
 
 /**
- * Changes when a directory is replaced, or may have become readable. Inode numbers are reused at once, so it is undefined without a
- * creation time, and while a successor could get the same one.
+ * A string that changes when a directory is replaced, or may have become readable. Inode numbers are reused at once, so
+ * it is undefined without a birth time, or while a replacement could still get the same birth time.
  */
 function identityOf(path: string): string | undefined {
   const stats = lstatSync(path, { bigint: true, throwIfNoEntry: false })
@@ -185,7 +184,7 @@ async function deviceCountingLinks(path: string): Promise<number | undefined> {
   return typesCountingLinks.includes((await statfs(path)).type) ? (await lstat(path)).dev : undefined
 }
 
-/** Throws the error, unless the folder is gone again, or nobody may read it: then nothing in it is shared. */
+/** Rethrows unless the directory is missing or unreadable, in which case nothing in it is shared. */
 function unlessUnwatchable(error: unknown): undefined {
   if (!['ENOENT', 'ENOTDIR', 'EACCES', 'EPERM', 'ENAMETOOLONG'].includes(codeOf(error) ?? '')) throw error
 }

@@ -1,6 +1,6 @@
-// Compares the files that are already in a directory with the folder, before the first scan. Without that, deleted files would
-// return and old copies would displace current ones. It fills the disk's index, holds files and renames conflict copies as
-// existing.ts decides. It deletes nothing, and can be repeated after a crash.
+// The baseline compares the files that are already in a directory with the folder, before the first scan. Without it,
+// deleted files would return and old copies would displace current ones. It fills the file index, holds files and makes
+// conflict copies as existing-files.ts decides. It deletes nothing, and can be repeated after a crash.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { discardingWriter } from '../../../content/files/add/add.ts'
@@ -12,21 +12,28 @@ import { conflictName } from '../../map/conflict-names.ts'
 import { machineOf } from '../../map/entries.ts'
 import { parseTag } from '../../map/tags.ts'
 import type { Comparison, DiskOptions, HoldReason, PathVersion, SharedLookup } from '../../types.ts'
-import { baselineOver, closedIndex, pendingKey, type Relocation, relocationOf, saveIndex } from '../index/closed-index.ts'
 import { isUntouched } from '../decide.ts'
-import { type Existing, fateOf, needsHash } from './existing-files.ts'
-import { unseen } from './held-files.ts'
-import { type Change, folderOf, type Known, type Memory, nameOf } from '../index/file-index.ts'
+import { type Inspected, isInaccessible, pathIn, statsAtOnce } from '../fs/inspector.ts'
+import type { FileStat } from '../fs/user-files.ts'
+import {
+  baselineOver,
+  closedIndex,
+  pendingKey,
+  type Relocation,
+  relocationOf,
+  saveIndex,
+} from '../index/closed-index.ts'
+import { type FileIndex, type IndexChange, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
-import { isHidden, type Looked, looksAtOnce, pathIn } from '../fs/inspector.ts'
-import type { Shared } from '../parts.ts'
-import { toBeRead } from './bit-rot.ts'
-import type { Seen } from '../fs/user-files.ts'
+import type { DiskParts } from '../parts.ts'
 import { groupsOf } from '../scan/walk.ts'
+import { toBeRead } from './bit-rot.ts'
+import { type Existing, fateOf, needsHash } from './existing-files.ts'
+import { unmatchedStat } from './held-files.ts'
 
 interface Walk extends Abortable {
   shared: SharedLookup
-  closed: Memory
+  closed: FileIndex
   /** The index from before the folder was closed describes this very directory. */
   isSameRoot: boolean
   /** Set if the user has said that the folder is here now. */
@@ -34,22 +41,22 @@ interface Walk extends Abortable {
 }
 
 /** `cid` is undefined if it was not needed, or the file cannot be read. */
-type Found = Looked & Existing & { cid: CID | undefined }
+type Found = Inspected & Existing & { cid: CID | undefined }
 
 export class Baseline {
-  readonly #deps: Shared
+  readonly #deps: DiskParts
   readonly #options: DiskOptions
   #conflictCopies = 0
   /** Directories with renames that are not durable yet. */
   readonly #unsynced = new Set<string>()
 
-  constructor(deps: Shared, options: DiskOptions) {
+  constructor(deps: DiskParts, options: DiskOptions) {
     this.#deps = deps
     this.#options = options
   }
 
   /** Records durably that a newly opened disk needs a baseline. */
-  static async request({ table, files }: Pick<Shared, 'table' | 'files'>, options: DiskOptions): Promise<void> {
+  static async request({ table, files }: Pick<DiskParts, 'table' | 'files'>, options: DiskOptions): Promise<void> {
     if (!options.shared) return
     const isEmpty = (await files.list(options.path).catch(() => undefined))?.names.length === 0
     await table.write([{ put: pendingKey(options.id), value: Uint8Array.of(isEmpty ? 2 : 1) }])
@@ -59,9 +66,9 @@ export class Baseline {
     return { isPending: this.#pending?.[0] === 1, conflictCopies: this.#conflictCopies }
   }
 
-  /** Must finish before anything is scanned. Does nothing after it has finished once. */
+  /** Runs the comparison if it is pending. It must finish before anything is scanned. */
   async establish({ signal }: Abortable): Promise<void> {
-    const { table, memory, turns } = this.#deps
+    const { table, index, turns } = this.#deps
     const { id, shared } = this.#options
     if (!shared || !this.#pending) return
     if (this.status.isPending) await shared.untilListed({ signal })
@@ -69,8 +76,9 @@ export class Baseline {
       if (!this.#pending) return
       await this.#deps.root.require()
       const [closed, relocation] = [closedIndex(table, shared.folderId), relocationOf(table, id)]
-      const hasSameMark = Boolean(closed.opening?.mark) && closed.opening?.mark === memory.opening?.mark
-      const isSameRoot = hasSameMark || relocation?.way === 'copy' || relocation?.way === 'rename'
+      const hasSameFingerprint =
+        Boolean(closed.opening?.fingerprint) && closed.opening?.fingerprint === index.opening?.fingerprint
+      const isSameRoot = hasSameFingerprint || relocation?.way === 'copy' || relocation?.way === 'rename'
       await this.#walk('', { shared, closed, isSameRoot, relocation, signal })
       await table.write(baselineOver(id))
       await closed.clear()
@@ -90,38 +98,48 @@ export class Baseline {
 
   /** Returns true if everything in the directory is held or left out. */
   async #walk(directory: string, walk: Walk): Promise<boolean> {
-    const { files, root, looking, leftOut, memory, held } = this.#deps
+    const { files, root, inspector, exclusions, index, held } = this.#deps
     // The scan reports directories that cannot be read.
-    const { names } = await files.list(root.at(directory)).catch(() => ({ names: [] as string[] }))
-    for (const some of groupsOf(names, looksAtOnce)) {
-      const versions = await walk.shared.versionsIn(directory, some)
+    const { names } = await inspector.list(directory).catch(() => ({ names: [] as string[] }))
+    for (const some of groupsOf(names, statsAtOnce)) {
+      const versions = await this.#deps.twins.versionsIn(walk.shared, directory, some)
       const isFamiliar = (path: string): boolean =>
         Boolean(versions.get(nameOf(path))?.length || walk.closed.get(path) || walk.closed.hold(path))
-      const changes: Change[] = []
-      for (const looked of await looking.at(some.map((name) => pathIn(directory, name)).filter(isFamiliar))) {
+      const changes: IndexChange[] = []
+      for (const inspected of await inspector.at(some.map((name) => pathIn(directory, name)).filter(isFamiliar))) {
         walk.signal?.throwIfAborted()
-        if (isHidden(looked) || !looked.now || leftOut.has(looked.path, looked.now.kind === 'folder')) continue
-        const isAllHeld = looked.now.kind !== 'folder' || (await this.#walk(looked.path, walk))
-        if (looked.known || held.has(looked.path)) continue
-        changes.push(...(await this.#changesFor(looked, versions.get(nameOf(looked.path))!, walk, isAllHeld)))
+        if (
+          isInaccessible(inspected) ||
+          !inspected.now ||
+          exclusions.has(inspected.path, inspected.now.kind === 'folder')
+        )
+          continue
+        const isAllHeld = inspected.now.kind !== 'folder' || (await this.#walk(inspected.path, walk))
+        if (inspected.entry || held.has(inspected.path)) continue
+        changes.push(...(await this.#changesFor(inspected, versions.get(nameOf(inspected.path))!, walk, isAllHeld)))
       }
-      if (changes.length > 0) await memory.write(changes)
+      if (changes.length > 0) await index.write(changes)
     }
     if (this.#unsynced.delete(directory)) await files.sync(root.at(directory)).catch(() => {})
-    return names.every((name) => held.has(pathIn(directory, name)) || leftOut.has(pathIn(directory, name), false))
+    return names.every((name) => held.has(pathIn(directory, name)) || exclusions.has(pathIn(directory, name), false))
   }
 
-  async #changesFor(looked: Looked, retained: PathVersion[], walk: Walk, isAllHeld: boolean): Promise<Change[]> {
-    const { path, isMount, isJournal } = looked
-    const now = looked.now!
+  async #changesFor(
+    inspected: Inspected,
+    retained: PathVersion[],
+    walk: Walk,
+    isAllHeld: boolean,
+  ): Promise<IndexChange[]> {
+    const { path, isMount, isJournal } = inspected
+    const now = inspected.now!
     const last = walk.closed.get(path)
     // A write that the shared state has never seen is missing there without having been deleted.
-    const closed = last?.tag !== undefined && last.seen.kind === now.kind && walk.shared.hasSeen(last.tag) && last
+    const closed = last?.tag !== undefined && last.stat.kind === now.kind && walk.shared.hasSeen(last.tag) && last
     const hold = walk.isSameRoot || walk.relocation ? walk.closed.hold(path) : undefined
-    if (hold) return [{ hold }, ...(closed ? [{ known: closed }] : [])]
+    if (hold) return [{ hold }, ...(closed ? [{ entry: closed }] : [])]
     if (closed && walk.isSameRoot && !closed.isMount && !isMount)
-      return [walk.relocation && isUntouched(closed.seen, now) ? { known: closed } : this.#toBeRead(closed, now)]
-    // Some disks give their directories new marks after a power cut.
+      return [walk.relocation && isUntouched(closed.stat, now) ? { entry: closed } : this.#toBeRead(closed, now)]
+    // On some disks, a power cut changes the fingerprints of directories.
     if (closed && (await this.#deps.damage.isRemnantOf(closed, now))) return [this.#toBeRead(closed)]
     if (isJournal || now.kind === 'other') return []
     const versions = closed ? [...retained, { item: closed.item, tag: closed.tag!, isCurrent: false }] : retained
@@ -129,81 +147,91 @@ export class Baseline {
     const cid = needsHash(existing)
       ? await this.#hash(path, now, walk).catch(() => void walk.signal?.throwIfAborted())
       : undefined
-    const found = { ...looked, ...existing, cid }
+    const found = { ...inspected, ...existing, cid }
     const fate = fateOf(existing, cid)
     if (fate.is === 'new') return []
     if (fate.is === 'different') return await this.#displace(found, 'different')
     const { item, tag } = fate.version
-    const known = this.#toBeRead({ path, tag, item, seen: now, isMount })
+    const entry = this.#toBeRead({ path, tag, item, stat: now, isMount })
     // A conflict copy may be stored in the row of its original, where the scan would not find it.
-    if (fate.is === 'current') return parseTag(tag).row === nameOf(path) ? [] : [known]
+    if (fate.is === 'current') return parseTag(tag).row === nameOf(path) ? [] : [entry]
     if (fate.is === 'deleted')
       return isAllHeld && !this.#wasMovedHere(fate.version, walk) ? this.#hold(found, 'deleted') : []
     // The file has moved with its folder, and the version that replaces it here keeps it in the history.
     const isLastSynchronized = closed && closed.item.type !== 'folder' && closed.item.cid.equals(cid)
-    if (walk.relocation && isLastSynchronized && retained.includes(fate.version)) return [known]
+    if (walk.relocation && isLastSynchronized && retained.includes(fate.version)) return [entry]
     return await this.#displace(found, 'outdated')
   }
 
-  /** Moving the files out of a running folder has deleted them everywhere. */
+  /** True if this machine recently shared the file's deletion only because the user moved the running folder here. */
   #wasMovedHere({ ended }: PathVersion, { relocation }: Walk): boolean {
     if (relocation?.way !== 'find') return false
     const isRecent = ended !== undefined && this.#deps.clock.nowMs() - ended.atMs < diskLimits.movedOutMs
     return isRecent && ended.machine === machineOf({ writer: this.#options.id })
   }
 
-  /** A receive-only disk lists the file as a local change. Without a writer, only the index can say what accepting replaces. */
-  #hold({ path, now, cid, versions, isMount }: Found, reason: HoldReason): Change[] {
+  /**
+   * The index changes that hold a file. A receive-only folder reports a local change instead. A send-only folder has no
+   * queue of remote changes, so its index also records the version that accepting the file would replace.
+   */
+  #hold({ path, now, cid, versions, isMount }: Found, reason: HoldReason): IndexChange[] {
     const { mode } = this.#options
-    const hold = { path, reason, seen: now, cid }
+    const hold = { path, reason, stat: now, cid }
     const current = mode === 'send' ? versions.find(({ isCurrent }) => isCurrent) : undefined
     if (!current) return mode === 'receive' ? [] : [{ hold }]
     const { item, tag } = current
-    return [{ hold }, { known: { path, tag, item, seen: { ...unseen, kind: item.type }, isMount } }]
+    return [{ hold }, { entry: { path, tag, item, stat: { ...unmatchedStat, kind: item.type }, isMount } }]
   }
 
   /** Frees a path for the folder's version, or holds the file where it cannot be renamed safely. */
-  async #displace(found: Found, reason: 'outdated' | 'different'): Promise<Change[]> {
-    const { files, root, memory, looking, leftOut, clock } = this.#deps
+  async #displace(found: Found, reason: 'outdated' | 'different'): Promise<IndexChange[]> {
+    const { files, root, index, inspector, exclusions, clock } = this.#deps
     const { path, now, cid } = found
-    // Under another name, ignore rules would not apply until they are shared.
+    // Do not rename an ignore file: under another name, its rules would not apply until it is shared.
     if (this.#options.mode === 'receive' || ruleFileNames.includes(path)) return []
     if (now.kind === 'folder') await this.#holdBelow(path)
     const name = conflictName(nameOf(path), machineOf({ writer: this.#options.id }), clock.nowMs())
-    const copy = pathIn(folderOf(path), name)
+    const copy = pathIn(parentOf(path), name)
     const isMovable = this.#options.mode === 'both' && now.kind !== 'folder' && found.journals.paths.length === 0
-    if (!isMovable || !leftOut.tracked.has(copy) || (await looking.inUse([found])).size > 0)
+    if (!isMovable || !exclusions.tracked.has(copy) || (await inspector.inUse([found])).size > 0)
       return this.#hold(found, reason)
-    // The folder has an outdated file's content already. Git cannot use a conflict copy before it is shared and repaired.
+    // An outdated copy is held, since the folder has its content. In `.git` it is shared, so that git's repair sees it.
     const isShared = reason === 'different' || path.split('/').includes('.git')
-    if (!isShared) await memory.write([{ hold: { path: copy, reason, seen: now, cid } }])
+    if (!isShared) await index.write([{ hold: { path: copy, reason, stat: now, cid } }])
     if (!(await files.move(root.at(path), root.at(copy)).catch(() => false)))
       return [{ released: copy }, ...this.#hold(found, reason)]
-    this.#unsynced.add(folderOf(path))
+    this.#unsynced.add(parentOf(path))
     if (isShared) this.#conflictCopies++
     return []
   }
 
-  /** Sharing anything below a directory would take its name from the folder's file. */
+  /**
+   * Holds all contents of a directory. Sharing any of them would displace the folder's file of the directory's name.
+   */
   async #holdBelow(directory: string): Promise<void> {
-    const { files, root, looking, leftOut, memory } = this.#deps
-    const { names } = await files.list(root.at(directory)).catch(() => ({ names: [] as string[] }))
-    const holds: Change[] = []
-    for (const looked of await looking.at(names.map((name) => pathIn(directory, name)))) {
-      if (isHidden(looked) || !looked.now || leftOut.has(looked.path, looked.now.kind === 'folder')) continue
-      if (looked.now.kind === 'folder') await this.#holdBelow(looked.path)
-      holds.push({ hold: { path: looked.path, reason: 'different', seen: looked.now, cid: undefined } })
+    const { inspector, exclusions, index } = this.#deps
+    const { names } = await inspector.list(directory).catch(() => ({ names: [] as string[] }))
+    const holds: IndexChange[] = []
+    for (const inspected of await inspector.at(names.map((name) => pathIn(directory, name)))) {
+      if (
+        isInaccessible(inspected) ||
+        !inspected.now ||
+        exclusions.has(inspected.path, inspected.now.kind === 'folder')
+      )
+        continue
+      if (inspected.now.kind === 'folder') await this.#holdBelow(inspected.path)
+      holds.push({ hold: { path: inspected.path, reason: 'different', stat: inspected.now, cid: undefined } })
     }
-    if (holds.length > 0) await memory.write(holds)
+    if (holds.length > 0) await index.write(holds)
   }
 
   /** Makes the scan read a file, because its blocks may be in no store. A receive-only disk stores nothing it finds. */
-  #toBeRead(known: Known, now?: Seen): Change {
-    if (this.#options.mode === 'receive' || known.seen.kind === 'folder') return { known }
-    return { known: { ...known, seen: toBeRead(known.seen, now) } }
+  #toBeRead(entry: IndexEntry, now?: FileStat): IndexChange {
+    if (this.#options.mode === 'receive' || entry.stat.kind === 'folder') return { entry }
+    return { entry: { ...entry, stat: toBeRead(entry.stat, now) } }
   }
 
-  async #hash(path: string, { kind }: Seen, { signal }: Abortable): Promise<CID> {
+  async #hash(path: string, { kind }: FileStat, { signal }: Abortable): Promise<CID> {
     const { files, root } = this.#deps
     if (kind === 'link') return symlinkBlock(defaultProfile, await files.readLink(root.at(path))).cid
     return (await files.add(new AddRun(discardingWriter, { profile: defaultProfile, signal }), root.at(path))).cid

@@ -1,51 +1,50 @@
-// Tells crash damage from edits. Some disks acknowledge a sync that they have not done, and after a power cut a received file is then
-// missing, short or zeroed. Such a file is written again; no other machine hears of it.
+// Distinguishes crash damage from edits. Some disks acknowledge a sync that they have not done, so that a power cut leaves a received
+// file missing, short or zeroed. Such a file is written again, and the damage is not shared.
 
 import type { CID } from 'multiformats/cid'
 import { Breaks } from '../../../base/breaks.ts'
 import type { Clock } from '../../../base/clock.ts'
-import { limits } from '../../../core/limits.ts'
-import type { BlockStore } from '../../../core/ports.ts'
-import { times } from '../../../core/times.ts'
 import { readFile } from '../../../content/files/read/read.ts'
+import type { BlockStore } from '../../../core/ports.ts'
+import { folderLimits } from '../../limits.ts'
 import { tagOf } from '../../map/tags.ts'
 import type { FolderState, Item, Wanted } from '../../types.ts'
 import { isSameContent } from '../decide.ts'
-import { type Change, folderOf, type Known, type Memory, nameOf } from '../index/file-index.ts'
-import { diskLimits } from '../limits.ts'
-import type { Looked } from '../fs/inspector.ts'
+import type { Inspected } from '../fs/inspector.ts'
 import type { Root } from '../fs/root.ts'
-import { toBeRead } from './bit-rot.ts'
-import type { Seen, UserFiles } from '../fs/user-files.ts'
+import type { FileStat, UserFiles } from '../fs/user-files.ts'
+import { type FileIndex, type IndexChange, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
+import { diskLimits } from '../limits.ts'
 import { groupsOf } from '../scan/walk.ts'
+import { toBeRead } from './bit-rot.ts'
 
 const zeroSector = Buffer.alloc(512)
 
-interface DamageDeps {
+interface CrashDamageDeps {
   files: UserFiles
-  memory: Memory
+  index: FileIndex
   root: Root
   state: Pick<FolderState, 'reader'>
   store: Pick<BlockStore, 'has'>
   clock: Clock
 }
 
-export class Damage {
-  readonly #deps: DamageDeps
+export class CrashDamage {
+  readonly #deps: CrashDamageDeps
   /** Files received after this time may not have reached the disk. */
   #doubtSinceMs = Number.POSITIVE_INFINITY
   /** The process or the disk went away without closing the folder. */
   #hasCrashed = false
   /** When each directory, or one below it, was last written to. */
   readonly #recent = new Map<string, number>()
-  /** When a directory that is not among them was. */
+  /** The last write to a directory that is not in `#recent`. */
   #unlistedAtMs = Number.NEGATIVE_INFINITY
   /** The mount of the root at the start, or when the disk came back. */
   #mount: string | undefined
 
-  constructor(deps: DamageDeps) {
+  constructor(deps: CrashDamageDeps) {
     this.#deps = deps
-    const { lastWrite } = deps.memory
+    const { lastWrite } = deps.index
     if (lastWrite && !lastWrite.directories) this.#unlistedAtMs = lastWrite.atMs
     for (const directory of lastWrite?.directories ?? []) this.#recent.set(directory, lastWrite!.atMs)
   }
@@ -56,12 +55,12 @@ export class Damage {
   }
 
   /** What to record with the files that have just been written to these directories. */
-  written(directories: Iterable<string>): Change {
+  written(directories: Iterable<string>): IndexChange {
     const atMs = this.#deps.clock.nowMs()
-    const isRecent = (timeMs: number): boolean => atMs - timeMs <= times.folderWrittenBackMs
+    const isRecent = (timeMs: number): boolean => atMs - timeMs <= diskLimits.writtenBackMs
     for (const [directory, timeMs] of this.#recent) if (!isRecent(timeMs)) this.#recent.delete(directory)
     for (let directory of directories)
-      for (; this.#recent.get(directory) !== atMs; directory = folderOf(directory)) this.#recent.set(directory, atMs)
+      for (; this.#recent.get(directory) !== atMs; directory = parentOf(directory)) this.#recent.set(directory, atMs)
     if (this.#recent.size > diskLimits.recentDirectoriesMax) {
       this.#recent.clear()
       this.#unlistedAtMs = atMs
@@ -71,89 +70,96 @@ export class Damage {
   }
 
   /**
-   * After a start, or after the disk was away, and before anything is written to it: the times of its directories are the evidence.
-   * The files received last are read again, unless their disk has stayed mounted since a clean stop.
+   * Queues recently received files that were lost, and marks the others to be read again, unless their disk has stayed
+   * mounted since a clean stop. Call it at startup or when the disk returns, before a write changes directory times.
    */
-  async suspect({ device }: Seen): Promise<void> {
-    const { memory, files, root } = this.#deps
-    const { lastWrite } = memory
+  async suspect({ device }: FileStat): Promise<void> {
+    const { index, files, root } = this.#deps
+    const { lastWrite } = index
     const before = this.#mount
     this.#mount = await files.mountInstanceOf?.(device)
     if (!lastWrite || (Number.isFinite(this.#doubtSinceMs) && this.#mount === before)) return
     const intactDevice = this.#mount !== undefined && this.#mount === lastWrite.mount ? device : undefined
-    this.#doubtSinceMs = Math.min(this.#doubtSinceMs, lastWrite.atMs - times.folderWrittenBackMs)
+    this.#doubtSinceMs = Math.min(this.#doubtSinceMs, lastWrite.atMs - diskLimits.writtenBackMs)
     this.#hasCrashed = !lastWrite.isClosed
-    const rows = lastWrite.directories?.values().flatMap((directory) => memory.in(directory)) ?? memory.all()
+    const rows = lastWrite.directories?.values().flatMap((directory) => index.in(directory)) ?? index.all()
     const breaks = new Breaks(this.#deps.clock)
-    for (const some of groupsOf(rows, limits.folderEditsAtOnce)) {
+    for (const some of groupsOf(rows, folderLimits.editsAtOnce)) {
       await breaks.due()
-      const group = some.filter((known) => this.#isInDoubt(known))
-      const seen = await files.lookAll(group.map(({ path }) => root.at(path)))
-      const changes: Change[] = []
-      for (const [at, known] of group.entries()) {
-        const { path, item, tag } = known
-        if (!seen[at] && (await this.#isLost(path, known.receivedAtMs!)))
+      const group = some.filter((entry) => this.#isInDoubt(entry))
+      const stats = await files.statAll(group.map(({ path }) => root.at(path)))
+      const changes: IndexChange[] = []
+      for (const [at, entry] of group.entries()) {
+        const { path, item, tag } = entry
+        if (!stats[at] && (await this.#isLost(path, entry.receivedAtMs!)))
           changes.push(
             { forget: path },
-            ...(tag === undefined || memory.wanted(path) ? [] : [{ wanted: { path, item, tag } }]),
+            ...(tag === undefined || index.wanted(path) ? [] : [{ wanted: { path, item, tag } }]),
           )
-        else if (item.type === 'file' && known.seen.device !== intactDevice)
-          changes.push({ known: { ...known, seen: toBeRead(known.seen, seen[at]) } })
+        else if (item.type === 'file' && entry.stat.device !== intactDevice)
+          changes.push({ entry: { ...entry, stat: toBeRead(entry.stat, stats[at]) } })
       }
-      if (changes.length > 0) await memory.write(changes)
+      if (changes.length > 0) await index.write(changes)
     }
   }
 
-  /** After a full scan. A power cut can follow a clean stop, so only time ends the doubt about the last writes. */
+  /**
+   * Ends the check for damage after a full scan. The record of the last writes stays until they must have reached the
+   * disk, because a power cut can follow even a clean stop.
+   */
   async settle(): Promise<void> {
-    const { memory, clock } = this.#deps
+    const { index, clock } = this.#deps
     this.#doubtSinceMs = Number.POSITIVE_INFINITY
     this.#hasCrashed = false
-    const { lastWrite } = memory
-    if (lastWrite && clock.nowMs() - lastWrite.atMs > times.folderWrittenBackMs)
-      await memory.write([{ lastWrite: undefined }])
+    const { lastWrite } = index
+    if (lastWrite && clock.nowMs() - lastWrite.atMs > diskLimits.writtenBackMs)
+      await index.write([{ lastWrite: undefined }])
   }
 
-  /** The folder is being closed in good order. */
+  /** Records a clean shutdown. */
   async close(): Promise<void> {
-    const { memory } = this.#deps
-    const { lastWrite } = memory
-    if (lastWrite) await memory.write([{ lastWrite: { ...lastWrite, isClosed: true, mount: this.#mount } }])
+    const { index } = this.#deps
+    const { lastWrite } = index
+    if (lastWrite) await index.write([{ lastWrite: { ...lastWrite, isClosed: true, mount: this.#mount } }])
   }
 
-  /** The changes that get a damaged file written again; undefined if `found` is somebody's doing. */
-  async repairOf(looked: Looked, found: Item | undefined, wanted: Wanted | undefined): Promise<Change[] | undefined> {
-    const { path, known, now } = looked
+  /** The index changes that queue a damaged file again; undefined if `found` is a user's edit. */
+  async repairOf(
+    inspected: Inspected,
+    found: Item | undefined,
+    wanted: Wanted | undefined,
+  ): Promise<IndexChange[] | undefined> {
+    const { path, entry, now } = inspected
     if (!found || !now) return undefined
-    const isDamage = known?.receivedAtMs !== undefined && (await this.#isDamage(looked, known, found))
+    const isDamage = entry?.receivedAtMs !== undefined && (await this.#isDamage(inspected, entry, found))
     if (
       !isDamage &&
-      !(wanted?.item && !isSameContent(wanted.item, found) && (await this.#isUnrecorded(looked, wanted)))
+      !(wanted?.item && !isSameContent(wanted.item, found) && (await this.#isUnrecorded(inspected, wanted)))
     )
       return undefined
-    // A tag without writes: should the user edit the remnant, that replaces nothing.
+    // A version tag that names no writes, so that a user's edit of the damaged file supersedes no version.
     const tag = tagOf({ entries: [], row: nameOf(path) })
-    const there = { known: { path, tag, item: found, seen: now, isMount: false } }
-    return wanted || !known ? [there] : [there, { wanted: { path, item: known.item, tag: known.tag } }]
+    const there = { entry: { path, tag, item: found, stat: now, isMount: false } }
+    return wanted || !entry ? [there] : [there, { wanted: { path, item: entry.item, tag: entry.tag } }]
   }
 
   /** True if a file has the time of a received one, and only its beginning or nothing but zeros. */
-  async isRemnantOf({ path, item, seen, receivedAtMs }: Known, now: Seen): Promise<boolean> {
-    if (receivedAtMs === undefined || item.type !== 'file' || now.mtimeMs !== seen.mtimeMs) return false
+  async isRemnantOf({ path, item, stat, receivedAtMs }: IndexEntry, now: FileStat): Promise<boolean> {
+    if (receivedAtMs === undefined || item.type !== 'file' || now.mtimeMs !== stat.mtimeMs) return false
     const place = this.#deps.root.at(path)
     if (now.sizeBytes < item.sizeBytes) return await this.isRemnant(place, item.cid, true).catch(() => false)
     return now.sizeBytes === item.sizeBytes && (await this.#zeroSectors(place).catch(() => undefined))?.all === true
   }
 
-  async #isDamage({ path, now, volume }: Looked, known: Known, found: Item | undefined): Promise<boolean> {
-    const { item, seen, receivedAtMs = 0 } = known
-    const isInDoubt = this.#isInDoubt(known)
-    // Whoever changes a file gives it a later time. A coarse clock shows that only after a tick.
+  async #isDamage({ path, now, volume }: Inspected, entry: IndexEntry, found: Item | undefined): Promise<boolean> {
+    const { item, stat, receivedAtMs = 0 } = entry
+    const isInDoubt = this.#isInDoubt(entry)
+    // An edit gives a file a later time, but a coarse clock shows that only after a tick.
     const isOlder = (timeMs: number): boolean => timeMs + volume.timeStepMs - 1 <= receivedAtMs
     if (!now || item.type !== 'file' || found?.type !== 'file' || found.cid.equals(item.cid)) return false
     // A file system check may stamp a file that it truncates.
     if (isInDoubt && found.sizeBytes === 0 && this.#hasCrashed) return true
-    const keptTime = now.mtimeMs === seen.mtimeMs && (isInDoubt || isOlder(now.mtimeMs))
+    const keptTime = now.mtimeMs === stat.mtimeMs && (isInDoubt || isOlder(now.mtimeMs))
     if (found.sizeBytes > item.sizeBytes || !(keptTime || (isInDoubt && now.mtimeMs <= receivedAtMs))) return false
     // Without a crash, a few zeroed sectors are more likely a write through a memory map.
     return (
@@ -161,42 +167,42 @@ export class Damage {
     )
   }
 
-  /** The crash came after the file had taken its place and before that was recorded. It has the time that was meant for it. */
-  async #isUnrecorded({ path, now, volume }: Looked, { item }: Wanted): Promise<boolean> {
+  /** True for the remnant of a file that was placed but not yet indexed before a crash. It has the wanted modification time. */
+  async #isUnrecorded({ path, now, volume }: Inspected, { item }: Wanted): Promise<boolean> {
     if (item?.type !== 'file' || now?.kind !== 'file' || now.sizeBytes > item.sizeBytes) return false
-    const mayHaveCome = this.#deps.memory.leanBytes !== undefined || this.#deps.store.has(item.cid)
+    const mayHaveCome = this.#deps.index.leanBytes !== undefined || this.#deps.store.has(item.cid)
     if (Math.abs(now.mtimeMs - item.mtimeMs) >= volume.timeStepMs || !mayHaveCome) return false
     return now.sizeBytes === 0 || (await this.#isRemnantAt(path, now, item, true))
   }
 
-  #isInDoubt({ receivedAtMs }: Known): boolean {
+  #isInDoubt({ receivedAtMs }: IndexEntry): boolean {
     return receivedAtMs !== undefined && receivedAtMs >= this.#doubtSinceMs
   }
 
   /** True if nobody can have deleted a missing entry: the nearest directory above it has not changed since it arrived. */
   async #isLost(path: string, receivedAtMs: number): Promise<boolean> {
-    const { files, root, memory } = this.#deps
-    const folder = folderOf(path)
-    if (memory.get(folder)?.isMount && !(await files.mountPoints()).has(root.at(folder))) return false
-    const seen = await files.look(root.at(folder)).catch(() => undefined)
-    if (seen?.kind !== 'folder') return folder !== '' && (await this.#isLost(folder, receivedAtMs))
+    const { files, root, index } = this.#deps
+    const folder = parentOf(path)
+    if (index.get(folder)?.isMount && !(await files.mountPoints()).has(root.at(folder))) return false
+    const stat = await files.stat(root.at(folder)).catch(() => undefined)
+    if (stat?.kind !== 'folder') return folder !== '' && (await this.#isLost(folder, receivedAtMs))
     // FAT has coarse times, none for its top directory, and drivers that leave those of directories alone.
-    return seen.mtimeMs <= receivedAtMs && !(seen.isMarkWeak && seen.mtimeMs % 10 === 0)
+    return stat.mtimeMs <= receivedAtMs && !(stat.isFingerprintWeak && stat.mtimeMs % 10 === 0)
   }
 
   /**
-   * For a file that differs from what was written. A lean disk has to fetch that, so it first rules out what it can. If nobody has
-   * it, the file counts as edited: that loses nothing, and does not hold up other changes.
+   * `isRemnant` for a file that differs from the written content. A lean disk must fetch that content, so it tries local checks first.
+   * If the content is unavailable, the file counts as edited: that loses nothing and blocks no other change.
    */
   async #isRemnantAt(
     path: string,
-    now: Seen,
+    now: FileStat,
     written: { cid: CID; sizeBytes: number },
     allowsIntact: boolean,
   ): Promise<boolean> {
-    const { memory, root } = this.#deps
+    const { index, root } = this.#deps
     const place = root.at(path)
-    if (memory.leanBytes === undefined) return await this.isRemnant(place, written.cid, allowsIntact)
+    if (index.leanBytes === undefined) return await this.isRemnant(place, written.cid, allowsIntact)
     const { some, all } = await this.#zeroSectors(place)
     if (all || !allowsIntact || (!some && now.sizeBytes === written.sizeBytes)) return all
     return await this.isRemnant(place, written.cid, true).catch(() => false)

@@ -1,25 +1,25 @@
-// Decides what becomes of a file that is already in a directory when a folder is opened there. Nothing that this machine has not
-// synchronized in that directory is deleted or overwritten, and nothing of it displaces a current version. Pure.
+// Decides what happens to a file that is already in a directory when a folder is opened there. A file that this machine
+// has not synchronized in that directory is never deleted or overwritten, and never displaces a current version. Pure.
 import type { CID } from 'multiformats/cid'
 import { machineOfCopy } from '../../map/conflict-names.ts'
 import { machineOf } from '../../map/entries.ts'
 import type { Item, PathVersion } from '../../types.ts'
-import type { Looked } from '../fs/inspector.ts'
-import type { Seen } from '../fs/user-files.ts'
+import type { Inspected } from '../fs/inspector.ts'
+import type { FileStat } from '../fs/user-files.ts'
 
 export interface Existing {
-  now: Seen
+  now: FileStat
   /** The retained versions of its path, the current ones included. */
   versions: readonly PathVersion[]
-  /** It came into a directory that was synchronized before, while the folder was closed. */
+  /** The directory was synchronized before, and the file appeared there while the folder was closed. */
   hasAppeared: boolean
 }
 
 export type Fate =
-  /** The scan shares it, or finds that the folder has it. */
+  /** The folder has nothing current at this path, so the file is left to the scan. */
   | { is: 'new' }
   | { is: 'current' | 'deleted' | 'outdated'; version: PathVersion }
-  /** The folder has other content at its path, and has never had this. */
+  /** The folder has other content at this path, and no retained version matches the file. */
   | { is: 'different' }
 
 /** True if `fateOf` needs the file's CID. */
@@ -36,9 +36,9 @@ export function fateOf(existing: Existing, cid: CID | undefined): Fate {
   return { is: isTaken ? 'different' : 'new' }
 }
 
-/** True for a new file with a name that the baseline gives. */
-export function isOwnConflictCopy({ path, known, now }: Looked, writer: string): boolean {
-  return !known && now?.kind !== 'folder' && machineOfCopy(path) === machineOf({ writer })
+/** True for an unindexed file that is named as this machine's conflict copy, as baseline.ts creates them. */
+export function isOwnConflictCopy({ path, entry, now }: Inspected, writer: string): boolean {
+  return !entry && now?.kind !== 'folder' && machineOfCopy(path) === machineOf({ writer })
 }
 
 function candidatesOf({ now, versions, hasAppeared }: Existing): PathVersion[] {
@@ -48,10 +48,10 @@ function candidatesOf({ now, versions, hasAppeared }: Existing): PathVersion[] {
 }
 
 /**
- * Copying often resets modification times, so equal content normally suffices. It proves nothing for an empty file, or for one
- * that is known to have appeared while the folder was closed.
+ * True if a file with the content of an old version counts as a copy of it. Copying often resets modification times, so
+ * they must match only for an empty file, or a file that appeared while the folder was closed.
  */
-function mayBeCopyOf(item: Item, now: Seen, hasAppeared: boolean): boolean {
+function mayBeCopyOf(item: Item, now: FileStat, hasAppeared: boolean): boolean {
   if (item.type !== 'file') return !hasAppeared
   if (hasAppeared) return item.mtimeMs === now.mtimeMs
   // FAT and archives round times to two seconds.

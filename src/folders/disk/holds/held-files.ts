@@ -1,24 +1,26 @@
-// Held files: paths that are neither shared nor overwritten nor removed until the user accepts or reverts them. A hold records
-// what was at the path. It also ends when the user puts something else there, or when the folder comes to have the same.
+// Held files: paths that are neither shared nor overwritten nor removed until the user accepts or reverts them. A hold
+// records the content of the path. It also ends when the user changes that content, or when the folder's current
+// version becomes equal to it.
 import type { Turns } from '../../../base/turns.ts'
-import { limits } from '../../../core/limits.ts'
 import { FoldersError } from '../../errors.ts'
+import { folderLimits } from '../../limits.ts'
 import type { Held, HoldReason, Item, Wanted } from '../../types.ts'
-import type { Change, Memory } from '../index/file-index.ts'
+import type { FileStat } from '../fs/user-files.ts'
+import type { FileIndex, IndexChange } from '../index/file-index.ts'
 import type { Hold } from '../index/rows.ts'
-import type { Seen } from '../fs/user-files.ts'
+import { diskLimits } from '../limits.ts'
 import { groupsOf } from '../scan/walk.ts'
 
-/** To hold a path, write `{ hold }` to the memory during a turn. */
+/** To hold a path, write `{ hold }` to the index under the `turns` lock. */
 export class HeldFiles {
-  readonly #deps: { memory: Memory; turns: Turns }
+  readonly #deps: { index: FileIndex; turns: Turns }
   readonly #reasons = new Map<string, HoldReason>()
   readonly #counts = new Map<HoldReason, number>()
 
-  constructor(deps: { memory: Memory; turns: Turns }) {
+  constructor(deps: { index: FileIndex; turns: Turns }) {
     this.#deps = deps
-    for (const hold of deps.memory.holds()) this.#note(hold.path, hold)
-    deps.memory.onWrite((change) => {
+    for (const hold of deps.index.holds()) this.#note(hold.path, hold)
+    deps.index.onWrite((change) => {
       if ('hold' in change) this.#note(change.hold.path, change.hold)
       else if ('released' in change) this.#note(change.released, undefined)
     })
@@ -29,7 +31,7 @@ export class HeldFiles {
   }
 
   get(path: string): Hold | undefined {
-    return this.has(path) ? this.#deps.memory.hold(path) : undefined
+    return this.has(path) ? this.#deps.index.hold(path) : undefined
   }
 
   get paths(): string[] {
@@ -39,7 +41,7 @@ export class HeldFiles {
   /** Undefined if nothing is held. */
   get shown(): Held | undefined {
     if (this.#reasons.size === 0) return undefined
-    const first = this.#reasons.entries().take(limits.folderProblemsShown)
+    const first = this.#reasons.entries().take(diskLimits.problemsShown)
     return {
       files: this.#reasons.size,
       reasons: Array.from(this.#counts, ([reason, files]) => ({ reason, files })),
@@ -47,42 +49,42 @@ export class HeldFiles {
     }
   }
 
-  /** Ends a hold if the folder now wants what is there. Throws FOLDER_PAUSED if the path stays held. */
+  /** Ends a hold if the remote change matches the held content. Throws FOLDER_PAUSED if the path stays held. */
   async admit(wanted: Wanted): Promise<void> {
-    const { memory, turns } = this.#deps
+    const { index, turns } = this.#deps
     await turns.run(async () => {
       const { path, item, tag } = wanted
       const hold = this.get(path)
       if (!hold) return
       if (!isHeldContent(hold, item)) throw heldHere(path)
-      const changes: Change[] = [{ released: path }]
-      // The file is read again, because its blocks may be in no store.
+      const changes: IndexChange[] = [{ released: path }]
+      // `changedMs: 0` makes the next scan read the file again, because its blocks may be in no store.
       if (item && item.type !== 'folder')
-        changes.push({ known: { path, tag, item, seen: { ...hold.seen!, changedMs: 0 }, isMount: false } })
+        changes.push({ entry: { path, tag, item, stat: { ...hold.stat!, changedMs: 0 }, isMount: false } })
       // A directory that the folder has only through its contents keeps its local mode, which is then shared.
       else if (item && tag?.startsWith('@'))
-        changes.push({ known: { path, tag, item, seen: { ...hold.seen!, mode: item.mode }, isMount: false } })
-      await memory.write(changes)
+        changes.push({ entry: { path, tag, item, stat: { ...hold.stat!, mode: item.mode }, isMount: false } })
+      await index.write(changes)
     })
   }
 
-  /** Ends holds, so that the next look at these paths replaces the folder's current versions with what it finds. */
+  /** Ends holds, so that the next scan makes the local files the folder's current versions. */
   async accept(paths: readonly string[]): Promise<void> {
-    const { memory, turns } = this.#deps
-    for (const some of groupsOf(paths, limits.folderEditsAtOnce))
-      await turns.run(() => memory.write(some.flatMap((path) => this.#accepted(path))))
+    const { index, turns } = this.#deps
+    for (const some of groupsOf(paths, folderLimits.editsAtOnce))
+      await turns.run(() => index.write(some.flatMap((path) => this.#accepted(path))))
   }
 
-  #accepted(path: string): Change[] {
-    const { memory } = this.#deps
-    const [hold, known, wanted] = [this.get(path), memory.get(path), memory.wanted(path)]
+  #accepted(path: string): IndexChange[] {
+    const { index } = this.#deps
+    const [hold, entry, wanted] = [this.get(path), index.get(path), index.wanted(path)]
     if (!hold) return []
-    const ended: Change[] = [{ released: path }, { done: path }]
-    const { item, tag } = wanted ?? known ?? {}
+    const ended: IndexChange[] = [{ released: path }, { done: path }]
+    const { item, tag } = wanted ?? entry ?? {}
     if (!item) return [...ended, { forget: path }]
-    const before: Seen = known?.seen ?? hold.seen ?? { ...unseen, kind: item.type }
-    const seen = wanted ? { ...before, ...unseen, kind: item.type } : { ...before, changedMs: 0 }
-    return [...ended, { known: { path, tag, item, seen, isMount: known?.isMount ?? false } }]
+    const before: FileStat = entry?.stat ?? hold.stat ?? { ...unmatchedStat, kind: item.type }
+    const stat = wanted ? { ...before, ...unmatchedStat, kind: item.type } : { ...before, changedMs: 0 }
+    return [...ended, { entry: { path, tag, item, stat, isMount: entry?.isMount ?? false } }]
   }
 
   #note(path: string, hold: Hold | undefined): void {
@@ -99,19 +101,19 @@ export class HeldFiles {
 }
 
 /** Matches no real file. */
-export const unseen = { sizeBytes: 0, mode: 0, mtimeMs: 0, mark: '', changedMs: 0, device: 0 }
+export const unmatchedStat = { sizeBytes: 0, mode: 0, mtimeMs: 0, fingerprint: '', changedMs: 0, device: 0 }
 
 /** True if an item, or its absence, is known to be what was held. Pure. */
-function isHeldContent({ seen, cid }: Hold, item: Item | undefined): boolean {
-  if (!seen || !item) return !seen && !item
-  return item.type === seen.kind && (item.type === 'folder' || item.cid.equals(cid))
+function isHeldContent({ stat, cid }: Hold, item: Item | undefined): boolean {
+  if (!stat || !item) return !stat && !item
+  return item.type === stat.kind && (item.type === 'folder' || item.cid.equals(cid))
 }
 
 /** True if a path that has been read again still has what was held, as after a remount or `chmod`. Pure. */
-export function isStillHeld(hold: Hold, now: Seen | undefined, item: Item | undefined): boolean {
-  const { seen, cid } = hold
-  if (cid || !seen || !now || seen.kind === 'folder') return isHeldContent(hold, item)
-  return seen.kind === now.kind && seen.sizeBytes === now.sizeBytes && seen.mtimeMs === now.mtimeMs
+export function isStillHeld(hold: Hold, now: FileStat | undefined, item: Item | undefined): boolean {
+  const { stat, cid } = hold
+  if (cid || !stat || !now || stat.kind === 'folder') return isHeldContent(hold, item)
+  return stat.kind === now.kind && stat.sizeBytes === now.sizeBytes && stat.mtimeMs === now.mtimeMs
 }
 
 /** The paths that are one of `chosen` or below one; all of them without a choice. Pure. */

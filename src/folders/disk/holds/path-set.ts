@@ -1,5 +1,5 @@
-// A set of paths in 8 bytes each, for comparing folders of millions of files. It is filled first and asked afterwards. It keeps
-// 48-bit hashes: among a million paths, one in 280 million others is wrongly found.
+// A set of paths in 8 bytes each, for comparing folders of millions of files. Add all paths before querying it. It keeps 48-bit hashes:
+// with a million paths, the false positive rate is one in 280 million.
 
 import { bisect } from '../../../base/bisect.ts'
 import { sha256Text } from '../../../core/block.ts'

@@ -1,75 +1,83 @@
 // Notices that a folder's disk is older than this machine's index of it, as after a restore from a snapshot or a backup. What
 // differs is then held instead of shared. The evidence is a time that no edit can produce: deleting or replacing a file gives its
 // directory a new time, and changing it gives it a new change time. A single file that was copied back is an ordinary edit.
+
 import type { Log } from '../../../base/log.ts'
-import { DirectoryTimes, type DirectoryTimesDeps, hasReliableTimes } from './directory-times.ts'
-import type { HeldFiles } from './held-files.ts'
-import { type Change, folderOf, type Known } from '../index/file-index.ts'
+import { mayBeSameId } from '../../../content/files/system/file-id.ts'
+import type { Inspected } from '../fs/inspector.ts'
+import type { FileStat } from '../fs/user-files.ts'
+import { type IndexChange, type IndexEntry, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
-import type { Looked } from '../fs/inspector.ts'
 import type { Read } from '../scan/read-items.ts'
 import { SelectionMark, type SelectionMarkDeps } from '../selection/mark.ts'
-import type { Seen } from '../fs/user-files.ts'
+import { DirectoryTimes, type DirectoryTimesDeps, hasReliableTimes } from './directory-times.ts'
+import type { HeldFiles } from './held-files.ts'
 
-interface RolledBackDeps extends DirectoryTimesDeps, SelectionMarkDeps {
+interface RollbackDetectorDeps extends DirectoryTimesDeps, SelectionMarkDeps {
   held: HeldFiles
   log: Log
 }
 
 /** When the index last saw a path change; 0 if unknown. After a crash, files that have just arrived have no change time. */
-function indexedAtMs(known: Known | undefined): number {
-  if (!known) return 0
-  return known.seen.kind === 'folder' ? known.seen.mtimeMs : known.seen.changedMs || (known.receivedAtMs ?? 0)
+function indexedAtMs(entry: IndexEntry | undefined): number {
+  if (!entry) return 0
+  return entry.stat.kind === 'folder' ? entry.stat.mtimeMs : entry.stat.changedMs || (entry.receivedAtMs ?? 0)
 }
 
 /** True if the disk shows a path as it was before the index saw it. `above`: the nearest directory that exists. Pure. */
-export function isOlderThanIndex({ known, now, volume }: Looked, above: Seen | undefined, nowMs: number): boolean {
-  const changedMs = indexedAtMs(known)
+export function isOlderThanIndex(
+  { entry, now, volume }: Inspected,
+  above: FileStat | undefined,
+  nowMs: number,
+): boolean {
+  const changedMs = indexedAtMs(entry)
   // The time may be unknown, or come from a clock that was ahead.
-  if (!known || !changedMs || changedMs > nowMs || !above || !hasReliableTimes(above, volume)) return false
+  if (!entry || !changedMs || changedMs > nowMs || !above || !hasReliableTimes(above, volume)) return false
   const isEarlier = (timeMs: number): boolean => timeMs + diskLimits.timesApartMs < changedMs
   if (!now) return isEarlier(above.mtimeMs)
   if (now.kind === 'folder') return false
-  const isReplaced = volume.stableInodes && known.seen.inode !== undefined && known.seen.inode !== now.inode
+  const isReplaced = volume.stableInodes && entry.stat.inode !== undefined && !mayBeSameId(entry.stat.inode, now.inode)
   return isEarlier(now.changedMs) || (isReplaced && isEarlier(above.mtimeMs))
 }
 
-export class RolledBack {
-  readonly #deps: RolledBackDeps
+export class RollbackDetector {
+  readonly #deps: RollbackDetectorDeps
   readonly #times: DirectoryTimes
   readonly #mark: SelectionMark
   /** The top directory before this program wrote to it. */
-  #top: { seen: Seen; names: Promise<ReadonlySet<string> | undefined> } | undefined
-  /** A change that the watcher reports was made while the disk was in use, so only scans look for evidence. */
+  #top: { stat: FileStat; names: Promise<ReadonlySet<string> | undefined> } | undefined
+  /** True during a full scan. Only scans look for a rollback, since changes that the watcher reports are live edits. */
   #isScanning = true
-  /** The index has seen the disk at this time, and the disk is older. */
+  /** Set after a rollback was detected: the latest indexed time that the disk has lost. */
   #indexedMs: number | undefined
-  /** The evidence is that of this scan. Otherwise it is from a run that may have ended before its scan did. */
+  /** The current scan found the evidence. Otherwise it is from an earlier run, whose scan may have been interrupted. */
   #isNew = false
-  /** Directories that are others than before, with the time of their parents. */
+  /** Replaced directories, with the modification times of their parents. */
   readonly #replaced = new Map<string, number>()
 
-  constructor(deps: RolledBackDeps) {
+  constructor(deps: RollbackDetectorDeps) {
     this.#deps = deps
     this.#times = new DirectoryTimes(deps)
     this.#mark = new SelectionMark(deps)
-    for (const { path, reason } of deps.memory.holds()) {
-      const changedMs = reason === 'rolledBack' && deps.memory.get(path)?.seen.changedMs
+    for (const { path, reason } of deps.index.holds()) {
+      const changedMs = reason === 'rolledBack' && deps.index.get(path)?.stat.changedMs
       if (changedMs) this.#indexedMs = Math.max(changedMs, this.#indexedMs ?? 0)
     }
   }
 
-  /** After a start, or after the disk was away, and before it is probed: that changes the times of its top directory. */
-  async beforeWriting(top: Seen): Promise<void> {
+  /**
+   * Records the top directory's state. Call it at startup or when the disk returns, before probing changes its times.
+   */
+  async beforeWriting(top: FileStat): Promise<void> {
     const { files, root } = this.#deps
     await this.beginScan()
-    if (this.#top?.seen.mark === top.mark) return
-    // Watching must not wait for it.
+    if (this.#top?.stat.fingerprint === top.fingerprint) return
+    // Not awaited, so that the listing does not delay the start of watching.
     const names = files.list(root.path).then(
       (listed) => new Set(listed.names.map((name) => name.normalize())),
       () => undefined,
     )
-    this.#top = { seen: top, names }
+    this.#top = { stat: top, names }
   }
 
   async beginScan(): Promise<void> {
@@ -92,53 +100,53 @@ export class RolledBack {
   }
 
   /** Returns the edits that may be shared, and adds holds for the others to `changes`. `read`: all paths of the batch. */
-  async screen(read: readonly Read[], differing: Read[], changes: Change[]): Promise<Read[]> {
+  async screen(read: readonly Read[], differing: Read[], changes: IndexChange[]): Promise<Read[]> {
     const edited = this.#isScanning ? await this.#withoutDeselected(differing, changes) : differing
     const parents = edited
       .filter(({ item }) => !item)
-      .map(({ looked }) => ({
-        path: folderOf(looked.path),
-        seen: looked.parent,
-        volume: looked.volume,
+      .map(({ inspected }) => ({
+        path: parentOf(inspected.path),
+        stat: inspected.parent,
+        volume: inspected.volume,
       }))
     if (!this.#isNew) changes.push(...(await this.#times.changesFor(parents)))
     if (!this.#isScanning) return edited
-    for (const { path, known, now, parent } of read.map(({ looked }) => looked))
-      if (now?.kind === 'folder' && known && known.seen.mark !== now.mark && parent)
-        this.#replaced.set(path, ((folderOf(path) === '' && this.#top?.seen) || parent).mtimeMs)
+    for (const { path, entry, now, parent } of read.map(({ inspected }) => inspected))
+      if (now?.kind === 'folder' && entry && entry.stat.fingerprint !== now.fingerprint && parent)
+        this.#replaced.set(path, ((parentOf(path) === '' && this.#top?.stat) || parent).mtimeMs)
     await this.#examine(edited)
     if (this.#indexedMs === undefined) return edited
-    return edited.filter(({ looked, item }) => {
-      const { path, known, now } = looked
+    return edited.filter(({ inspected, item }) => {
+      const { path, entry, now } = inspected
       // The user has changed a held file.
       if (this.#deps.held.has(path)) return true
-      if (now && now.mtimeMs > this.#indexedMs! && !(known && this.#isNew)) return true
+      if (now && now.mtimeMs > this.#indexedMs! && !(entry && this.#isNew)) return true
       changes.push({
-        hold: { path, reason: 'rolledBack', seen: now, cid: item?.type === 'folder' ? undefined : item?.cid },
+        hold: { path, reason: 'rolledBack', stat: now, cid: item?.type === 'folder' ? undefined : item?.cid },
       })
       return false
     })
   }
 
-  /** Files that a deselection has removed, of which this home knows nothing, are fetched again. */
-  async #withoutDeselected(differing: readonly Read[], changes: Change[]): Promise<Read[]> {
+  /** Queues files again that were removed by a deselection of which this home has no record. Returns the other changes. */
+  async #withoutDeselected(differing: readonly Read[], changes: IndexChange[]): Promise<Read[]> {
     const edited: Read[] = []
     for (const one of differing) {
-      const { path, known, now } = one.looked
-      if (now || known?.tag === undefined || !(await this.#mark.leftOut(path))) edited.push(one)
-      else if (this.#deps.memory.wanted(path)) changes.push({ forget: path })
-      else changes.push({ forget: path }, { wanted: { path, item: known.item, tag: known.tag } })
+      const { path, entry, now } = one.inspected
+      if (now || entry?.tag === undefined || !(await this.#mark.excluded(path))) edited.push(one)
+      else if (this.#deps.index.wanted(path)) changes.push({ forget: path })
+      else changes.push({ forget: path }, { wanted: { path, item: entry.item, tag: entry.tag } })
     }
     return edited
   }
 
   async #examine(edited: readonly Read[]): Promise<void> {
     const { clock, held } = this.#deps
-    const directories = new Map<string, Seen | undefined>()
-    for (const { looked } of edited) {
-      const changedMs = indexedAtMs(looked.known)
-      if (!changedMs || held.has(looked.path) || this.#wasReplacedByUser(looked.path, changedMs)) continue
-      if (isOlderThanIndex(looked, await this.#above(looked, directories), clock.nowMs())) this.#found(changedMs)
+    const directories = new Map<string, FileStat | undefined>()
+    for (const { inspected } of edited) {
+      const changedMs = indexedAtMs(inspected.entry)
+      if (!changedMs || held.has(inspected.path) || this.#wasReplacedByUser(inspected.path, changedMs)) continue
+      if (isOlderThanIndex(inspected, await this.#above(inspected, directories), clock.nowMs())) this.#found(changedMs)
     }
   }
 
@@ -149,28 +157,31 @@ export class RolledBack {
     this.#indexedMs = Math.max(indexedMs, this.#indexedMs ?? 0)
   }
 
-  async #above({ path, now, parent }: Looked, cache: Map<string, Seen | undefined>): Promise<Seen | undefined> {
+  async #above(
+    { path, now, parent }: Inspected,
+    cache: Map<string, FileStat | undefined>,
+  ): Promise<FileStat | undefined> {
     const [first = '', ...below] = path.split('/')
     const top = this.#top
-    // A name that was listed then has been deleted since.
-    if (top && (now ? below.length === 0 : (await top.names)?.has(first.normalize()) === false)) return top.seen
-    return parent ?? (await this.#nearest(folderOf(path), cache))
+    // Use the top directory's original times for a missing path only if its name was already missing then.
+    if (top && (now ? below.length === 0 : (await top.names)?.has(first.normalize()) === false)) return top.stat
+    return parent ?? (await this.#nearest(parentOf(path), cache))
   }
 
-  /** A directory that was moved into place keeps its old times, but its parent gets a new one. */
+  /** True if a directory above the path was moved into place. It keeps its old times, but its parent gets a new one. */
   #wasReplacedByUser(path: string, sinceMs: number): boolean {
-    for (let above = folderOf(path); above !== ''; above = folderOf(above))
+    for (let above = parentOf(path); above !== ''; above = parentOf(above))
       if ((this.#replaced.get(above) ?? 0) + diskLimits.timesApartMs >= sinceMs) return true
     return false
   }
 
-  async #nearest(path: string, cache: Map<string, Seen | undefined>): Promise<Seen | undefined> {
+  async #nearest(path: string, cache: Map<string, FileStat | undefined>): Promise<FileStat | undefined> {
     const { files, root } = this.#deps
     if (!cache.has(path)) {
-      const seen = await files.look(root.at(path)).catch(() => undefined)
+      const stat = await files.stat(root.at(path)).catch(() => undefined)
       cache.set(
         path,
-        seen?.kind === 'folder' ? seen : path === '' ? undefined : await this.#nearest(folderOf(path), cache),
+        stat?.kind === 'folder' ? stat : path === '' ? undefined : await this.#nearest(parentOf(path), cache),
       )
     }
     return cache.get(path)

@@ -1,41 +1,42 @@
-// What is kept between two directories of a folder, or between closing and opening it: the last index, the fact that a baseline is
-// due, and how far a move has come. baseline.ts uses them up.
-import { limits } from '../../../core/limits.ts'
+// The data that survives moving or closing a folder: its last file index, the progress of a move, and whether a
+// baseline is due. The baseline (holds/baseline.ts) compares a directory's existing files with the folder.
+
 import type { Table, TableOperation } from '../../../core/ports.ts'
 import { message, row, type TypeOf, text, word } from '../../../core/shapes.ts'
 import { invalid } from '../../errors.ts'
-import { type Change, Memory } from './file-index.ts'
+import { folderLimits } from '../../limits.ts'
 import { groupsOf } from '../scan/walk.ts'
+import { FileIndex, type IndexChange } from './file-index.ts'
 
-/** Its value is 1 if the directory had entries, and 2 if it had none. */
+/** The key that marks a pending baseline. Its value is 1 if the directory had entries, and 2 if it had none. */
 export const pendingKey = (diskId: string): string => `baseline/${diskId}`
 
 /** The index that a folder had on this machine when it was closed. */
-export function closedIndex(table: Table, folderId: string): Memory {
-  return new Memory(table, `closed.${folderId}`)
+export function closedIndex(table: Table, folderId: string): FileIndex {
+  return new FileIndex(table, `closed.${folderId}`)
 }
 
-/** Keeps the index of a disk for the next baseline. One whose own baseline is unfinished leaves the earlier index in place. */
+/** Saves a directory's index for the next baseline. While a baseline is pending, the previously saved index stays. */
 export async function saveIndex(
-  { table, memory }: { table: Table; memory: Memory },
+  { table, index }: { table: Table; index: FileIndex },
   diskId: string,
   folderId: string,
 ): Promise<void> {
-  if (table.get(pendingKey(diskId)) || !memory.opening) return
+  if (table.get(pendingKey(diskId)) || !index.opening) return
   const closed = closedIndex(table, folderId)
   await closed.clear()
-  const knowns = memory.all().map((known): Change => ({ known }))
-  const holds = memory.holds().map((hold): Change => ({ hold }))
-  for (const rows of [knowns, holds])
-    for (const some of groupsOf(rows, limits.folderSmallEditsAtOnce)) await closed.write(some)
-  await closed.write([{ opening: memory.opening }])
+  const entries = index.all().map((entry): IndexChange => ({ entry }))
+  const holds = index.holds().map((hold): IndexChange => ({ hold }))
+  for (const rows of [entries, holds])
+    for (const some of groupsOf(rows, folderLimits.smallEditsAtOnce)) await closed.write(some)
+  await closed.write([{ opening: index.opening }])
 }
 
 const anyPath = text('path', Number.POSITIVE_INFINITY)
 const relocation = row('move of a folder', {
   from: anyPath,
   to: anyPath,
-  /** `rename` and `copy`: potluck moves the files. `find`: the user has. */
+  /** `rename` and `copy`: potluck moves the files. `find`: the user has already moved them. */
   way: word<'rename' | 'copy' | 'find'>('way', ['rename', 'copy', 'find']),
   /** The next step. `compare`: the baseline. */
   step: word<'save' | 'clear' | 'move' | 'compare'>('step', ['save', 'clear', 'move', 'compare']),
@@ -53,7 +54,7 @@ export function setRelocation(diskId: string, next: Relocation | undefined): Tab
   return next ? { put: key, value: relocations.encode(next) } : { delete: key }
 }
 
-/** Written when a baseline has ended, or its disk has been given up. */
+/** The table operations that clear a pending baseline and move, when the baseline ends or the folder is closed. */
 export function baselineOver(diskId: string): TableOperation[] {
   return [{ delete: pendingKey(diskId) }, setRelocation(diskId, undefined)]
 }

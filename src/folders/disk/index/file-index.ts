@@ -1,7 +1,7 @@
-// What a disk remembers of its folder, durably: what lay at each path when it was looked at or written, what is still to be done
-// there, and which files were moved out of the way. Rows are found by their folder, so that one look gives all that should be in it,
-// and nothing is kept in memory.
+// The durable index of a folder's directory: the last scanned or written state of each path, the queue of remote changes to apply
+// (`wanted`), and the set-aside files. Rows are keyed by parent directory, so one range query lists a directory. No rows are cached.
 import type { CID } from 'multiformats/cid'
+import type { FileId } from '../../../content/files/system/file-id.ts'
 import type { Deferrable, Table, TableOperation } from '../../../core/ports.ts'
 import type { Wanted } from '../../types.ts'
 import { endOf, hashOf } from './keys.ts'
@@ -11,12 +11,13 @@ import {
   type DirectoryMove,
   type DirectoryTime,
   directoryTimesRows,
+  entryRows,
   type Hold,
   holdRows,
-  type Known,
-  knownRows,
+  type IndexEntry,
   type LastWrite,
   lastWriteRows,
+  latestStubRows,
   leanRows,
   movingRows,
   type Opening,
@@ -28,14 +29,15 @@ import {
   type SavedRuleFile,
   type StoredSelection,
   selectionRows,
+  stubRows,
   unlockedRows,
   wantedRows,
 } from './rows.ts'
 
-export type { Aside, Known }
+export type { Aside, IndexEntry }
 
-export class Memory {
-  readonly #listeners: ((change: Change) => void)[] = []
+export class FileIndex {
+  readonly #listeners: ((change: IndexChange) => void)[] = []
   readonly #table: Table
   readonly #prefix: string
   #missing = { files: 0, bytes: 0, others: 0 }
@@ -49,7 +51,7 @@ export class Memory {
     for (const wanted of this.allWanted()) this.#missing = withOne(this.#missing, wanted, 1)
   }
 
-  /** An earlier program had what is still to be done under other keys. Before anything is done. */
+  /** Moves the queue rows written by older versions to their current keys. Call before any other use. */
   async migrate(): Promise<void> {
     for (const some of this.#rowsBelow('wanted/')) {
       const moves = some.flatMap(([key, value]) => {
@@ -60,57 +62,57 @@ export class Memory {
     }
   }
 
-  /** Files that are still to come, and their bytes. `others`: deletions and directories. */
+  /** The number and size of queued files. `others`: deletions and directories. */
   get missing(): { readonly files: number; readonly bytes: number; readonly others: number } {
     return this.#missing
   }
 
-  get(path: string): Known | undefined {
-    const value = this.#table.get(this.#knownKey(path))
-    return value && knownRows.decode(value)
+  get(path: string): IndexEntry | undefined {
+    const value = this.#table.get(this.#entryKey(path))
+    return value && entryRows.decode(value)
   }
 
-  /** What lay in a folder. Safe while that changes. */
-  *in(folder: string): Generator<Known> {
-    for (const value of this.#below(`known/${hashOf(folder)}/`)) yield knownRows.decode(value)
+  /** The entries of a directory. The index may change during iteration. */
+  *in(folder: string): Generator<IndexEntry> {
+    for (const value of this.#below(`known/${hashOf(folder)}/`)) yield entryRows.decode(value)
   }
 
-  /** In a fixed order, optionally from behind a path. Safe while that changes. */
-  *all(after?: string): Generator<Known> {
-    for (const some of this.#rowsBelow('known/', after && `${this.#knownKey(after)}!`))
-      for (const [, value] of some) yield knownRows.decode(value)
+  /** All entries in a fixed order, optionally starting after a path. The index may change during iteration. */
+  *all(after?: string): Generator<IndexEntry> {
+    for (const some of this.#rowsBelow('known/', after && `${this.#entryKey(after)}!`))
+      for (const [, value] of some) yield entryRows.decode(value)
   }
 
-  /** Paths at which something lay, or to which something is to come. Some may come twice. Safe while that changes. */
+  /** All queued and indexed paths, possibly with duplicates. The index may change during iteration. */
   *paths(): Generator<string> {
     for (const { path } of this.allWanted()) yield path
     for (const { path } of this.all()) yield path
   }
 
-  /** False if nothing is still to be done. */
+  /** False if the queue is empty. */
   get hasWanted(): boolean {
     return !this.allWanted().next().done
   }
 
   wanted(path: string): Wanted | undefined {
-    // Nearly all that is on the list is still to come.
+    // Writes are far more common than removals.
     const value =
       this.#table.get(this.#wantedKey({ path, item: 'some' })) ??
       this.#table.get(this.#wantedKey({ path, item: undefined }))
     return value && wantedRows.decode(value)
   }
 
-  /** All that is still to be done: first what goes, the deepest first, then what comes, folders first. Safe while that changes. */
+  /** The queue: removals, deepest first, and then writes, parents first. The index may change during iteration. */
   *allWanted(): Generator<Wanted> {
-    yield* this.allGoing()
-    yield* this.allComing()
+    yield* this.queuedRemovals()
+    yield* this.queuedWrites()
   }
 
-  *allGoing(): Generator<Wanted> {
+  *queuedRemovals(): Generator<Wanted> {
     for (const value of this.#below('wanted/0/')) yield wantedRows.decode(value)
   }
 
-  *allComing(): Generator<Wanted> {
+  *queuedWrites(): Generator<Wanted> {
     for (const value of this.#below('wanted/1/')) yield wantedRows.decode(value)
   }
 
@@ -127,16 +129,16 @@ export class Memory {
     for (const value of this.#below('aside/')) yield asideRows.decode(value)
   }
 
-  /** Files of this content, present or lately gone, with a mode or date that the disk does not show and nobody would guess. */
-  *unstored(content: CID): Generator<Known> {
-    for (const value of this.#below(`unstored/${hashOf(`${content}`)}/`).take(rowsAtOnce)) yield knownRows.decode(value)
+  /** Present or recently removed files with this content whose unusual mode or date the disk cannot store. */
+  *unstored(content: CID): Generator<IndexEntry> {
+    for (const value of this.#below(`unstored/${hashOf(`${content}`)}/`).take(rowsAtOnce)) yield entryRows.decode(value)
   }
 
-  /** Drops those that are gone. */
+  /** Deletes the `unstored` rows of files that are no longer indexed. */
   async sweepUnstored(): Promise<void> {
     for (const some of this.#rowsBelow('unstored/')) {
       const stale = some.filter(
-        ([key, value]) => key !== this.#prefix + unstoredKey(this.get(knownRows.decode(value).path)),
+        ([key, value]) => key !== this.#prefix + unstoredKey(this.get(entryRows.decode(value).path)),
       )
       if (stale.length > 0) await this.#table.write(stale.map(([key]) => ({ delete: key })))
     }
@@ -150,6 +152,17 @@ export class Memory {
   /** Read-only directories that were made writable, with their real modes. */
   *unlocked(): Generator<[path: string, mode: number]> {
     for (const { path, mode } of this.#below('unlocked/').map((value) => unlockedRows.decode(value))) yield [path, mode]
+  }
+
+  /** Evicted paths, with the IDs of their iCloud stubs. */
+  *stubs(): Generator<[path: string, inode: FileId]> {
+    for (const { path, inode } of this.#below('stub/').map((value) => stubRows.decode(value))) yield [path, inode]
+  }
+
+  /** The latest ctime that has been seen on the stub of a file without an entry. */
+  get latestStubMs(): number {
+    const value = this.#table.get(`${this.#prefix}latest-stub`)
+    return value ? latestStubRows.decode(value).latestStubMs : 0
   }
 
   /** When files were last written here, as long as the disk may still be holding them in a cache. */
@@ -169,8 +182,8 @@ export class Memory {
     return value ? rehashRows.decode(value) : { after: undefined, doneAtMs: undefined }
   }
 
-  /** Calls back with every change once it is durable. */
-  onWrite(listener: (change: Change) => void): void {
+  /** Calls back with every change once it is written. A deferred change is not durable yet at that point. */
+  onWrite(listener: (change: IndexChange) => void): void {
     this.#listeners.push(listener)
   }
 
@@ -184,13 +197,13 @@ export class Memory {
     return value && openingRows.decode(value)
   }
 
-  /** The rules by which things were left out when the disk was gone through last; empty: none. */
+  /** The hash of the ignore rules under which the whole disk was last processed; empty if there were none. */
   get rules(): string {
     const value = this.#table.get(`${this.#prefix}rules`)
     return value ? rulesRows.decode(value).rules : ''
   }
 
-  /** Without a row the disk has the whole folder. */
+  /** The paths that this machine keeps; the whole folder if no selection is stored. */
   get selection(): StoredSelection {
     const value = this.#table.get(`${this.#prefix}selection`)
     return value ? selectionRows.decode(value) : { only: undefined, tracked: undefined, hasUntrackedRows: false }
@@ -202,14 +215,14 @@ export class Memory {
     return value ? ruleFilesRows.decode(value) : []
   }
 
-  /** The total size of the files; undefined unless the store may have no copies of them. */
+  /** The total size of the files while the store may lack copies of them, as in a lean folder; otherwise undefined. */
   get leanBytes(): number | undefined {
     return this.#leanBytes
   }
 
   async setLean(isLean: boolean): Promise<void> {
     if (isLean === (this.#leanBytes !== undefined)) return
-    this.#leanBytes = isLean ? this.all().reduce((sum, known) => sum + sizeOf(known), 0) : undefined
+    this.#leanBytes = isLean ? this.all().reduce((sum, entry) => sum + sizeOf(entry), 0) : undefined
     await this.#table.write(this.#leanRow())
   }
 
@@ -221,16 +234,16 @@ export class Memory {
   }
 
   /** By how much the changes raise the total size of the files. */
-  #growthOf(changes: readonly Change[]): number {
+  #growthOf(changes: readonly IndexChange[]): number {
     const sizes = new Map<string, number>()
     for (const change of changes)
-      if ('known' in change) sizes.set(change.known.path, sizeOf(change.known))
+      if ('entry' in change) sizes.set(change.entry.path, sizeOf(change.entry))
       else if ('forget' in change) sizes.set(change.forget, 0)
     return sizes.entries().reduce((sum, [path, size]) => sum + size - sizeOf(this.get(path)), 0)
   }
 
-  /** All or nothing; durable when it resolves. What is wanted is changed by one at a time. */
-  async write(changes: readonly Change[], options?: Deferrable): Promise<void> {
+  /** Applies changes atomically, and durably unless deferred. Calls that change the queue must not overlap. */
+  async write(changes: readonly IndexChange[], options?: Deferrable): Promise<void> {
     const latest = new Map<string, Wanted | undefined>()
     let more = { files: 0, bytes: 0, others: 0 }
     for (const change of changes) {
@@ -255,10 +268,10 @@ export class Memory {
     for (const change of changes) for (const listener of this.#listeners) listener(change)
   }
 
-  /** Forgets everything but the files that were moved out of the way. */
+  /** Deletes all rows except those of set-aside files. */
   async clear(): Promise<void> {
     const singles = ['last-write', 'rehash', 'opening', 'rules', 'rule-files', 'selection', 'lean', 'times', 'moving']
-    for (const start of ['known/', 'wanted/', 'held/', 'unstored/', 'unlocked/', ...singles])
+    for (const start of ['known/', 'wanted/', 'held/', 'unstored/', 'unlocked/', 'stub/', 'latest-stub', ...singles])
       for (;;) {
         const from = this.#prefix + start
         const to = start.endsWith('/') ? endOf(from) : `${from}!`
@@ -270,13 +283,13 @@ export class Memory {
     this.#leanBytes = undefined
   }
 
-  #operations(change: Change): TableOperation[] {
-    if ('known' in change) {
-      const { known } = change
-      const [value, key] = [knownRows.encode(known), unstoredKey(known)]
-      return [{ put: this.#knownKey(known.path), value }, ...(key ? this.#set(key, value) : [])]
+  #operations(change: IndexChange): TableOperation[] {
+    if ('entry' in change) {
+      const { entry } = change
+      const [value, key] = [entryRows.encode(entry), unstoredKey(entry)]
+      return [{ put: this.#entryKey(entry.path), value }, ...(key ? this.#set(key, value) : [])]
     }
-    if ('forget' in change) return [{ delete: this.#knownKey(change.forget) }]
+    if ('forget' in change) return [{ delete: this.#entryKey(change.forget) }]
     if ('wanted' in change) {
       const { path, item, tag } = change.wanted
       const put = { put: this.#wantedKey(change.wanted), value: wantedRows.encode({ path, item, tag }) }
@@ -298,6 +311,11 @@ export class Memory {
       const { unlocked: path, mode } = change
       return this.#set(`unlocked/${hashOf(path)}`, mode === undefined ? undefined : unlockedRows.encode({ path, mode }))
     }
+    if ('evicted' in change) {
+      const { evicted: path, inode } = change
+      return this.#set(`stub/${hashOf(path)}`, inode === undefined ? undefined : stubRows.encode({ path, inode }))
+    }
+    if ('latestStubMs' in change) return this.#set('latest-stub', latestStubRows.encode(change))
     if ('dropped' in change) return [{ delete: this.#asideKey(change.dropped) }]
     const items = change.was ? [change.was.item] : [undefined, 'some']
     return items.map((item) => ({ delete: this.#wantedKey({ path: change.done, item }) }))
@@ -311,7 +329,7 @@ export class Memory {
     for (const some of this.#rowsBelow(start)) for (const [, value] of some) yield value
   }
 
-  /** In parts, so that the table is free while somebody goes through them. */
+  /** Reads in pages, so that no cursor stays open while the caller iterates. */
   *#rowsBelow(start: string, first = this.#prefix + start): Generator<[key: string, value: Uint8Array][]> {
     const to = endOf(this.#prefix + start)
     for (let from = first; ; ) {
@@ -323,11 +341,11 @@ export class Memory {
     }
   }
 
-  #knownKey(path: string): string {
+  #entryKey(path: string): string {
     return `${this.#prefix}known/${placeOf(path)}`
   }
 
-  /** Those of one folder come together: it is then looked at and synced once, and few pages of the table change at a time. */
+  /** Keys of one directory are adjacent, so it is inspected and synced once, and a batch changes few pages of the table. */
   #wantedKey({ path, item }: { path: string; item: unknown }): string {
     let depth = 1
     for (let at = path.indexOf('/'); at >= 0; at = path.indexOf('/', at + 1)) depth++
@@ -340,29 +358,29 @@ export class Memory {
   }
 }
 
-function unstoredKey(known: Known | undefined): string | undefined {
-  if (known?.item.type !== 'file') return undefined
-  const { path, item, seen, losses } = known
-  const isUnstored = (item.mode !== seen.mode && item.mode !== 0o644) || losses?.includes('date')
+function unstoredKey(entry: IndexEntry | undefined): string | undefined {
+  if (entry?.item.type !== 'file') return undefined
+  const { path, item, stat, losses } = entry
+  const isUnstored = (item.mode !== stat.mode && item.mode !== 0o644) || losses?.includes('date')
   return isUnstored ? `unstored/${hashOf(`${item.cid}`)}/${hashOf(path)}` : undefined
 }
 
-function sizeOf(known: Known | undefined): number {
-  return known?.item.type === 'file' ? known.item.sizeBytes : 0
+function sizeOf(entry: IndexEntry | undefined): number {
+  return entry?.item.type === 'file' ? entry.item.sizeBytes : 0
 }
 
-function withOne(sum: Memory['missing'], wanted: Wanted | undefined, by: 1 | -1) {
+function withOne(sum: FileIndex['missing'], wanted: Wanted | undefined, by: 1 | -1) {
   const { item } = wanted ?? {}
   if (!item || item.type === 'folder') return wanted ? { ...sum, others: sum.others + by } : sum
   return { ...sum, files: sum.files + by, bytes: sum.bytes + by * item.sizeBytes }
 }
 
-export type Change =
-  | { known: Known }
-  /** Nothing of the folder is at this path. */
+export type IndexChange =
+  | { entry: IndexEntry }
+  /** Removes the entry of this path. */
   | { forget: string }
   | { wanted: Wanted }
-  /** Nothing is to be done at this path; `was` is what was, where that is known. */
+  /** Removes this path from the queue. `was` is the queued change, which saves a lookup. */
   | { done: string; was?: Wanted }
   | { hold: Hold }
   | { released: string }
@@ -373,19 +391,21 @@ export type Change =
   | { rules: string }
   | { ruleFiles: readonly SavedRuleFile[] }
   | { selection: StoredSelection }
-  | { rehash: Memory['rehash'] }
-  | { lastWrite: Memory['lastWrite'] }
+  | { rehash: FileIndex['rehash'] }
+  | { lastWrite: FileIndex['lastWrite'] }
   | { directoryTimes: readonly DirectoryTime[] }
+  | { evicted: string; inode: FileId | undefined }
+  | { latestStubMs: number }
   | { unlocked: string; mode: number | undefined }
 
-/** A local file with the content of a shared one gets its tag, whatever mode this disk shows for it. */
+/** The version tag plus the mode. The tag alone is not enough: a file with equal content gets it whatever its mode. */
 export function versionOf({ tag, item }: Pick<Wanted, 'tag' | 'item'>): string | undefined {
   return tag && item && item.type !== 'link' ? `${tag} ${item.mode}` : tag
 }
 
 const rowsAtOnce = 500
 
-export function folderOf(path: string): string {
+export function parentOf(path: string): string {
   return path.slice(0, Math.max(0, path.lastIndexOf('/')))
 }
 
@@ -394,5 +414,5 @@ export function nameOf(path: string): string {
 }
 
 function placeOf(path: string): string {
-  return `${hashOf(folderOf(path))}/${hashOf(nameOf(path))}`
+  return `${hashOf(parentOf(path))}/${hashOf(nameOf(path))}`
 }

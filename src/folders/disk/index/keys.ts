@@ -1,17 +1,17 @@
-// The parts of the table keys under which a disk remembers its paths. Paths are hashed, and recent hashes are cached.
-// Which rows exist is decided in known.ts.
+// Hashes paths for the table keys of the index, and caches recent hashes. The hashes are stored, so they must never change.
+// The layout of the keys is in file-index.ts.
 import { sha256Text } from '../../../core/block.ts'
-import { limits } from '../../../core/limits.ts'
+import { diskLimits } from '../limits.ts'
 
-/** A path is asked for many times while something is done there, and its folder with each path in it. The older half goes at once. */
+/** A cache in two generations, since a path and its directory are hashed many times in a row. The older one is dropped whole. */
 let hashes = new Map<string, string>()
 let olderHashes = hashes
 
-/** Paths may be longer than the keys of a table. */
+/** A 128-bit hash in base64url. Keys use it because a path can be longer than a table allows. */
 export function hashOf(text: string): string {
-  const known = hashes.get(text)
-  if (known !== undefined) return known
-  if (hashes.size >= limits.folderHashesKept / 2) {
+  const cached = hashes.get(text)
+  if (cached !== undefined) return cached
+  if (hashes.size >= diskLimits.hashesKept / 2) {
     olderHashes = hashes
     hashes = new Map()
   }
@@ -20,7 +20,7 @@ export function hashOf(text: string): string {
   return hash
 }
 
-/** What follows all keys that begin so, which end in a slash. */
+/** The exclusive upper bound of the keys with this prefix, which must end in a slash. */
 export function endOf(start: string): string {
   return `${start.slice(0, -1)}0`
 }

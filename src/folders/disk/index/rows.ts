@@ -1,5 +1,7 @@
-// The stored form of what a disk remembers of its folder. Rows are positional: a new field goes to the end and is optional, so that
-// the rows of earlier releases stay readable.
+// The encodings of the table rows of the file index. Rows are positional: a new field is appended and optional, so that
+// rows written by older versions stay readable.
+
+import type { FileId } from '../../../content/files/system/file-id.ts'
 import {
   bytes,
   cid,
@@ -18,33 +20,41 @@ import {
 import { invalid } from '../../errors.ts'
 import { item } from '../../map/encoding.ts'
 import { type HoldReason, holdReasons, type Item, type Loss, unappliedKinds, unsentKinds } from '../../types.ts'
-import type { Seen } from '../fs/user-files.ts'
+import type { FileStat } from '../fs/user-files.ts'
 
 const any = Number.POSITIVE_INFINITY
-/** Text, since it has fractions. */
+/** A number stored as text, since file times have fractions. */
 const time: Shape<number> = { pack: String, read: Number }
-const seen = row('look', {
-  kind: word<Seen['kind']>('kind', ['file', 'link', 'folder', 'other']),
+/**
+ * An inode number as text. Hexadecimal marks an exact large number, not a rounded one, and older versions can read it.
+ */
+const fileId: Shape<FileId> = {
+  pack: (id) => (typeof id === 'bigint' ? `0x${id.toString(16)}` : String(id)),
+  read: (packed) => (String(packed).startsWith('0x') ? BigInt(String(packed)) : Number(packed)),
+}
+const stat = row('look', {
+  kind: word<FileStat['kind']>('kind', ['file', 'link', 'folder', 'other']),
   sizeBytes: count('size'),
   mode: count('mode'),
   mtimeMs: integer('time'),
-  mark: text('mark', any),
+  fingerprint: text('mark', any),
   changedMs: time,
   device: time,
-  inode: maybe(time),
+  inode: maybe(fileId),
   journal: maybe(text('mark', any)),
-}) as Shape<Seen>
+  bornMs: maybe(time),
+}) as Shape<FileStat>
 
 const losses = list('list of losses', word<Loss>('loss', [...unsentKinds, ...unappliedKinds]), any)
 
-/** What lay at a path. */
-export interface Known {
+/** The state of a path when it was last scanned or written. */
+export interface IndexEntry {
   path: string
-  /** What it is to the folder; undefined if the folder has let it go and it could not be removed. */
+  /** Its version in the shared state; undefined for a directory that could not be removed, or was only created as a parent. */
   tag: string | undefined
   item: Item
-  seen: Seen
-  /** True for a folder on which another disk was mounted. */
+  stat: FileStat
+  /** True for a mount point. */
   isMount: boolean
   /** When this program wrote it; undefined for a user's own file. */
   receivedAtMs?: number | undefined
@@ -53,33 +63,33 @@ export interface Known {
   mayChangeUnseen?: boolean | undefined
 }
 
-/** A file that was moved out of the way: it is the only one of its kind if somebody was writing to it just then. */
+/** A set-aside file. If a program was writing to it when it was replaced, it is the only copy of that write. */
 const aside = row('replaced file', {
   file: text('name', any),
   path: text('path', any),
   tag: maybe(text('tag', any)),
-  seen,
+  stat,
   /** The folder's state when it was replaced. */
   root: text('state', any),
   atMs: count('time'),
-  /** Of what the folder had there; undefined if a version before this field wrote it. */
+  /** The shared content that it had; undefined in rows from before this field existed. */
   cid: maybe(cid('CID')),
   /** Its time in the folder, which a rename keeps. */
   mtimeMs: maybe(integer('time')),
 })
 export type Aside = TypeOf<typeof aside>
 
-export const knownRows = message(
+export const entryRows = message(
   row('row', {
     path: text('path', any),
     tag: maybe(text('tag', any)),
     item,
-    seen,
+    stat,
     isMount: flag,
     receivedAtMs: maybe(time),
     losses: maybe(losses),
     mayChangeUnseen: maybe(flag),
-  }) as Shape<Known>,
+  }) as Shape<IndexEntry>,
   { refuse: invalid },
 )
 export const wantedRows = message(
@@ -88,26 +98,29 @@ export const wantedRows = message(
     refuse: invalid,
   },
 )
-/** What was at a held path: without `seen`, nothing. `cid` is that of a file or link, if it has been read. */
+/** The state of a held path. `stat` is undefined if it was vacant. `cid` is that of a file or link, if it has been read. */
 const hold = row('held file', {
   path: text('path', any),
   reason: word<HoldReason>('reason', [...holdReasons]),
-  seen: maybe(seen),
+  stat: maybe(stat),
   cid: maybe(cid('CID')),
 })
 export type Hold = TypeOf<typeof hold>
-const directoryTime = row('directory', { path: text('path', any), mark: text('mark', any), changedMs: time })
+const directoryTime = row('directory', { path: text('path', any), fingerprint: text('mark', any), changedMs: time })
 export type DirectoryTime = TypeOf<typeof directoryTime>
 export const directoryTimesRows = message(list('list of directories', directoryTime, any), { refuse: invalid })
 export const holdRows = message(hold, { refuse: invalid })
 export const asideRows = message(aside, { refuse: invalid })
-const opening = row('row', { device: time, mark: text('mark', any) })
-/** The folder's root as it was seen last. */
+const opening = row('row', { device: time, fingerprint: text('mark', any) })
+/** The last recorded identity of the root directory. */
 export type Opening = TypeOf<typeof opening>
 export const openingRows = message(opening, { refuse: invalid })
 export const rulesRows = message(row('row', { rules: text('rules', any) }), { refuse: invalid })
 const paths = maybe(list('list of paths', text('path', any), any))
-/** `directories`: where the recent writes went; undefined for anywhere. `mount`: the instance on which it was closed. */
+/**
+ * The last write of received files. `directories`: where recent writes went; undefined for anywhere. `mount`: the ID of
+ * the disk's mount when the folder was closed.
+ */
 const lastWrite = row('row', { atMs: time, isClosed: flag, directories: paths, mount: maybe(text('mount', any)) })
 export const lastWriteRows = message(lastWrite, { refuse: invalid })
 const rehash = row('row', { after: maybe(text('path', any)), doneAtMs: maybe(time) })
@@ -117,8 +130,13 @@ const directoryMove = row('row', { from: text('path', any), to: text('path', any
 export type DirectoryMove = TypeOf<typeof directoryMove>
 export const movingRows = message(directoryMove, { refuse: invalid })
 export const unlockedRows = message(row('row', { path: text('path', any), mode: count('mode') }), { refuse: invalid })
+export const stubRows = message(row('row', { path: text('path', any), inode: fileId }), { refuse: invalid })
+export const latestStubRows = message(row('row', { latestStubMs: time }), { refuse: invalid })
 
-/** `tracked` also has deselected paths whose files are still here. `hasUntrackedRows`: forgetting those has begun and not ended. */
+/**
+ * `only`: the selected paths. `tracked` adds deselected paths whose files are still here. `hasUntrackedRows`: index
+ * entries outside `tracked` remain to be deleted.
+ */
 const selection = row('row', { only: paths, tracked: paths, hasUntrackedRows: flag })
 export const selectionRows = message(selection, { refuse: invalid })
 

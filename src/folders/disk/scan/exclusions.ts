@@ -1,6 +1,7 @@
 // What is not part of a shared folder: this peer's home, set-aside files, git's lock files, and whatever an ignore file names, on
 // this disk or in the shared state. Changes there are not reported, and remote changes are not written there.
 // The same holds for the unselected paths of a partial disk.
+
 import { dirname, resolve, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -8,51 +9,70 @@ import { type Clock, sleep } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { platform } from '../../../base/platform.ts'
 import { Turns } from '../../../base/turns.ts'
+import { evictedBy, stubOf } from '../../../content/files/system/placeholders.ts'
 import { sha256 } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
-import { times } from '../../../core/times.ts'
+import type { Table } from '../../../core/ports.ts'
 import { rulesInForce, unreadableRules } from '../../ignore/in-force.ts'
 import { ignoring, rulesText } from '../../ignore/left-out.ts'
+import type { MovedPaths } from '../../ignore/moved-paths.ts'
 import { ruleFileNames } from '../../ignore/patterns.ts'
 import { readSyncthingRules, syncthingRulesName } from '../../ignore/syncthing.ts'
+import { SystemFiles } from '../../ignore/system-files.ts'
+import { folderLimits } from '../../limits.ts'
 import type { SharedLookup, SharedRuleFile, Warning } from '../../types.ts'
-import { isOutOfTheWay } from '../apply/aside-places.ts'
-import type { Memory } from '../index/file-index.ts'
+import { isAsidePath } from '../apply/aside-places.ts'
 import type { Root } from '../fs/root.ts'
-import { Selection } from '../selection/selection.ts'
 import type { UserFiles } from '../fs/user-files.ts'
+import type { FileIndex } from '../index/file-index.ts'
+import { diskLimits } from '../limits.ts'
+import { Selection } from '../selection/selection.ts'
+import { KnownSystemFiles } from './known-system-files.ts'
+import { keepIgnored, openMovedPaths, type Renamed } from './moved-ignores.ts'
 
-export interface LeftOutDeps {
+export interface ExclusionsDeps {
   files: UserFiles
-  memory: Memory
+  index: FileIndex
   root: Root
+  table: Table
   shared: SharedLookup | undefined
+  skipsSystemFiles: boolean | undefined
   /** Absolute path of this peer's home. */
   home: string
-  /** Looking and writing take turns, and other rules begin to hold between two of them. */
+  /** The lock of the scanner and the puller. New rules take effect under it, so never in the middle of a batch. */
   turns: Turns
   clock: Clock
+  /** See `Deletions.expectMore`. */
+  expectDeletions: () => () => boolean
 }
 
-/** `potluck setup` makes these beside the default home, for a friend's copies. */
+/** Matches the additional homes that `potluck setup` creates beside the default one, for a friend's copies. */
 const secondHome = /(^|\/)\.potluck-friend\d*(\/|$)/
 
-export class LeftOut {
-  readonly #deps: LeftOutDeps
+export class Exclusions {
+  readonly #deps: ExclusionsDeps
   readonly #reads = new Turns()
-  /** Set when the rules change; whoever starts a full scan clears it. */
+  /** Set when the rules change, and cleared when a full scan starts. */
   needsScan = false
   /** See `rulesText`. Undefined until the rules have been read. */
   #text: string | undefined
   #ignores = ignoring('')
+  readonly #moved: MovedPaths
+  #systemFiles: SystemFiles | undefined
+  /** By file name, the last rules read from ignore files that are not shared. */
+  readonly #unshared = new Map<string, { rules: unknown; haveEnded?: () => boolean }>()
   /** The paths to which remote changes are written. */
   readonly selected: Selection
   #tracked: Selection
+  readonly sharedSystemFiles: KnownSystemFiles
 
-  constructor(deps: LeftOutDeps) {
+  constructor(deps: ExclusionsDeps) {
     this.#deps = deps
-    this.selected = new Selection(deps.memory.selection.only)
-    this.#tracked = new Selection(deps.memory.selection.tracked)
+    this.#moved = openMovedPaths(deps.table, deps.shared?.folderId ?? '')
+    this.sharedSystemFiles = new KnownSystemFiles(deps)
+    if (deps.skipsSystemFiles) this.#systemFiles = new SystemFiles('')
+    this.selected = new Selection(deps.index.selection.only)
+    this.#tracked = new Selection(deps.index.selection.tracked)
   }
 
   /** The paths at which local changes are reported: the selected ones, and deselected ones until their files are removed. */
@@ -65,7 +85,15 @@ export class LeftOut {
   }
 
   get warnings(): Warning[] {
-    return this.#text?.includes('\0') ? [{ path: syncthingRulesName, losses: ['syncthing rules'] }] : []
+    const moved = Array.from(
+      this.#moved.paths.take(diskLimits.problemsShown),
+      (path): Warning => ({ path, losses: ['ignored before'] }),
+    )
+    return this.#text?.includes('\0') ? [{ path: syncthingRulesName, losses: ['syncthing rules'] }, ...moved] : moved
+  }
+
+  get systemPatterns(): readonly string[] | undefined {
+    return this.#systemFiles?.patterns
   }
 
   stopTrackingDeselected(): void {
@@ -73,92 +101,144 @@ export class LeftOut {
     this.needsScan = true
   }
 
-  /** A folder that is left out is left out with all in it. */
+  /** True if a path is excluded. An excluded directory excludes all its contents. */
   has(path: string, isFolder: boolean): boolean {
     return !this.#tracked.has(path) || this.ignores(path, isFolder)
   }
 
-  /** True if it would be left out of a whole folder too. */
+  /** True if a path is excluded regardless of the selection. */
   ignores(path: string, isFolder: boolean): boolean {
+    return this.matchesRule(path, isFolder) || this.isSystemFile(path, isFolder)
+  }
+
+  /** True for a system file or iCloud stub that the folder does not have. */
+  isSystemFile(path: string, isFolder: boolean): boolean {
+    const matches = (!isFolder && evictedBy(path) !== undefined) || this.#systemFiles?.has(path, isFolder) === true
+    return matches && !this.sharedSystemFiles.has(path)
+  }
+
+  /** True if a path is ignored even if the folder has it. */
+  matchesRule(path: string, isFolder: boolean): boolean {
     const { root, home } = this.#deps
-    if (isOutOfTheWay(path) || `${root.at(path)}${sep}`.startsWith(`${home}${sep}`)) return true
-    return secondHome.test(path) || this.#ignores(path, isFolder)
+    if (isAsidePath(path) || `${root.at(path)}${sep}`.startsWith(`${home}${sep}`)) return true
+    return secondHome.test(path) || this.#ignores(path, isFolder) || this.#moved.has(path)
   }
 
-  /** True if other rules hold than those by which the disk was gone through last, in this process or an earlier one. */
+  /** Keeps the ignored files of renamed directories ignored; true if the exclusions changed. Needs the `turns` lock. */
+  async follow(renamed: Renamed): Promise<boolean> {
+    const before = [...this.#moved.paths]
+    if (!(await keepIgnored({ ...this.#deps, moved: this.#moved, ignores: this.#ignores }, renamed))) return false
+    this.needsScan ||= before.some((path) => !this.#moved.has(path))
+    await this.#deps.index.write([{ rules: 'moved' }])
+    await this.#forget()
+    return true
+  }
+
+  /** True if the rules have changed since the disk was last compared with the whole state, even across a restart. */
   get areNew(): boolean {
-    return this.#text !== undefined && nameOf(this.#text) !== this.#deps.memory.rules
+    return this.#text !== undefined && hashOfRules(this.#text) !== this.#deps.index.rules
   }
 
-  /** Reads the rules. Throws FOLDER_PAUSED if they cannot be read: nobody may be told what is to be left out. */
+  /** Reads the rules. Throws FOLDER_PAUSED if they are unreadable, because ignored files could otherwise be shared. */
   read(options: Abortable = {}): Promise<void> {
     return this.#reads.run(() => this.#read(options))
   }
 
   async #read(options: Abortable): Promise<void> {
     let text = await this.#readOnce(options)
-    // Editors save a file by taking it away first: what has just changed is looked at once more.
+    // Some editors remove a file while saving it, so read changed rules until they are stable.
     for (let before = this.#text ?? text; text !== before; text = await this.#readOnce(options)) {
       before = text
-      await sleep(this.#deps.clock, times.folderQuietMs)
+      await sleep(this.#deps.clock, diskLimits.quietMs)
     }
     if (text === this.#text) return
+    await this.#requireNotEvicted()
     await this.#deps.turns.run(async () => {
+      await this.#moved.setRules(text)
       this.#text = text
       this.#ignores = ignoring(text)
+      this.#systemFiles &&= new SystemFiles(text)
       this.needsScan = true
       if (this.areNew) await this.#forget()
     })
   }
 
-  /** The disk has been gone through by these rules. */
+  /** Records that the whole disk has been processed under the current rules. */
   async settled(): Promise<void> {
-    if (this.areNew) await this.#deps.memory.write([{ rules: nameOf(this.#text!) }])
+    if (this.areNew) await this.#deps.index.write([{ rules: hashOfRules(this.#text!) }])
   }
 
   async #readOnce(options: Abortable): Promise<string> {
-    const { files, root, memory } = this.#deps
+    const { files, root, index } = this.#deps
     const sharedFiles = new Map((await this.#readShared(options)).map((file) => [file.name, file]))
     const names = [...new Set([...ruleFileNames, ...sharedFiles.keys()])]
-    const present = await files.lookAll(names.map((name) => root.at(name)))
+    const present = await files.statAll(names.map((name) => root.at(name)))
     const rules: string[] = []
-    for (const [index, name] of names.entries()) {
+    for (const [at, name] of names.entries()) {
       const path = root.at(name)
-      const item = memory.get(name)?.item
+      const item = index.get(name)?.item
       const synced = item?.type === 'folder' ? undefined : item?.cid
-      const seen = present[index]
-      if (!(seen instanceof Error) && seen?.kind === 'link')
+      const stat = present[at]
+      if (!(stat instanceof Error) && stat?.kind === 'link')
         throw unreadableRules(path, 'it is a symbolic link; replace it with a file')
-      const local = seen && (await this.#readLocal(path))
+      const read = stat && (await this.#readLocal(path))
+      const isShared = sharedFiles.has(name) || item !== undefined
+      if (isShared) this.#unshared.delete(name)
+      const local = isShared ? read : this.#orDeleted(name, read)
       rules.push(...rulesInForce({ path, local, synced, shared: sharedFiles.get(name) }))
     }
-    return rulesText(rules, await this.#readSyncthing())
+    return rulesText(rules, this.#orDeleted(syncthingRulesName, await this.#readSyncthing()))
+  }
+
+  /**
+   * Returns `rules`, or those of a just-deleted ignore file until the deletions have settled. A move of the whole
+   * folder may delete an ignore file before the files that it hides.
+   */
+  #orDeleted<T>(name: string, rules: T | undefined): T | undefined {
+    const last = this.#unshared.get(name)
+    if (rules !== undefined) this.#unshared.set(name, { rules })
+    else if (last) {
+      last.haveEnded ??= this.#deps.expectDeletions()
+      if (last.haveEnded()) this.#unshared.delete(name)
+    }
+    return this.#unshared.get(name)?.rules as T | undefined
+  }
+
+  /** Throws if an unindexed ignore file is only in iCloud. The rules of an indexed file are in the shared state. */
+  async #requireNotEvicted(): Promise<void> {
+    const { files, root, index } = this.#deps
+    for (const name of [...ruleFileNames, syncthingRulesName].filter((name) => !index.get(name)))
+      if ((await files.stat(root.at(stubOf(name))).catch(() => undefined)) && !(await root.has(name)))
+        throw unreadableRules(root.at(name), 'it is only in iCloud; download it')
   }
 
   async #readSyncthing(): Promise<unknown> {
     const { files, root } = this.#deps
     const read = async (name: string): Promise<Uint8Array> => {
       const path = resolve(root.path, name)
-      const target = (await files.look(path))?.kind === 'link' && Buffer.from(await files.readLink(path)).toString()
+      const target = (await files.stat(path))?.kind === 'link' && Buffer.from(await files.readLink(path)).toString()
       return await files.read(target ? resolve(dirname(path), target) : path, limits.folderRulesBytesMax)
     }
     try {
-      const seen = await files.look(root.at(syncthingRulesName))
-      if (!seen || seen.kind === 'folder') return undefined
+      const stat = await files.stat(root.at(syncthingRulesName))
+      if (!stat || stat.kind === 'folder') return undefined
       return await readSyncthingRules(read, platform.name)
     } catch (error) {
       throw unreadableRules(root.at(syncthingRulesName), error)
     }
   }
 
-  /** A lean disk saves their content: an edit would destroy it, and no edit is reported before the rules have been read. */
+  /**
+   * Reads the ignore files of the shared state. A lean folder saves their content in the index, since a local edit
+   * would destroy its only copy, and no edit is reported before the rules have been read.
+   */
   async #readShared(options: Abortable): Promise<SharedRuleFile[]> {
-    const { memory, shared } = this.#deps
-    const before = memory.ruleFiles
+    const { index, shared } = this.#deps
+    const before = index.ruleFiles
     const saved = (cid: CID): Uint8Array | undefined => before.find((file) => file.cid.equals(cid))?.content
     const all = (await shared?.ruleFiles({ ...options, saved })) ?? []
     const ruleFiles = all.flatMap(({ cid, content }) => (content instanceof Error ? [] : [{ cid, content }]))
-    if (memory.leanBytes !== undefined && ruleFiles.some(({ cid }) => !saved(cid))) await memory.write([{ ruleFiles }])
+    if (index.leanBytes !== undefined && ruleFiles.some(({ cid }) => !saved(cid))) await index.write([{ ruleFiles }])
     return all
   }
 
@@ -172,21 +252,21 @@ export class LeftOut {
     }
   }
 
-  /** What lies there is not missed when it goes, and comes back when it belongs to the folder again. */
+  /** Drops excluded paths from the index, so that deleting them is not shared, and they are pulled again once they are included. */
   async #forget(): Promise<void> {
-    const { memory } = this.#deps
+    const { index } = this.#deps
     let gone: { forget: string }[] = []
-    for (const { path, item } of memory.all()) {
+    for (const { path, item } of index.all()) {
       if (!this.has(path, item.type === 'folder')) continue
       gone.push({ forget: path })
-      if (gone.length < limits.folderEditsAtOnce) continue
-      await memory.write(gone)
+      if (gone.length < folderLimits.editsAtOnce) continue
+      await index.write(gone)
       gone = []
     }
-    if (gone.length > 0) await memory.write(gone)
+    if (gone.length > 0) await index.write(gone)
   }
 }
 
-function nameOf(text: string): string {
+function hashOfRules(text: string): string {
   return text === '' ? '' : Buffer.from(sha256(Buffer.from(text))).toString('base64url')
 }

@@ -1,6 +1,7 @@
 // How often a folder is scanned and rehashed. The watcher only makes changes known sooner. Pure.
 
 import { times } from '../../../core/times.ts'
+import { folderLimits } from '../../limits.ts'
 import { diskLimits } from '../limits.ts'
 
 export interface ScanCost {
@@ -12,16 +13,25 @@ export interface ScanCost {
 /** `partial`: the watcher reports only what is done through this machine's mount. */
 export type WatcherCoverage = 'full' | 'partial' | 'none'
 
-const leastPauseMs = { full: times.folderScanWatchedMs, partial: times.folderRootMs, none: times.folderScanMs }
+const leastPauseMs = { full: diskLimits.scanWatchedMs, partial: folderLimits.rootMs, none: diskLimits.scanMs }
+
+/** Scans of a quiet folder take a thousandth of the time. */
+const quietPauseFactor = 1_000
 
 /** The time from the end of one scan to the start of the next. */
 export function scanPauseMs({ files, tookMs }: ScanCost, coverage: WatcherCoverage): number {
   const pauseMs = Math.max(leastPauseMs[coverage], diskLimits.scanPauseFactor * tookMs)
   if (files > diskLimits.promptFilesMax) return pauseMs
-  // A change may come just after one scan has passed it, and be the last that the next one finds.
-  return Math.min(pauseMs, Math.max(times.folderScanMs, tookMs, times.folderPromptMs - 2 * tookMs))
+  // Subtract two scans: a change may occur just after one scan has passed its file, and be found last by the next.
+  return Math.min(pauseMs, Math.max(diskLimits.scanMs, tookMs, times.folderPromptMs - 2 * tookMs))
+}
+
+/** The longer pause between scans while the watcher reports no events. Watchers mostly lose events in bursts. */
+export function quietPauseMs({ tookMs }: ScanCost): number {
+  const pauseMs = Math.min(times.batchEveryMs, Math.max(diskLimits.scanQuietMs, quietPauseFactor * tookMs))
+  return Math.max(pauseMs, diskLimits.scanPauseFactor * tookMs)
 }
 
 export function rehashPauseMs(tookMs: number): number {
-  return Math.max(times.folderRehashMs, diskLimits.rehashPauseFactor * tookMs)
+  return Math.max(diskLimits.rehashMs, diskLimits.rehashPauseFactor * tookMs)
 }

@@ -1,27 +1,27 @@
-// Recognizes a renamed file or directory at its new path. It keeps the mode and time that the disk cannot store, and where inodes
-// prove that it is the same file it is not read again.
+// Finds the previous index entry of a renamed file or directory. That preserves modes and times which the disk cannot
+// store, and avoids reading a file again where its inode proves that it is unchanged.
 
 import type { Clock } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
+import { isRounded } from '../../../content/files/system/file-id.ts'
 import { keyOfBlock, sha256Text } from '../../../core/block.ts'
-import { times } from '../../../core/times.ts'
 import { type Content, isUntouched } from '../decide.ts'
-import { type Known, type Memory, nameOf } from '../index/file-index.ts'
+import type { Inspected, Inspector } from '../fs/inspector.ts'
+import type { FileStat } from '../fs/user-files.ts'
+import { type FileIndex, type IndexEntry, nameOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
-import type { Looked, Looking } from '../fs/inspector.ts'
 import { Renames } from './renames.ts'
-import type { Seen } from '../fs/user-files.ts'
 
 interface OriginsDeps {
-  memory: Memory
-  looking: Looking
+  index: FileIndex
+  inspector: Inspector
   clock: Clock
 }
 
 export class Origins {
   renames: Renames
   readonly #deps: OriginsDeps
-  #departed = new Lru<string, Known>(diskLimits.originsKept)
+  #departed = new Lru<string, IndexEntry>(diskLimits.originsKept)
   #notedAtMs = 0
 
   constructor(deps: OriginsDeps) {
@@ -29,78 +29,88 @@ export class Origins {
     this.#deps = deps
   }
 
-  /** What was at this path may have moved. */
-  note(looked: Looked): void {
-    const { path, known, volume } = looked
-    if (known?.tag === undefined) return
-    this.renames.note(looked)
-    const { item, seen } = known
-    const keys = [inodeKey(seen)]
-    if (item.type !== 'link' && (!volume.modes || item.mode !== seen.mode || volume.timeStepMs > 1)) {
-      const names = item.type === 'folder' ? Array.from(this.#deps.memory.in(path), (each) => nameOf(each.path)) : []
-      keys.push(`path ${path}`, ...contentKeys(path, seen, item.type === 'file' ? item : names))
+  /** Records a changed path as the possible source of a rename. */
+  note(inspected: Inspected): void {
+    const { path, entry, volume } = inspected
+    if (entry?.tag === undefined) return
+    this.renames.note(inspected)
+    const { item, stat } = entry
+    const keys = [inodeKey(stat)]
+    if (item.type !== 'link' && (!volume.modes || item.mode !== stat.mode || volume.timeStepMs > 1)) {
+      const names = item.type === 'folder' ? Array.from(this.#deps.index.in(path), (each) => nameOf(each.path)) : []
+      keys.push(`path ${path}`, ...contentKeys(path, stat, item.type === 'file' ? item : names))
       // A remount turns a date outside the disk's range into any other.
-      if (item.type === 'file' && known.losses?.includes('date')) keys.push(`undated ${keyOfBlock(item.cid)}`)
+      if (item.type === 'file' && entry.losses?.includes('date')) keys.push(`undated ${keyOfBlock(item.cid)}`)
     }
     for (const key of keys) {
       const other = this.#departed.get(key)
-      // Of two that cannot be told apart, the more private one counts.
-      if (!other || key === keys[0] || other.path === path || openness(known) <= openness(other))
-        this.#departed.set(key, known)
+      // Of two indistinguishable entries, keep the one with the stricter mode.
+      if (!other || key === keys[0] || other.path === path || openness(entry) <= openness(other))
+        this.#departed.set(key, entry)
     }
     this.#notedAtMs = this.#deps.clock.monotonicMs()
   }
 
-  /** The file itself, untouched: only a directory above it was renamed. */
-  unchanged({ now, volume }: Looked): Known | undefined {
+  /** The old entry of a file that is unchanged, except that a directory above it was renamed. */
+  unchanged({ path, now, volume }: Inspected): IndexEntry | undefined {
     const origin = now?.kind === 'file' && volume.stableInodes ? this.#departed.get(inodeKey(now)) : undefined
-    return origin && now && isUntouched(origin.seen, now) ? origin : undefined
+    return origin && now && this.trustsId(origin, path, now) && isUntouched(origin.stat, now) ? origin : undefined
   }
 
-  /** What the entry at a path was before. A directory is identified by the names in it. */
-  of({ path, known, volume }: Looked, now: Seen, identity: Content | string[]): Known | undefined {
-    const isKnown = known?.tag !== undefined
-    // Without stable inodes, two files of the same time have the same mark.
-    const isSameFile = known?.seen.mark === now.mark && (volume.stableInodes || hasContent(known, identity))
-    if ((volume.modes && this.#departed.size === 0) || (isKnown && (now.kind === 'folder' || isSameFile))) return known
+  /**
+   * True if equal inode numbers prove identity. They must not be rounded, since adjacent numbers then collide, and the
+   * names must match, since some network drives report one number for many files.
+   */
+  trustsId(origin: IndexEntry, path: string, now: FileStat): boolean {
+    return !isRounded(origin.stat.inode) && !isRounded(now.inode) && nameOf(origin.path) === nameOf(path)
+  }
+
+  /** The previous index entry of the item now at a path. A directory is identified by the names in it. */
+  of({ path, entry, volume }: Inspected, now: FileStat, identity: Content | string[]): IndexEntry | undefined {
+    const isIndexed = entry?.tag !== undefined
+    // Without stable inodes, two files with the same time have the same fingerprint.
+    const isSameFile =
+      entry?.stat.fingerprint === now.fingerprint && (volume.stableInodes || hasContent(entry, identity))
+    if ((volume.modes && this.#departed.size === 0) || (isIndexed && (now.kind === 'folder' || isSameFile)))
+      return entry
     const byInode = volume.modes ? undefined : this.#departed.get(inodeKey(now))
     const [byName, byContent] = contentKeys(path, now, identity).map((key) => this.#departed.get(key))
-    if (byInode?.seen.mtimeMs === now.mtimeMs && hasContent(byInode, identity)) return byInode
+    if (byInode?.stat.mtimeMs === now.mtimeMs && hasContent(byInode, identity)) return byInode
     const undated = Array.isArray(identity) ? undefined : this.#departed.get(`undated ${keyOfBlock(identity.cid)}`)
     return (
       byName ??
       byContent ??
       (volume.modes ? undefined : this.#stored(now, identity)) ??
-      known ??
+      entry ??
       undated ??
       this.#departed.get(`path ${path}`) ??
       byInode
     )
   }
 
-  /** The old path may have been noticed before a restart, or not yet. */
-  #stored({ mtimeMs }: Seen, identity: Content | string[]): Known | undefined {
+  /** Searches the index by content and time, for an old path that was noticed before a restart or not yet at all. */
+  #stored({ mtimeMs }: FileStat, identity: Content | string[]): IndexEntry | undefined {
     if (Array.isArray(identity)) return undefined
-    return this.#deps.memory.unstored(identity.cid).find(({ seen }) => Math.abs(seen.mtimeMs - mtimeMs) < 2_000)
+    return this.#deps.index.unstored(identity.cid).find(({ stat }) => Math.abs(stat.mtimeMs - mtimeMs) < 2_000)
   }
 
-  /** To be called between passes. */
+  /** Forgets the possible sources of renames after `originsMs` without a new one. Call it between passes. */
   expire(): void {
-    if (this.#deps.clock.monotonicMs() - this.#notedAtMs <= times.folderOriginsMs) return
+    if (this.#deps.clock.monotonicMs() - this.#notedAtMs <= diskLimits.originsMs) return
     this.#departed = new Lru(diskLimits.originsKept)
     this.renames = new Renames(this.#deps)
   }
 }
 
-function hasContent({ item }: Known, identity: Content | string[]): boolean {
+function hasContent({ item }: IndexEntry, identity: Content | string[]): boolean {
   return Array.isArray(identity) || (item.type !== 'folder' && item.cid.equals(identity.cid))
 }
 
-function inodeKey({ kind, device, inode }: Seen): string {
+function inodeKey({ kind, device, inode }: FileStat): string {
   return `${kind} ${device} ${inode}`
 }
 
-function contentKeys(path: string, { mtimeMs }: Seen, identity: Content | string[]): string[] {
+function contentKeys(path: string, { mtimeMs }: FileStat, identity: Content | string[]): string[] {
   // A remount rounds the times that FAT has answered from its cache.
   const key = Array.isArray(identity)
     ? sha256Text(identity.toSorted().join('/'), 'hex')
@@ -108,6 +118,6 @@ function contentKeys(path: string, { mtimeMs }: Seen, identity: Content | string
   return [`${key} ${nameOf(path)}`, key]
 }
 
-function openness({ item }: Known): number {
+function openness({ item }: IndexEntry): number {
   return item.type === 'link' ? 0 : item.mode & 0o077
 }

@@ -3,24 +3,25 @@
 import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
-import { limits } from '../../../core/limits.ts'
-import type { BlockWriter } from '../../../core/ports.ts'
 import { AddRun } from '../../../content/files/add/add-file.ts'
 import { Lanes } from '../../../content/files/lanes.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
 import { type Part, partOf, symlinkBlock } from '../../../content/files/unixfs/unixfs.ts'
+import { limits } from '../../../core/limits.ts'
+import type { BlockWriter } from '../../../core/ports.ts'
 import { ruleFileNames } from '../../ignore/patterns.ts'
+import { folderLimits } from '../../limits.ts'
 import type { FolderMode, FolderState, Item, Loss } from '../../types.ts'
-import type { Databases } from '../sqlite/databases.ts'
 import { type Content, hasSameBytes, itemOf } from '../decide.ts'
-import { diskLimits } from '../limits.ts'
-import type { Looked } from '../fs/inspector.ts'
-import type { Origins } from './origins.ts'
-import type { Reports } from '../reports.ts'
+import type { Inspected } from '../fs/inspector.ts'
 import type { Root } from '../fs/root.ts'
+import type { FileStat, UserFiles } from '../fs/user-files.ts'
+import { diskLimits } from '../limits.ts'
+import type { Reports } from '../reports.ts'
+import type { Databases } from '../sqlite/databases.ts'
 import { hasDatabaseSize } from '../sqlite/journals.ts'
 import type { Storage } from '../storage.ts'
-import type { Seen, UserFiles } from '../fs/user-files.ts'
+import type { Origins } from './origins.ts'
 import { groupsOf } from './walk.ts'
 
 interface ReadingDeps {
@@ -36,7 +37,7 @@ interface ReadingDeps {
 }
 
 export interface Read {
-  looked: Looked
+  inspected: Inspected
   /** Undefined: nothing that can be shared is there. */
   item: Item | undefined
   unsent: readonly Loss[]
@@ -45,7 +46,7 @@ export interface Read {
 /** `busy`: paths that changed meanwhile. Unreadable ones are reported, and are in neither list. */
 export async function readChanged(
   deps: ReadingDeps,
-  all: readonly Looked[],
+  all: readonly Inspected[],
   { writer, signal }: Abortable & { writer: BlockWriter },
 ): Promise<{ read: Read[]; busy: string[] }> {
   const { problems } = deps.reports
@@ -55,26 +56,31 @@ export async function readChanged(
   const options = { profile: defaultProfile, signal: lanes.signal }
   const [locating, copying] = [new AddRun(deps.storage.writerFor(writer), options), new AddRun(writer, options)]
   const small = await addSmall(deps, locating, changed)
-  const readOne = async (looked: Looked, now: Seen): Promise<void> => {
-    const { path } = looked
-    // No file has the bytes of a database with its log, and ignore rules must stay readable while their file is edited.
+  const readOne = async (inspected: Inspected, now: FileStat): Promise<void> => {
+    const { path } = inspected
+    // Copied even in a lean folder: a database merged with its log is in no file, and ignore rules must survive an
+    // edit.
     const run = now.journal !== undefined || ruleFileNames.includes(path) ? copying : locating
     try {
       const content =
-        now.kind === 'folder' ? undefined : (small.get(path) ?? (await readContent(deps, run, looked, now)))
-      read.push(await describe(deps, looked, now, content))
+        now.kind === 'folder' ? undefined : (small.get(path) ?? (await readContent(deps, run, inspected, now)))
+      read.push(await describe(deps, inspected, now, content))
       if (content) problems.delete(path)
     } catch (error) {
       const code = codeOf(error) ?? ''
       if (['FILE_CHANGED', 'NOT_FOUND_PATH', 'SPECIAL_FILE', 'TARGET_EXISTS'].includes(code)) busy.push(path)
-      else if (['PERMISSION', 'DISK_FAILED', 'FILE_IN_USE'].includes(code)) problems.set(path, sentenceOf(error))
+      else if (['PERMISSION', 'DISK_FAILED', 'FILE_IN_USE'].includes(code))
+        problems.set(
+          path,
+          `${now.isPlaceholder ? 'it could not be downloaded from its cloud: ' : ''}${sentenceOf(error)}`,
+        )
       else throw error
     }
   }
-  for (const looked of changed) {
-    const { now } = looked
-    if (!now || now.kind === 'other') read.push({ looked, item: undefined, unsent: [] })
-    else await lanes.start(() => readOne(looked, now))
+  for (const inspected of changed) {
+    const { now } = inspected
+    if (!now || now.kind === 'other') read.push({ inspected, item: undefined, unsent: [] })
+    else await lanes.start(() => readOne(inspected, now))
   }
   await lanes.idle()
   return { read: await withEarlyDates(deps, read, { signal }), busy }
@@ -82,26 +88,29 @@ export async function readChanged(
 
 /** Dates before 1970 become 1970 while the state cannot store them. A later scan shares them. */
 async function withEarlyDates({ state, mode }: ReadingDeps, all: Read[], options: Abortable): Promise<Read[]> {
-  const isEarly = ({ looked, item }: Read): boolean =>
-    item?.type === 'file' && item.mtimeMs <= 0 && looked.now!.mtimeMs < 0
+  const isEarly = ({ inspected, item }: Read): boolean =>
+    item?.type === 'file' && item.mtimeMs <= 0 && inspected.now!.mtimeMs < 0
   if (mode === 'receive' || !all.some(isEarly)) return all
   const isAdmitted = (await state.admitEarlyDates?.(options)) ?? true
   return all.map((one) => {
     if (one.item?.type !== 'file' || !isEarly(one)) return one
-    if (isAdmitted) return { ...one, item: { ...one.item, mtimeMs: one.item.mtimeMs || one.looked.now!.mtimeMs } }
+    if (isAdmitted) return { ...one, item: { ...one.item, mtimeMs: one.item.mtimeMs || one.inspected.now!.mtimeMs } }
     return { ...one, item: { ...one.item, mtimeMs: 0 }, unsent: ['early date', ...one.unsent] }
   })
 }
 
-export function mayCommitSoon({ now }: Pick<Looked, 'now'>, clock: Clock): boolean {
+export function mayCommitSoon({ now }: Pick<Inspected, 'now'>, clock: Clock): boolean {
   return Math.abs(clock.nowMs() - now!.changedMs) < diskLimits.databaseLockWaitMs
 }
 
-/** A database that SQLite is writing is `busy` at first, since a commit releases its lock without an event, and a problem later. */
+/**
+ * Filters out the databases that SQLite is writing. They are `busy`, and so polled, since a commit releases its lock
+ * without an event. After `databaseLockWaitMs` they are reported as a problem instead.
+ */
 async function withoutTransactions(
   { databases, reports, clock }: ReadingDeps,
-  all: readonly Looked[],
-): Promise<{ changed: Looked[]; busy: string[] }> {
+  all: readonly Inspected[],
+): Promise<{ changed: Inspected[]; busy: string[] }> {
   const hot = all.filter(({ journals }) => journals.isHot).map(({ path }) => path)
   const locked = new Set([...hot, ...(await databases.inTransaction(all))])
   const busy: string[] = []
@@ -118,59 +127,63 @@ async function withoutTransactions(
 
 async function describe(
   { files, root, origins }: ReadingDeps,
-  looked: Looked,
-  now: Seen,
+  inspected: Inspected,
+  now: FileStat,
   content: Content | undefined,
 ): Promise<Read> {
-  const { path, volume } = looked
+  const { path, volume } = inspected
   const place = root.at(path)
   const identity = content ?? (volume.modes ? [] : (await files.list(place).catch(() => ({ names: [] }))).names)
-  const item = itemOf(origins.of(looked, now, identity), now, content, volume)
+  const item = itemOf(origins.of(inspected, now, identity), now, content, volume)
   // Directories inherit the setgid bit, so only the topmost one is reported.
-  if (now.kind === 'folder' && looked.parent?.unsent?.includes('special mode')) return { looked, item, unsent: [] }
+  if (now.kind === 'folder' && inspected.parent?.unsent?.includes('special mode'))
+    return { inspected, item, unsent: [] }
   const hasMore = now.kind === 'file' && (await files.hasExtendedAttributes(place))
-  return { looked, item, unsent: [...(now.unsent ?? []), ...(hasMore ? (['local attributes'] as const) : [])] }
+  return { inspected, item, unsent: [...(now.unsent ?? []), ...(hasMore ? (['local attributes'] as const) : [])] }
 }
 
-/** Small files are read together, as far as nobody is writing to them. */
-async function addSmall(deps: ReadingDeps, run: AddRun, changed: readonly Looked[]): Promise<Map<string, Content>> {
+/** Reads small files in batches. Files that are being written are omitted. */
+async function addSmall(deps: ReadingDeps, run: AddRun, changed: readonly Inspected[]): Promise<Map<string, Content>> {
   const { files, root } = deps
-  const isSmall = ({ path, now, journals }: Looked): boolean =>
+  const isSmall = ({ path, now, journals }: Inspected): boolean =>
     now?.kind === 'file' &&
     !ruleFileNames.includes(path) &&
     now.sizeBytes <= limits.inlineBytesMax &&
     journals.paths.length === 0
-  const small = changed.filter((looked) => isSmall(looked) && !movedContent(deps, looked)).map(({ path }) => path)
+  const small = changed
+    .filter((inspected) => isSmall(inspected) && !movedContent(deps, inspected))
+    .map(({ path }) => path)
   const found = new Map<string, Content>()
-  for (const paths of groupsOf(small.length > 1 ? small : [], limits.folderEditsAtOnce)) {
+  for (const paths of groupsOf(small.length > 1 ? small : [], folderLimits.editsAtOnce)) {
     const parts = await files.addAll(
       run,
       paths.map((path) => root.at(path)),
     )
     for (const [at, part] of parts.entries()) if (part) found.set(paths[at]!, contentOf(part))
   }
-  // A transaction may have begun since a database was looked at.
+  // A transaction may have begun since a database was inspected.
   const sized = changed.filter(({ path, now }) => found.has(path) && hasDatabaseSize(now!))
-  const after = await files.lookAll(sized.map(({ path }) => root.at(path)))
+  const after = await files.statAll(sized.map(({ path }) => root.at(path)))
   for (const [at, { path, now }] of sized.entries()) {
-    const seen = after[at]
-    if (!seen || seen instanceof Error || !hasSameBytes(now!, seen)) found.delete(path)
+    const stat = after[at]
+    if (!stat || stat instanceof Error || !hasSameBytes(now!, stat)) found.delete(path)
   }
   return found
 }
 
-async function readContent(deps: ReadingDeps, run: AddRun, looked: Looked, now: Seen): Promise<Content> {
+async function readContent(deps: ReadingDeps, run: AddRun, inspected: Inspected, now: FileStat): Promise<Content> {
   const { files, root, databases } = deps
-  if (now.kind === 'file') return movedContent(deps, looked) ?? contentOf(await databases.add(run, looked.path, now))
-  const target = await files.readLink(root.at(looked.path))
+  if (now.kind === 'file')
+    return movedContent(deps, inspected) ?? contentOf(await databases.add(run, inspected.path, now))
+  const target = await files.readLink(root.at(inspected.path))
   const block = symlinkBlock(defaultProfile, target)
   await run.put(block)
   return { cid: block.cid, dagBytes: partOf(block, 0).tsize, sizeBytes: target.byteLength }
 }
 
-/** Of a file that need not be read, because only a directory above it was renamed. */
-function movedContent({ origins, storage }: ReadingDeps, looked: Looked): Content | undefined {
-  const moved = origins.unchanged(looked)?.item
+/** The content of a file that need not be read, because only a directory above it was renamed. */
+function movedContent({ origins, storage }: ReadingDeps, inspected: Inspected): Content | undefined {
+  const moved = origins.unchanged(inspected)?.item
   if (moved?.type !== 'file' || !storage.hasContent(moved.cid)) return undefined
   return { cid: moved.cid, sizeBytes: moved.sizeBytes, dagBytes: moved.dagBytes }
 }

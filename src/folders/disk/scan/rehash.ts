@@ -2,21 +2,21 @@
 // It works in slices with long pauses, so that disks can sleep, and continues after a restart where it stopped.
 import { relative, sep } from 'node:path'
 import type { Abortable } from '../../../base/abort.ts'
-import { batchAt } from '../../../core/activities.ts'
-import { limits } from '../../../core/limits.ts'
-import { times } from '../../../core/times.ts'
 import { discardingWriter } from '../../../content/files/add/add.ts'
 import { AddRun } from '../../../content/files/add/add-file.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
-import { isSameLook, isUntouched } from '../decide.ts'
-import type { Known } from '../index/file-index.ts'
-import { type Hidden, isHidden, type Looked } from '../fs/inspector.ts'
-import type { Shared } from '../parts.ts'
+import { batchAt } from '../../../core/activities.ts'
+import { limits } from '../../../core/limits.ts'
+import { isSameStat, isUntouched } from '../decide.ts'
+import { type Inaccessible, type Inspected, isInaccessible } from '../fs/inspector.ts'
 import { mayChangeUnseen, unverified } from '../holds/bit-rot.ts'
+import type { IndexEntry } from '../index/file-index.ts'
+import { diskLimits } from '../limits.ts'
+import type { DiskParts } from '../parts.ts'
 import { groupsOf } from './walk.ts'
 
-interface RehashDeps extends Shared {
-  /** Is told of each file that has to be taken in again. */
+interface RehashDeps extends DiskParts {
+  /** Called for each file that must be scanned again. */
   onChanged: (path: string) => void
 }
 
@@ -24,42 +24,44 @@ const filesAtOnce = 200
 
 export class Rehash {
   readonly #deps: RehashDeps
-  /** A batch was missed before this start. A machine that is never on at the time of one must rehash too. */
+  /**
+   * Set at startup unless `isDoneForBatch`, so that a machine which is always off at the scheduled times rehashes too.
+   */
   isOverdue: boolean
-  /** When a pass ended that fitted into one slice. Storing each would cost every folder a write in every batch. */
+  /** The end of the last pass, if not stored yet. Storing every short pass would cost each folder a periodic write. */
   #unstoredAtMs: number | undefined
 
   constructor(deps: RehashDeps) {
     this.#deps = deps
-    const { memory } = deps
-    const isEmpty = memory.all().take(1).toArray().length === 0
+    const { index } = deps
+    const isEmpty = index.all().take(1).toArray().length === 0
     this.isOverdue = !isEmpty && !this.isDoneForBatch
   }
 
   /** When the last pass ended. After a crash it may be an earlier one. */
   get doneAtMs(): number | undefined {
-    return this.#unstoredAtMs ?? this.#deps.memory.rehash.doneAtMs
+    return this.#unstoredAtMs ?? this.#deps.index.rehash.doneAtMs
   }
 
-  /** A pass has ended since the last batch of checks began. */
+  /** True if a pass has ended in the current period of `times.batchEveryMs`. */
   get isDoneForBatch(): boolean {
     return batchAt(this.doneAtMs ?? 0) === batchAt(this.#deps.clock.nowMs())
   }
 
   async close(): Promise<void> {
-    const { memory } = this.#deps
-    if (this.#unstoredAtMs !== undefined && memory.opening) await this.#store(memory.rehash.after)
+    const { index } = this.#deps
+    if (this.#unstoredAtMs !== undefined && index.opening) await this.#store(index.rehash.after)
   }
 
   async #store(after: string | undefined): Promise<void> {
-    await this.#deps.memory.write([{ rehash: { after, doneAtMs: this.doneAtMs } }])
+    await this.#deps.index.write([{ rehash: { after, doneAtMs: this.doneAtMs } }])
     this.#unstoredAtMs = undefined
   }
 
   /** The next slice of the current pass. */
   async slice(options: Abortable): Promise<void> {
-    const { memory, clock } = this.#deps
-    await this.#check(memory.rehash.after, clock.monotonicMs() + times.folderRehashSliceMs, options)
+    const { index, clock } = this.#deps
+    await this.#check(index.rehash.after, clock.monotonicMs() + diskLimits.rehashSliceMs, options)
     this.isOverdue = false
   }
 
@@ -68,82 +70,87 @@ export class Rehash {
     await this.#check(undefined, Number.POSITIVE_INFINITY, options)
   }
 
-  /** The store has lost a block. A file that shares its bytes with the store may be damaged too. */
+  /**
+   * Has these files read again after the store lost a block of theirs: a file that shares its bytes may be damaged too.
+   */
   async checkFilesAt(places: readonly string[]): Promise<void> {
-    const { memory, root } = this.#deps
+    const { index, root } = this.#deps
     const paths = places.map((place) => relative(root.path, place).replaceAll(sep, '/'))
-    const verified = paths.flatMap((path) => memory.get(path) ?? []).filter(({ seen }) => seen.changedMs > 0)
-    const looked = verified.length > 0 ? await this.#deps.looking.at(verified.map(({ path }) => path)) : []
-    const isAsBefore = (each: Looked | Hidden, { seen }: Known): boolean =>
-      !isHidden(each) && isSameLook(seen, each.now)
-    await this.#distrust(verified.filter((known, at) => isAsBefore(looked[at]!, known)))
+    const verified = paths.flatMap((path) => index.get(path) ?? []).filter(({ stat }) => stat.changedMs > 0)
+    const inspected = verified.length > 0 ? await this.#deps.inspector.at(verified.map(({ path }) => path)) : []
+    const isAsBefore = (each: Inspected | Inaccessible, { stat }: IndexEntry): boolean =>
+      !isInaccessible(each) && isSameStat(stat, each.now)
+    await this.#distrust(verified.filter((entry, at) => isAsBefore(inspected[at]!, entry)))
   }
 
-  /** Records how far it has come. */
+  /** Rehashes files until `untilMs`, and records its progress. */
   async #check(after: string | undefined, untilMs: number, { signal }: Abortable): Promise<void> {
-    const { files, memory, root, looking, databases, clock } = this.#deps
-    const rows = memory.all(after).filter(({ item }) => item.type === 'file')
+    const { files, index, root, inspector, databases, clock } = this.#deps
+    const rows = index.all(after).filter(({ item }) => item.type === 'file')
     for (const group of groupsOf(rows, filesAtOnce)) {
       const run = new AddRun(discardingWriter, { profile: defaultProfile, signal })
-      const looked = (await looking.at(group.map(({ path }) => path))).flatMap((each) =>
-        !isHidden(each) && each.known && each.now && !each.isJournal && isUntouched(each.known.seen, each.now)
-          ? [each]
-          : [],
+      const inspected = (await inspector.at(group.map(({ path }) => path))).flatMap((each) =>
+        !isInaccessible(each) && isRehashed(each) ? [each] : [],
       )
-      const untouched = looked.map(({ known }) => known!)
-      const closed = await this.#closedAmong(looked)
+      const untouched = inspected.map(({ entry }) => entry!)
+      const closed = await this.#closedAmong(inspected)
       const small = untouched.filter(
-        ({ seen }) => seen.sizeBytes <= limits.inlineBytesMax && seen.journal === undefined,
+        ({ stat }) => stat.sizeBytes <= limits.inlineBytesMax && stat.journal === undefined,
       )
       const parts = await files.addAll(
         run,
         small.map(({ path }) => root.at(path)),
       )
-      const [changed, settled]: [Known[], Known[]] = [[], []]
+      const [changed, settled]: [IndexEntry[], IndexEntry[]] = [[], []]
       let stoppedAt: string | undefined
-      for (const known of untouched) {
-        const { path, item, seen } = known
-        // A file that cannot be read is taken in again as well, which reports the reason.
-        const part = parts[small.indexOf(known)] ?? (await databases.add(run, path, seen).catch(() => undefined))
+      for (const entry of untouched) {
+        const { path, item, stat } = entry
+        // An unreadable file is scanned again too, which reports the reason.
+        const part = parts[small.indexOf(entry)] ?? (await databases.add(run, path, stat).catch(() => undefined))
         signal?.throwIfAborted()
-        if (item.type === 'file' && !part?.cid.equals(item.cid)) changed.push(known)
-        else if (closed.has(path)) settled.push(known)
+        if (item.type === 'file' && !part?.cid.equals(item.cid)) changed.push(entry)
+        else if (closed.has(path)) settled.push(entry)
         if (clock.monotonicMs() < untilMs) continue
         stoppedAt = path
         break
       }
-      await this.#update(settled, (known) => ({ ...known, mayChangeUnseen: undefined }))
+      await this.#update(settled, (entry) => ({ ...entry, mayChangeUnseen: undefined }))
       await this.#distrust(changed)
       if (stoppedAt !== undefined) return await this.#store(stoppedAt)
     }
-    await memory.sweepUnstored()
+    await index.sweepUnstored()
     this.#unstoredAtMs = clock.nowMs()
-    if (memory.rehash.after !== undefined) await this.#store(undefined)
+    if (index.rehash.after !== undefined) await this.#store(undefined)
   }
 
   /** Files that could change unseen when they were last read, and no longer can. */
-  async #closedAmong(looked: readonly Looked[]): Promise<Set<string>> {
-    const { looking, clock } = this.#deps
-    const marked = looked.filter(({ known }) => known!.mayChangeUnseen)
-    return new Set(marked.map(({ path }) => path)).difference(await mayChangeUnseen(looking, marked, clock.nowMs()))
+  async #closedAmong(inspected: readonly Inspected[]): Promise<Set<string>> {
+    const { inspector, clock } = this.#deps
+    const marked = inspected.filter(({ entry }) => entry!.mayChangeUnseen)
+    return new Set(marked.map(({ path }) => path)).difference(await mayChangeUnseen(inspector, marked, clock.nowMs()))
   }
 
-  /** Together, so that two files that were swapped are recognized as each other. */
-  async #distrust(changed: readonly Known[]): Promise<void> {
-    await this.#update(changed, (known) => ({ ...known, seen: unverified(known.seen) }))
+  /** Marks files to be read again. It uses one write, so that the scanner recognizes two files that were swapped. */
+  async #distrust(changed: readonly IndexEntry[]): Promise<void> {
+    await this.#update(changed, (entry) => ({ ...entry, stat: unverified(entry.stat) }))
     for (const { path } of changed) this.#deps.onChanged(path)
   }
 
-  /** Leaves out those that have been read again meanwhile. */
-  async #update(all: readonly Known[], change: (known: Known) => Known): Promise<void> {
-    const { memory, turns } = this.#deps
+  /** Applies `change` to index entries, except those that have been scanned again meanwhile. */
+  async #update(all: readonly IndexEntry[], change: (entry: IndexEntry) => IndexEntry): Promise<void> {
+    const { index, turns } = this.#deps
     if (all.length === 0) return
     await turns.run(async () => {
-      const current = all.flatMap(({ path, tag, seen }) => {
-        const known = memory.get(path)
-        return known && known.tag === tag && isUntouched(known.seen, seen) ? [known] : []
+      const current = all.flatMap(({ path, tag, stat }) => {
+        const entry = index.get(path)
+        return entry && entry.tag === tag && isUntouched(entry.stat, stat) ? [entry] : []
       })
-      await memory.write(current.map((known) => ({ known: change(known) })))
+      await index.write(current.map((entry) => ({ entry: change(entry) })))
     })
   }
+}
+
+/** True for a file that looks unchanged, except journals, and cloud placeholders, which a read would download. */
+function isRehashed({ entry, now, isJournal }: Inspected): boolean {
+  return entry !== undefined && now !== undefined && !isJournal && !now.isPlaceholder && isUntouched(entry.stat, now)
 }

@@ -1,46 +1,54 @@
-// Finding what somebody has done on this disk, and telling the folder. Whatever may have changed is looked at again just before it is
-// read, alone: nothing is written out meanwhile. A file that is being written waits. Missing means deleted only where the folder above
-// can be read and nothing else hides it.
+// Detects local changes and reports them to the shared state. Each candidate is inspected again just before it is read,
+// under the `turns` lock, so that no remote change is applied meanwhile. A file that is being written waits. A missing
+// path counts as deleted only if its parent is readable and nothing else hides it.
 
 import type { Abortable } from '../../../base/abort.ts'
 import { sleep } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
-import { codecs } from '../../../core/block.ts'
-import { limits } from '../../../core/limits.ts'
-import { times } from '../../../core/times.ts'
 import { discardingWriter } from '../../../content/files/add/add.ts'
 import { Lanes } from '../../../content/files/lanes.ts'
+import { codecs } from '../../../core/block.ts'
+import { limits } from '../../../core/limits.ts'
+import { ruleFileNames } from '../../ignore/patterns.ts'
+import { folderLimits } from '../../limits.ts'
 import { type Edit, unappliedKinds } from '../../types.ts'
-import { isRacy, isSameContent, isSameItem, isSameLook, isUntouched } from '../decide.ts'
+import { isRacy, isSameContent, isSameItem, isSameStat, isUntouched } from '../decide.ts'
+import { type Inspected, isInaccessible, statsAtOnce } from '../fs/inspector.ts'
+import type { FileStat, UserFiles } from '../fs/user-files.ts'
+import { asBefore, marked, mayChangeUnseen, suspectEdit, suspectHold, suspectsAmong } from '../holds/bit-rot.ts'
 import { isOwnConflictCopy } from '../holds/existing-files.ts'
-import { Growing } from './growing-files.ts'
 import { isStillHeld } from '../holds/held-files.ts'
-import { type Change, folderOf, type Known } from '../index/file-index.ts'
-import { isHidden, type Looked } from '../fs/inspector.ts'
+import { type IndexChange, type IndexEntry, parentOf } from '../index/file-index.ts'
+import { diskLimits } from '../limits.ts'
+import type { DiskParts } from '../parts.ts'
+import { databaseOf, inTransactionText } from '../sqlite/journals.ts'
+import { StoredJournals } from '../sqlite/stored-journals.ts'
+import type { Stored } from '../storage.ts'
+import { GrowingFiles } from './growing-files.ts'
+import type { ScanCost } from './intervals.ts'
+import { LateMoves } from './late-moves.ts'
 import type { Origins } from './origins.ts'
-import type { Shared } from '../parts.ts'
 import { mayCommitSoon, type Read, readChanged } from './read-items.ts'
 import { inRenameOrder } from './rename-order.ts'
 import type { Origin } from './renames.ts'
-import type { ScanCost } from './intervals.ts'
-import { databaseOf, inTransactionText } from '../sqlite/journals.ts'
-import type { Stored } from '../storage.ts'
-import { StoredJournals } from '../sqlite/stored-journals.ts'
-import { asBefore, marked, mayChangeUnseen, suspectEdit, suspectHold, suspectsAmong } from '../holds/bit-rot.ts'
-import type { Seen, UserFiles } from '../fs/user-files.ts'
 import { groupsOf, hasOtherInode, Walk, type WalkOptions } from './walk.ts'
 
-export interface FindingDeps extends Shared {
+export interface ScannerDeps extends DiskParts {
   origins: Origins
-  /** Is told when a damaged file has to be written again. */
+  /** The paths that the watcher has reported since the current pass took its own. */
+  queued: () => ReadonlySet<string>
+  /** Called when a damaged file must be written again. */
   onDamaged: (path: string) => void
 }
 
-export class Finding {
-  readonly #deps: FindingDeps
-  readonly #growing = new Growing()
+export class Scanner {
+  readonly #deps: ScannerDeps
+  readonly #growing = new GrowingFiles()
   readonly #journals: StoredJournals
-  /** Paths to look at again soon. `busy`: somebody is writing there. `racy`: it has been taken in, and may change unseen. */
+  readonly #lateMoves: LateMoves
+  /** The index was empty when the last scan began, so nothing that it finds was moved. */
+  #isImporting = false
+  /** Paths to check again soon. `busy`: it is being written. `racy`: it was indexed, but may change without a new timestamp. */
   readonly again = new Map<string, 'busy' | 'racy'>()
   /** One of the paths that wait for a member's upgrade. */
   #awaitingUpgrade: string | undefined
@@ -48,106 +56,156 @@ export class Finding {
   reported = 0
   /** Changed paths that are being read now. */
   #reading = 0
-  /** All the time that went into waiting and reading. */
+  /** The total time spent waiting and reading. */
   #readMs = 0
 
-  constructor(deps: FindingDeps) {
+  constructor(deps: ScannerDeps) {
     this.#deps = deps
     this.#journals = new StoredJournals(deps)
+    this.#lateMoves = new LateMoves(deps)
   }
 
   /** Changes that have been noticed and are not in the folder yet. */
   get pending(): number {
-    return this.again.values().reduce((sum, why) => sum + Number(why === 'busy'), this.#reading)
+    const busy = this.again.values().reduce((sum, why) => sum + Number(why === 'busy'), 0)
+    return busy + Math.max(this.#reading, this.#deps.deletions.delayed.size)
   }
 
-  /** Looks at everything. */
+  /** Scans the whole folder. */
   async scan({ makeWay, checksStorage, ...options }: Abortable & WalkOptions): Promise<ScanCost> {
-    const { files, clock, reports, localChanges } = this.#deps
+    const { files, clock, reports, localChanges, stubs } = this.#deps
     const beganMs = clock.monotonicMs() - this.#readMs
     const walk = new Walk(this.#deps, await files.mountPoints(), { makeWay, checksStorage })
-    for (const findings of [reports.problems, localChanges.found]) findings.beginScan()
+    for (const findings of [reports.problems, localChanges.found, stubs.unindexed]) findings.beginScan()
     this.#awaitingUpgrade = undefined
-    await this.#deps.rolledBack.beginScan()
-    await this.#takeAll(walk.all(), { ...options, makeWay })
-    await this.lookAtHeld(this.#deps.held.paths, options)
-    await this.#deps.rolledBack.endScan()
-    for (const findings of [reports.problems, localChanges.found]) findings.endScan()
+    await this.#deps.rollbackDetector.beginScan()
+    this.#isImporting = this.#deps.index
+      .in('')
+      .take(ruleFileNames.length + 1)
+      .every(({ path }) => ruleFileNames.includes(path))
+    await this.#processAll(this.#withOldPaths(walk.all()), { ...options, makeWay })
+    this.#isImporting = false
+    await this.checkHeld(this.#deps.held.paths, options)
+    await this.#deps.rollbackDetector.endScan()
+    for (const findings of [reports.problems, localChanges.found, stubs.unindexed]) findings.endScan()
     return { files: walk.files, tookMs: clock.monotonicMs() - this.#readMs - beganMs }
   }
 
-  /** The same for single paths at which something may have happened. */
-  async lookAt(paths: ReadonlySet<string>, options: Abortable = {}): Promise<void> {
+  /** Scans only these paths. */
+  async checkPaths(paths: ReadonlySet<string>, options: Abortable = {}): Promise<void> {
     const stale = new Set(paths.values().filter((path) => this.again.has(path)))
     const walk = new Walk(this.#deps, await this.#deps.files.mountPoints())
-    await this.#takeAll(walk.at(paths), options, stale)
+    await this.#processAll(this.#withOldPaths(walk.at(paths)), options, stale)
     for (const path of stale) this.again.delete(path)
   }
 
-  /** A walk passes over a path that is as the index has it, or that is neither known nor there. A hold on it may have ended. */
-  async lookAtHeld(paths: readonly string[], options: Abortable): Promise<void> {
-    if (paths.length > 0) await this.#takeAll(paths.toSorted().reverse(), options)
+  /** Checks paths that were held or delayed. A walk would skip paths that match the index, or are neither indexed nor present. */
+  async checkHeld(paths: readonly string[], options: Abortable): Promise<void> {
+    if (paths.length > 0) await this.#processAll(paths.toSorted().reverse(), options)
   }
 
-  /** Removes from `unseen` each path that it takes. */
-  async #takeAll(
+  /** Yields the walked paths, then the watcher's queue if it may have the old path of a move made during the walk. */
+  async *#withOldPaths(walked: AsyncIterable<string>): AsyncGenerator<string> {
+    const { files, index, queued } = this.#deps
+    let hasNew = false
+    for await (const path of walked) {
+      hasNew ||= !index.get(path)
+      yield path
+    }
+    if (hasNew && (await this.#isQueuedMissing()))
+      yield* new Walk(this.#deps, await files.mountPoints()).at([...queued()])
+  }
+
+  /** True if an indexed path has vanished since the pass began. */
+  async #isQueuedMissing(known: readonly Read[] = []): Promise<boolean> {
+    const { files, index, root, queued } = this.#deps
+    const others = queued().difference(new Set(known.map(({ inspected }) => inspected.path)))
+    const indexed = others
+      .values()
+      .take(statsAtOnce)
+      .filter((path) => index.get(path))
+    const places = Array.from(indexed, (path) => root.at(path))
+    return places.length > 0 && (await files.statAll(places)).includes(undefined)
+  }
+
+  /** Processes paths in batches, and removes each from `unvisited`. */
+  async #processAll(
     paths: AsyncIterable<string> | string[],
     { makeWay, ...options }: Abortable & WalkOptions,
-    unseen?: Set<string>,
+    unvisited?: Set<string>,
   ): Promise<void> {
-    const { memory, origins, turns, clock } = this.#deps
+    const { index, origins, turns, clock } = this.#deps
     origins.expire()
+    this.#lateMoves.expire()
     const some = new Set<string>()
-    let most: number = limits.folderEditsAtOnce
-    const take = async () => {
+    let most: number = folderLimits.editsAtOnce
+    const processBatch = async () => {
       const batch = [...some]
       some.clear()
       if (batch.length === 0) return
       // A rule may have been added since these paths were listed.
-      await this.#deps.leftOut.read(options)
+      await this.#deps.exclusions.read(options)
       const askedMs = clock.monotonicMs()
       const bytes = await turns.run(() => {
         this.#readMs += clock.monotonicMs() - askedMs
-        return this.#take(batch, options)
+        return this.#processBatch(batch, options)
       })
-      // Each batch writes anew the blocks of the map in which its names are. Of small files there are more in one.
-      const isSmall = bytes <= limits.folderEditsBytes
-      most = isSmall ? Math.min(2 * most, limits.folderSmallEditsAtOnce) : limits.folderEditsAtOnce
+      // Each batch rewrites the map blocks that contain its names, so small files get larger batches.
+      const isSmall = bytes <= diskLimits.editsBytes
+      most = isSmall ? Math.min(2 * most, folderLimits.smallEditsAtOnce) : folderLimits.editsAtOnce
     }
-    const ordered = memory.in('').next().done ? paths : inRenameOrder(this.#deps, paths)
+    const ordered = index.in('').next().done ? paths : inRenameOrder(this.#deps, paths)
     for await (const next of ordered) {
       options.signal?.throwIfAborted()
-      if (typeof next !== 'string') await take()
+      if (typeof next !== 'string') await processBatch()
+      if (typeof next !== 'string' && 'parts' in next) {
+        await this.#processParts(next.parts, options, unvisited)
+        continue
+      }
       for (const path of typeof next === 'string' ? [next] : next) {
-        unseen?.delete(path)
+        unvisited?.delete(path)
         some.add(path)
       }
-      if (some.size >= most) await take().then(makeWay)
+      if (some.size >= most) await processBatch().then(makeWay)
     }
-    await take()
+    await processBatch()
   }
 
-  /** Gives how much has been read. */
-  async #take(paths: string[], { signal }: Abortable): Promise<number> {
+  /**
+   * Processes the parts of a large rename without releasing the lock. Otherwise the puller would index the new
+   * directories between two parts, and they would not count as renamed.
+   */
+  async #processParts(parts: Iterable<string[]>, options: Abortable, unvisited?: Set<string>): Promise<void> {
+    await this.#deps.exclusions.read(options)
+    await this.#deps.turns.run(async () => {
+      for (const part of parts) {
+        for (const path of part) unvisited?.delete(path)
+        await this.#processBatch(part, options)
+      }
+    })
+  }
+
+  /** Returns the number of bytes read. */
+  async #processBatch(paths: string[], { signal }: Abortable): Promise<number> {
     const { root, clock, origins } = this.#deps
     await root.require()
-    let lookedAtMs = clock.nowMs()
-    let changed = await this.#admitted(await this.#changedAt(paths), { signal })
+    let statAtMs = clock.nowMs()
+    let changed = await this.#admitted(await this.#deps.leftovers.screen(await this.#changedAt(paths)), { signal })
     for (const path of paths) this.again.delete(path)
     if (changed.length === 0) return 0
     const beganMs = clock.monotonicMs()
     this.#reading = changed.filter(
-      ({ known, now }) => !now || known?.seen.mark !== now.mark || known.seen.journal !== now.journal,
+      ({ entry, now }) => !now || entry?.stat.fingerprint !== now.fingerprint || entry.stat.journal !== now.journal,
     ).length
     try {
       for (const each of changed) origins.note(each)
       const before = new Map(changed.map((each) => [each.path, each]))
-      // What is missing may be on a disk that is being taken away.
+      // A missing path may be on a disk that is being unmounted.
       if (
-        changed.some(({ now, volume }) => !now || now.changedMs + volume.timeStepMs > lookedAtMs - times.folderQuietMs)
+        changed.some(({ now, volume }) => !now || now.changedMs + volume.timeStepMs > statAtMs - diskLimits.quietMs)
       ) {
-        await sleep(clock, times.folderQuietMs, signal)
-        lookedAtMs = clock.nowMs()
+        await sleep(clock, diskLimits.quietMs, signal)
+        statAtMs = clock.nowMs()
         changed = await this.#changedAt([...before.keys()], before)
       }
       const { busy = [], resting = [] } = Object.groupBy(changed, (each) =>
@@ -156,7 +214,7 @@ export class Finding {
       before.clear()
       for (const { path } of busy) this.again.set(path, 'busy')
       for (const path of await this.#deps.selectionMoves.followDisk(resting)) this.again.set(path, 'busy')
-      if (resting.length > 0) await this.#tell(resting, lookedAtMs, { signal })
+      if (resting.length > 0) await this.#report(resting, statAtMs, { signal })
       return resting.reduce((sum, { now }) => sum + (now?.sizeBytes ?? 0), 0)
     } finally {
       this.#reading = 0
@@ -165,7 +223,7 @@ export class Finding {
   }
 
   /** Reports what the folder cannot store, and leaves it out. */
-  async #admitted(changed: Looked[], options: Abortable): Promise<Looked[]> {
+  async #admitted(changed: Inspected[], options: Abortable): Promise<Inspected[]> {
     const { state, mode, reports } = this.#deps
     if (mode === 'receive') return changed
     const refused = await state.admitPaths?.(
@@ -186,209 +244,242 @@ export class Finding {
     return path !== undefined && (await this.#deps.state.admitPaths?.([path], options))?.size === 0
   }
 
-  /** Those of the paths that have to be read or told. */
-  async #changedAt(paths: readonly string[], earlier?: ReadonlyMap<string, Looked>): Promise<Looked[]> {
-    const { looking, reports, localChanges, leftOut, mode, files, root, memory, held } = this.#deps
-    const changed: Looked[] = []
-    const released: Change[] = []
-    for (const each of await looking.at(paths, earlier)) {
+  /** The paths that must be read or reported. */
+  async #changedAt(paths: readonly string[], earlier?: ReadonlyMap<string, Inspected>): Promise<Inspected[]> {
+    const { inspector, reports, localChanges, exclusions, mode, files, root, index, held } = this.#deps
+    const changed: Inspected[] = []
+    const released: IndexChange[] = []
+    for (const each of await inspector.at(paths, earlier)) {
       const { path } = each
-      if (isHidden(each)) reports.problems.set(path, each.why)
-      else if (leftOut.has(path, each.now?.kind === 'folder')) {
-        if (held.has(path) && leftOut.ignores(path, each.now?.kind === 'folder')) released.push({ released: path })
+      if (isInaccessible(each) && each.isEvicted) continue
+      if (isInaccessible(each)) reports.problems.set(path, each.why)
+      else if (exclusions.has(path, each.now?.kind === 'folder')) {
+        if (held.has(path) && exclusions.ignores(path, each.now?.kind === 'folder')) released.push({ released: path })
       } else if (held.has(path)) {
-        if (!isSameLook(held.get(path)!.seen, each.now) && !each.journals.isHot) changed.push(each)
+        if (!isSameStat(held.get(path)!.stat, each.now) && !each.journals.isHot) changed.push(each)
       } else if (each.isJournal) {
-        if (each.now && !(await files.look(root.at(databaseOf(path)!))))
+        if (each.now && !(await files.stat(root.at(databaseOf(path)!))))
           reports.problems.set(path, 'it is the journal of a SQLite database that is not there')
       } else if (!differs(each) && !this.#owesDate(each)) localChanges.found.delete(path)
-      // It was made for the files in it, and gets its mode in its own turn.
+      // The puller created it as a parent, and sets its mode when its own queue entry is applied.
       else if (
         each.now?.kind === 'folder' &&
-        each.known?.tag === undefined &&
-        memory.wanted(path)?.item?.type === 'folder'
+        each.entry?.tag === undefined &&
+        index.wanted(path)?.item?.type === 'folder'
       )
         continue
       else if (each.journals.isHot && mayCommitSoon(each, this.#deps.clock)) changed.push(each)
       else if (each.journals.isHot) reports.problems.set(path, inTransactionText)
-      else if (mode === 'receive' && each.known?.tag === undefined) localChanges.record(each)
+      else if (mode === 'receive' && each.entry?.tag === undefined) localChanges.record(each)
       else if (!localChanges.confirms(each)) changed.push(each)
     }
-    if (released.length > 0) await memory.write(released)
-    return changed
+    if (released.length > 0) await index.write(released)
+    return this.#deps.stubs.withoutMoved(changed)
   }
 
-  /** Its date before 1970 could not be shared when it was read, and now can. */
-  #owesDate({ path, known }: Looked): boolean {
-    const { state, mode, memory } = this.#deps
-    if (mode === 'receive' || !known?.losses?.includes('early date')) return false
-    return state.mayUpgrade?.() === true && !memory.wanted(path)
+  /** True if a file's date before 1970 could not be shared when the file was read, and now can. */
+  #owesDate({ path, entry }: Inspected): boolean {
+    const { state, mode, index } = this.#deps
+    if (mode === 'receive' || !entry?.losses?.includes('early date')) return false
+    return state.mayUpgrade?.() === true && !index.wanted(path)
   }
 
-  async #tell(changed: Looked[], lookedAtMs: number, { signal }: Abortable): Promise<void> {
-    const { store, state, memory, root, files, mode, damage, localChanges, leftOut, storage, onDamaged } = this.#deps
+  async #report(changed: Inspected[], statAtMs: number, { signal }: Abortable): Promise<void> {
+    const { store, state, index, root, files, mode, damage, localChanges, exclusions, storage, onDamaged } = this.#deps
     using lease = store.lease('changes in a folder')
     await using writer = store.writer(lease)
-    const open = await mayChangeUnseen(this.#deps.looking, changed, lookedAtMs)
+    const open = await mayChangeUnseen(this.#deps.inspector, changed, statAtMs)
     const { read, busy } = await readChanged(this.#deps, changed, {
       writer: mode === 'receive' ? discardingWriter : writer,
       signal,
     })
     for (const path of busy) this.again.set(path, 'busy')
     if (read.some(hasNodes)) await writer.flush({ signal })
-    const [differing, changes, damaged]: [Read[], Change[], string[]] = [[], [], []]
-    const { hasWanted } = memory
+    const [differing, changes, damaged]: [Read[], IndexChange[], string[]] = [[], [], []]
+    const { hasWanted } = index
     const renamed = await this.#deps.origins.renames.claim(read)
-    const suspects = await suspectsAmong(this.#deps.looking, read, renamed)
+    const suspects = await suspectsAmong(this.#deps.inspector, read, renamed)
     const rotten: Read[] = []
-    for (const one of this.#withoutHeld(read, changes)) {
-      const { looked, item } = one
-      const { path, known } = looked
-      if (item && known?.tag !== undefined && isSameItem(known.item, item)) {
-        changes.push({ known: this.#knownOf(one, known, lookedAtMs) })
+    for (const one of this.#withoutHeld(await this.#withoutMovedIgnores(read, renamed), changes)) {
+      const { inspected, item } = one
+      const { path, entry } = inspected
+      if (item && entry?.tag !== undefined && isSameItem(entry.item, item)) {
+        changes.push({ entry: this.#entryOf(one, entry, statAtMs) })
         continue
       }
-      // It was written just before a crash, and not recorded.
-      const wanted = hasWanted ? memory.wanted(path) : undefined
-      if (item && wanted?.item && isSameContent(wanted.item, item) && !(known && isSameContent(known.item, item))) {
+      // The puller may have written this file just before a crash, without indexing it.
+      const wanted = hasWanted ? index.wanted(path) : undefined
+      if (item && wanted?.item && isSameContent(wanted.item, item) && !(entry && isSameContent(entry.item, item))) {
         changes.push({
-          known: this.#knownOf({ ...one, item: wanted.item }, { ...wanted, receivedAtMs: lookedAtMs }, lookedAtMs),
+          entry: this.#entryOf({ ...one, item: wanted.item }, { ...wanted, receivedAtMs: statAtMs }, statAtMs),
         })
         continue
       }
-      const repair = await damage.repairOf(looked, item, wanted)
+      const repair = await damage.repairOf(inspected, item, wanted)
       if (repair) {
         changes.push(...repair)
         damaged.push(path)
-      } else if (mode === 'receive') localChanges.record(looked)
-      else if (!item && this.#isSharedParent(looked)) {
-        changes.push({ forget: path })
-        if (mode === 'both' && !wanted && known?.tag !== undefined && leftOut.selected.has(path))
-          changes.push({ wanted: { path, item: known.item, tag: known.tag } })
-      } else if (suspects.has(path)) {
+      } else if (mode === 'receive') localChanges.record(inspected)
+      else if (!item && this.#isSharedParent(inspected)) changes.push(...this.#withoutSharedParent(inspected))
+      else if (suspects.has(path)) {
         rotten.push(one)
         if (renamed.has(path)) differing.push(asBefore(one, suspects.get(path)!))
       } else differing.push(one)
     }
-    const edited = await this.#deps.rolledBack.screen(read, differing, changes)
+    const edited = await this.#screen({ read, differing, renamed }, changes)
     const edits = [...this.#editsOf(edited, renamed), ...(await this.#editsBeside(edited, renamed))]
-    // What seemed to be gone may have been on a disk that was just taken away.
+    // Paths that seemed deleted may be on a disk that was just unmounted.
     await root.require()
     this.reported += edits.length
-    // Before others learn of new content, and ask for it.
-    const found = [...edited.filter(({ looked }) => !suspects.has(looked.path)), ...rotten]
+    // Record the locations before other machines can request the new content.
+    const found = [...edited.filter(({ inspected }) => !suspects.has(inspected.path)), ...rotten]
     await storage.record([
-      ...found.map(({ looked, item }) => storage.at(looked.path, item, looked.now)),
+      ...found.map(({ inspected, item }) => storage.at(inspected.path, item, inspected.now)),
       ...this.#storedOf(changes),
     ])
-    const all = [...edits, ...rotten.map(suspectEdit)]
+    const late = this.#isImporting ? [] : this.#lateMoves.link(edited, edits)
+    const all = [...edits, ...late.map(({ edit }) => edit), ...rotten.map(suspectEdit)]
     const tags = all.length > 0 ? await state.edit(all, { signal, unflushed: writer }) : []
     await writer.flush()
     for (const [at, { path, now }] of edits.entries())
       changes.push(
-        now && edited[at] ? { known: this.#knownOf(edited[at], { tag: tags[at] }, lookedAtMs) } : { forget: path },
+        now && edited[at] ? { entry: this.#entryOf(edited[at], { tag: tags[at] }, statAtMs) } : { forget: path },
       )
     // A deselected file that has changed is not removed until that change is safe too.
-    for (const { path } of hasWanted ? edits : []) if (!leftOut.selected.has(path)) changes.push({ done: path })
-    // A file that came back empty after a loss of power would seem to have been emptied by somebody.
+    for (const { path } of hasWanted ? edits : []) if (!exclusions.selected.has(path)) changes.push({ done: path })
+    // Sync new files first, or a file that a power cut empties would look like a user's edit.
     await this.#sync(changes, files)
-    await this.#record([...changes.map((change) => marked(change, open)), ...rotten.map(suspectHold)])
+    const linked = late.map(({ entry }, at) => ({ entry: { ...entry, tag: tags[edits.length + at] ?? entry.tag } }))
+    await this.#record([...changes.map((change) => marked(change, open)), ...linked, ...rotten.map(suspectHold)])
     for (const path of damaged) onDamaged(path)
   }
 
-  /** Only a large rename takes several commits. After a crash between them, the rest repeats edits that the state has. */
-  async #record(changes: readonly Change[]): Promise<void> {
-    const areIndependent = changes.every(
-      (change) => 'known' in change || 'forget' in change || 'directoryTimes' in change,
+  /** Returns the differing paths that may be shared now, and adds holds to `changes`. */
+  async #screen(
+    { read, differing, renamed }: { read: Read[]; differing: Read[]; renamed: ReadonlyMap<string, Origin> },
+    changes: IndexChange[],
+  ): Promise<readonly Read[]> {
+    const { rollbackDetector, deletions } = this.#deps
+    // A delayed deletion was checked for a rollback when it was found.
+    const { delayed = [], found = [] } = Object.groupBy(differing, ({ inspected, item }) =>
+      !item && deletions.delayed.has(inspected.path) ? 'delayed' : 'found',
     )
-    for (const some of areIndependent ? groupsOf(changes, limits.folderSmallEditsAtOnce) : [changes])
-      await this.#deps.memory.write(some)
+    const edited = [...delayed, ...(await rollbackDetector.screen(read, found, changes))]
+    return await deletions.screen(edited, renamed, () => this.#isQueuedMissing(read))
   }
 
-  /** One for each path, in order, and then those that end the old names of shared parents. */
+  /**
+   * Writes to the index, in several commits for a large rename. A crash between them only makes a scan repeat edits.
+   */
+  async #record(changes: readonly IndexChange[]): Promise<void> {
+    const areIndependent = changes.every(
+      (change) => 'entry' in change || 'forget' in change || 'directoryTimes' in change,
+    )
+    for (const some of areIndependent ? groupsOf(changes, folderLimits.smallEditsAtOnce) : [changes])
+      await this.#deps.index.write(some)
+  }
+
+  /** One edit for each path, in order, followed by the deletions of the old names of shared parents. */
   #editsOf(edited: readonly Read[], renamed: ReadonlyMap<string, Origin>): Edit[] {
     const parents: Edit[] = []
-    const edits = edited.map(({ looked, item }): Edit => {
-      const old = renamed.get(looked.path)?.known
-      // What this disk lacks of a renamed directory then moves with it.
-      if (old && this.#isSharedParent({ path: old.path, known: old }) && renamed.get(looked.path)!.isVacated)
+    const edits = edited.map(({ inspected, item }): Edit => {
+      const old = renamed.get(inspected.path)?.entry
+      // Deleting the old name makes the directory's unselected contents, which this disk lacks, move too.
+      if (old && this.#isSharedParent({ path: old.path, entry: old }) && renamed.get(inspected.path)!.isVacated)
         parents.push({ path: old.path, before: old.tag, now: undefined })
-      const before = item?.type !== 'folder' && this.#isSharedParent(looked) ? undefined : looked.known?.tag
-      const isCopy = !old && isOwnConflictCopy(looked, this.#deps.writer)
+      const before = item?.type !== 'folder' && this.#isSharedParent(inspected) ? undefined : inspected.entry?.tag
+      const isCopy = !old && isOwnConflictCopy(inspected, this.#deps.writer)
       const copyOfMs = isCopy ? Math.max(0, Math.round(this.#deps.clock.nowMs())) : undefined
-      return { path: looked.path, before, now: item, copyOfMs, from: old && { path: old.path, tag: old.tag! } }
+      return { path: inspected.path, before, now: item, copyOfMs, from: old && { path: old.path, tag: old.tag! } }
     })
     return [...edits, ...parents]
   }
 
-  /** Of entries that no disk has. The marker of a renamed directory follows it, like any entry that this disk lacks. */
+  /** Edits of entries that exist on no disk: stored journals and directory markers. The marker of a renamed directory follows it. */
   async #editsBeside(edited: readonly Read[], renamed: ReadonlyMap<string, Origin>): Promise<Edit[]> {
-    const moved = new Set(this.#deps.mode === 'both' ? renamed.values().map(({ known }) => known.path) : [])
+    const moved = new Set(this.#deps.mode === 'both' ? renamed.values().map(({ entry }) => entry.path) : [])
     const gone = edited
-      .filter(({ looked, item }) => looked.known?.item.type === 'folder' && item?.type !== 'folder')
-      .flatMap(({ looked }) => (this.#isSharedParent(looked) || moved.has(looked.path) ? [] : [looked.path]))
+      .filter(({ inspected, item }) => inspected.entry?.item.type === 'folder' && item?.type !== 'folder')
+      .flatMap(({ inspected }) =>
+        this.#isSharedParent(inspected) || moved.has(inspected.path) ? [] : [inspected.path],
+      )
     const markers = gone.length > 0 ? await this.#deps.shared?.markerDeletions(gone) : undefined
     return [...(await this.#journals.editsFor(edited)), ...(markers ?? [])]
   }
 
-  /** Adds to `changes` what becomes of the holds on these paths. */
-  #withoutHeld(read: readonly Read[], changes: Change[]): Read[] {
-    return read.filter(({ looked: { path, now }, item }) => {
+  /** Filters out paths that were ignored until their directory was renamed. */
+  async #withoutMovedIgnores(read: readonly Read[], renamed: ReadonlyMap<string, Origin>): Promise<readonly Read[]> {
+    const { mode, exclusions } = this.#deps
+    if (mode === 'receive' || !(await exclusions.follow(renamed))) return read
+    return read.filter(({ inspected, item }) => !exclusions.matchesRule(inspected.path, item?.type === 'folder'))
+  }
+
+  /** Filters out paths that stay held, and adds the updates of their holds to `changes`. */
+  #withoutHeld(read: readonly Read[], changes: IndexChange[]): Read[] {
+    return read.filter(({ inspected: { path, now }, item }) => {
       const hold = this.#deps.held.get(path)
       const stays = hold !== undefined && isStillHeld(hold, now, item)
-      if (hold) changes.push(stays ? { hold: { ...hold, seen: now } } : { released: path })
+      if (hold) changes.push(stays ? { hold: { ...hold, stat: now } } : { released: path })
       return !stays
     })
   }
 
-  #storedOf(changes: readonly Change[]): Stored[] {
-    const known = changes.flatMap((change) => ('known' in change ? [change.known] : []))
-    return known.map(({ path, item, seen }) => this.#deps.storage.at(path, item, seen))
+  #storedOf(changes: readonly IndexChange[]): Stored[] {
+    const entries = changes.flatMap((change) => ('entry' in change ? [change.entry] : []))
+    return entries.map(({ path, item, stat }) => this.#deps.storage.at(path, item, stat))
   }
 
-  /** A directory that may contain unselected paths is not this disk's to delete. */
-  #isSharedParent({ path, known }: Pick<Looked, 'path' | 'known'>): boolean {
-    return known?.item.type === 'folder' && this.#deps.leftOut.tracked.relation(path) === 'ancestor'
+  /** True for a directory that may contain unselected paths, and whose deletion this disk therefore must not share. */
+  #isSharedParent({ path, entry }: Pick<Inspected, 'path' | 'entry'>): boolean {
+    return entry?.item.type === 'folder' && this.#deps.exclusions.tracked.relation(path) === 'ancestor'
   }
 
-  #knownOf(
-    { looked, item, unsent }: Read,
-    { tag, receivedAtMs, losses = [] }: Pick<Known, 'tag' | 'receivedAtMs' | 'losses'>,
-    lookedAtMs: number,
-  ): Known {
-    const { path, now, isMount, volume } = looked
-    const isUnsure = isRacy(now!, volume, lookedAtMs)
+  /** Forgets a shared parent that was deleted here, and queues it to be made again. */
+  #withoutSharedParent({ path, entry }: Inspected): IndexChange[] {
+    const { mode, index, exclusions } = this.#deps
+    if (mode !== 'both' || index.wanted(path) || entry?.tag === undefined || !exclusions.selected.has(path))
+      return [{ forget: path }]
+    return [{ forget: path }, { wanted: { path, item: entry.item, tag: entry.tag } }]
+  }
+
+  #entryOf(
+    { inspected, item, unsent }: Read,
+    { tag, receivedAtMs, losses = [] }: Pick<IndexEntry, 'tag' | 'receivedAtMs' | 'losses'>,
+    statAtMs: number,
+  ): IndexEntry {
+    const { path, now, isMount, volume } = inspected
+    const isUnsure = isRacy(now!, volume, statAtMs)
     if (isUnsure) this.again.set(path, 'racy')
     const all = [...unappliedKinds.filter((kind) => losses.includes(kind)), ...unsent]
-    const seen = isUnsure ? { ...now!, changedMs: 0 } : now!
-    return { path, tag, item: item!, seen, isMount, receivedAtMs, losses: all.length > 0 ? all : undefined }
+    const stat = isUnsure ? { ...now!, changedMs: 0 } : now!
+    return { path, tag, item: item!, stat, isMount, receivedAtMs, losses: all.length > 0 ? all : undefined }
   }
 
-  async #sync(changes: readonly Change[], files: UserFiles): Promise<void> {
+  async #sync(changes: readonly IndexChange[], files: UserFiles): Promise<void> {
     const { root, clock } = this.#deps
-    const sinceMs = clock.nowMs() - times.folderWrittenBackMs
-    const isFresh = ({ seen, receivedAtMs }: Known) =>
-      seen.kind === 'file' && !receivedAtMs && (seen.changedMs || seen.mtimeMs) > sinceMs
-    const fresh = changes.flatMap((change) => ('known' in change && isFresh(change.known) ? [change.known.path] : []))
+    const sinceMs = clock.nowMs() - diskLimits.writtenBackMs
+    const isFresh = ({ stat, receivedAtMs }: IndexEntry) =>
+      stat.kind === 'file' && !receivedAtMs && (stat.changedMs || stat.mtimeMs) > sinceMs
+    const fresh = changes.flatMap((change) => ('entry' in change && isFresh(change.entry) ? [change.entry.path] : []))
     await files.syncAll(fresh.map((path) => root.at(path))).catch(() => {})
     await using lanes = new Lanes(limits.filesInFlightMax, {})
-    for (const path of new Set(fresh.map(folderOf))) await lanes.start(() => files.sync(root.at(path)).catch(() => {}))
+    for (const path of new Set(fresh.map(parentOf))) await lanes.start(() => files.sync(root.at(path)).catch(() => {}))
     await lanes.idle()
   }
 }
 
-/** Nodes are read from the store before the edit. Leaves can wait for its transaction. */
+/** True if a file has DAG nodes, which are read from the store before the edit and so must be flushed first. */
 function hasNodes({ item }: Read): boolean {
   return item !== undefined && item.type !== 'folder' && item.cid.code !== codecs.raw
 }
 
-function differs({ known, now, isMount }: Looked): boolean {
-  if (!now || now.kind === 'other') return known !== undefined
-  if (known && hasOtherInode(known.seen, now)) return true
-  return !(known?.tag !== undefined && isUntouched(known.seen, now) && known.isMount === isMount)
+function differs({ entry, now, isMount }: Inspected): boolean {
+  if (!now || now.kind === 'other') return entry !== undefined
+  if (entry && hasOtherInode(entry.stat, now)) return true
+  return !(entry?.tag !== undefined && isUntouched(entry.stat, now) && entry.isMount === isMount)
 }
 
-/** The log of a database need not rest: it is only appended to. */
-function isQuiet(before: Seen | undefined, { now }: Looked): boolean {
-  return isSameLook(before && { ...before, journal: now?.journal }, now)
+/** True if a file has not changed between two stats. A database's log is ignored, since it is only appended to. */
+function isQuiet(before: FileStat | undefined, { now }: Inspected): boolean {
+  return isSameStat(before && { ...before, journal: now?.journal }, now)
 }

@@ -1,58 +1,75 @@
 // Decides what is checked for local changes: the paths that the watcher names, and everything when a scan is due. A scan of a large
-// folder takes minutes, so it regularly makes way for watched changes and does not hold up the writer.
+// folder takes minutes, so it regularly makes way for watched changes and does not hold up the puller.
 
 import type { Activity } from '../../../base/activity.ts'
 import { sleep } from '../../../base/clock.ts'
 import { times } from '../../../core/times.ts'
-import type { Finding } from './scanner.ts'
+import { folderLimits } from '../../limits.ts'
+import { isAsidePath } from '../apply/aside-places.ts'
 import { diskLimits } from '../limits.ts'
-import type { Shared } from '../parts.ts'
-import { type ScanCost, scanPauseMs, type WatcherCoverage } from './intervals.ts'
+import type { DiskParts } from '../parts.ts'
+import { quietPauseMs, type ScanCost, scanPauseMs, type WatcherCoverage } from './intervals.ts'
+import type { Scanner } from './scanner.ts'
 import { UnseenWrites } from './unseen-writes.ts'
-import type { Watching } from './watch-queue.ts'
+import type { WatchQueue } from './watch-queue.ts'
 
-interface ScanningDeps extends Shared {
-  finding: Finding
-  watching: Watching
+interface ScanSchedulerDeps extends DiskParts {
+  scanner: Scanner
+  watchQueue: WatchQueue
   activity: Activity | undefined
   scansAlways: boolean | undefined
-  /** These paths have been checked. Without paths: the writer may have something to do anywhere. */
+  /** Called after these paths were checked, or without paths when the puller may have work anywhere. */
   onChecked: (paths?: ReadonlySet<string>) => void
 }
 
-export class Scanning {
-  readonly #deps: ScanningDeps
+export class ScanScheduler {
+  readonly #deps: ScanSchedulerDeps
   /** A full scan has ended since the disk was opened, or came back. */
   isScanned = false
   last: (ScanCost & { atMs: number }) | undefined
   #scannedAtMs = Number.NEGATIVE_INFINITY
-  /** The sleeps, batches, changes of mounts and overflows of the watcher before the last scan began. */
+  /**
+   * `activity.parentEvents` when the last scan began. It counts sleeps, periodic checks, mounts and watcher overflows.
+   */
   #scannedEvents: number | undefined
-  /** A scan has found a change that the watcher did not report, as with hard links and memory maps. More may follow. */
+  /**
+   * Until when the watcher is distrusted, after a scan found a change that it missed, as with hard links or memory
+   * maps.
+   */
   #distrustedUntilMs = Number.NEGATIVE_INFINITY
+  /** The watcher's events before the last scan began. */
+  #watchedEvents = 0
   #mayWriteEarly = false
   #restarts = 0
   readonly #unseenWrites: UnseenWrites
   #isCheckingUnwatched = false
 
-  constructor(deps: ScanningDeps) {
+  constructor(deps: ScanSchedulerDeps) {
     this.#deps = deps
-    this.#unseenWrites = new UnseenWrites({ ...deps, onChanged: (path) => deps.watching.suspect(path) })
+    this.#unseenWrites = new UnseenWrites({ ...deps, onChanged: (path) => deps.watchQueue.suspect(path) })
   }
 
-  /** Writing before the first scan has ended is safe: the writer checks each path itself, and replaces nothing that has changed. */
+  /**
+   * True if the puller may write. That is safe even during the first scan, since it replaces nothing that has changed.
+   */
   get mayWrite(): boolean {
     return this.isScanned || this.#mayWriteEarly
   }
 
   /** True if the watcher can be relied on, and a scan has found whatever it missed. */
   get mayPause(): boolean {
-    return this.reliesOnWatcher && this.#deps.finding.again.size === 0
+    const { scanner, deletions } = this.#deps
+    return this.reliesOnWatcher && scanner.again.size === 0 && !deletions.isSettling
   }
 
   get reliesOnWatcher(): boolean {
-    const { scansAlways, activity, clock } = this.#deps
-    if (scansAlways || !activity || !this.isScanned || activity.parentEvents !== this.#scannedEvents) return false
+    return !this.#deps.scansAlways && this.#isWatched
+  }
+
+  /** Nothing suggests that the watcher has missed a change. */
+  get #isWatched(): boolean {
+    const { activity, clock } = this.#deps
+    if (!activity || !this.isScanned || activity.parentEvents !== this.#scannedEvents) return false
     return this.#coverage === 'full' && clock.monotonicMs() >= this.#distrustedUntilMs
   }
 
@@ -61,7 +78,7 @@ export class Scanning {
     this.#scannedAtMs = Number.NEGATIVE_INFINITY
   }
 
-  /** The index may no longer describe the disk. */
+  /** Blocks writes and requires a new full scan, because the index may no longer describe the disk. */
   restart(): void {
     this.#restarts++
     this.isScanned = this.#mayWriteEarly = false
@@ -69,60 +86,79 @@ export class Scanning {
 
   /** While scans pause, looks for what no watcher reports. */
   async checkUnwatched(signal: AbortSignal): Promise<void> {
-    const { finding, watching } = this.#deps
+    const { scanner, watchQueue } = this.#deps
     if (!this.reliesOnWatcher || this.#isCheckingUnwatched) return
     this.#isCheckingUnwatched = true
     try {
       await this.#unseenWrites.round({ signal })
-      if (await finding.isUnblocked({ signal })) watching.suspect(undefined)
+      if (await scanner.isUnblocked({ signal })) watchQueue.suspect(undefined)
     } finally {
       this.#isCheckingUnwatched = false
     }
   }
 
-  /** Returns the time until the next pass. */
+  /** Checks the watcher's paths, and scans everything if that is due. Returns the time until the next pass. */
   async pass(signal: AbortSignal): Promise<number> {
-    const { clock, watching, finding, leftOut, damage, turns, onChecked } = this.#deps
+    const { clock, watchQueue, scanner, exclusions, damage, deletions, turns, onChecked } = this.#deps
     const restarts = this.#restarts
     const makeWay = this.#wayMaker(signal)
+    const beganMs = clock.monotonicMs()
+    // Without a watcher, only a scan shows whether a deletion has ended.
+    if (beganMs >= deletions.settlesAtMs && this.#coverage !== 'full') this.requestScan()
     const isDue = clock.monotonicMs() - this.#scannedAtMs >= this.#scanEveryMs
     // A directory must be watched before it is scanned.
-    if (isDue) watching.start()
-    while (watching.isStarting) await sleep(clock, diskLimits.watcherPollMs, signal).then(makeWay)
-    const hasMissed = watching.takeMissed()
-    const { events } = watching
+    if (isDue) watchQueue.start()
+    while (watchQueue.isStarting) await sleep(clock, diskLimits.watcherPollMs, signal).then(makeWay)
+    const hasMissed = watchQueue.takeMissed()
+    const { events } = watchQueue
     await this.#checkSuspects(signal, { withBusy: true })
-    if (hasMissed || isDue || !this.isScanned || leftOut.needsScan) {
-      const isRoutine = this.isScanned && !hasMissed && !leftOut.needsScan && finding.again.size === 0
-      const reported = finding.reported
-      leftOut.needsScan = false
+    if (hasMissed || isDue || !this.isScanned || exclusions.needsScan) {
+      const isRoutine = this.isScanned && !hasMissed && !exclusions.needsScan && scanner.again.size === 0
+      const reported = scanner.reported
+      exclusions.needsScan = false
+      this.#watchedEvents = events
       this.#scannedEvents = this.#deps.activity?.parentEvents
-      this.last = { atMs: clock.nowMs(), ...(await finding.scan({ signal, makeWay, checksStorage: !this.isScanned })) }
+      this.last = { atMs: clock.nowMs(), ...(await scanner.scan({ signal, makeWay, checksStorage: !this.isScanned })) }
       this.#scannedAtMs = clock.monotonicMs()
-      this.#unseenWrites.afterScan()
-      if (isRoutine && finding.reported > reported && watching.events === events)
+      this.#unseenWrites.afterScan(this.last.files)
+      watchQueue.fitTo(this.last.files)
+      if (isRoutine && scanner.reported > reported && watchQueue.events === events)
         this.#distrustedUntilMs = this.#scannedAtMs + times.batchEveryMs
       await turns.run(() => damage.settle())
       this.isScanned = restarts === this.#restarts
       onChecked()
     }
-    if (finding.again.size > 0) return times.folderBusyMs
+    if (beganMs >= deletions.settlesAtMs) {
+      await deletions.share((paths) => scanner.checkHeld(paths, { signal }))
+      // The rules of a deleted ignore file end now.
+      await exclusions.read({ signal })
+      onChecked()
+      if (exclusions.needsScan) return await this.pass(signal)
+    }
+    if (scanner.again.size > 0) return times.folderBusyMs
     const untilScanMs = Math.max(0, Math.ceil(this.#scannedAtMs + this.#scanEveryMs - clock.monotonicMs()))
-    return Math.min(untilScanMs, times.folderRootMs)
+    return Math.min(
+      untilScanMs,
+      Math.max(0, Math.ceil(deletions.settlesAtMs - clock.monotonicMs())),
+      folderLimits.rootMs,
+    )
   }
 
   async #checkSuspects(signal: AbortSignal, { withBusy }: { withBusy: boolean }): Promise<void> {
-    const { watching, finding, onChecked } = this.#deps
-    const suspects = new Set([...watching.take(), ...(withBusy ? finding.again.keys() : [])])
+    const { watchQueue, scanner, spellings, deletions, exclusions, onChecked } = this.#deps
+    const watched = Array.from(watchQueue.take(), (path) => spellings.local(path))
+    const isIgnored = (path: string): boolean => path !== '' && !isAsidePath(path) && exclusions.ignores(path, false)
+    if (deletions.isSettling) await deletions.noteIgnored(watched.filter(isIgnored))
+    const suspects = new Set([...watched, ...(withBusy ? scanner.again.keys() : [])])
     if (suspects.size === 0) return
-    await finding.lookAt(suspects, { signal })
+    await scanner.checkPaths(suspects, { signal })
     onChecked(suspects)
   }
 
-  /** Gives the function that a pass calls between its steps. */
+  /** Returns the function that a pass calls between its steps to handle watched changes. */
   #wayMaker(signal: AbortSignal): () => Promise<void> {
-    const { clock, finding, damage, onChecked } = this.#deps
-    const [beganMs, restarts, reported] = [clock.monotonicMs(), this.#restarts, finding.reported]
+    const { clock, scanner, damage, onChecked } = this.#deps
+    const [beganMs, restarts, reported] = [clock.monotonicMs(), this.#restarts, scanner.reported]
     let [checkedAtMs, busyCheckedAtMs] = [beganMs, beganMs]
     return async () => {
       signal.throwIfAborted()
@@ -131,7 +167,7 @@ export class Scanning {
       const couldWrite = this.mayWrite
       // A write would move the time span in which crash damage is looked for.
       this.#mayWriteEarly =
-        restarts === this.#restarts && !damage.hasCrashed && finding.reported - reported <= diskLimits.earlyEditsMax
+        restarts === this.#restarts && !damage.hasCrashed && scanner.reported - reported <= diskLimits.earlyEditsMax
       if (this.mayWrite && !couldWrite) onChecked()
       const withBusy = nowMs - busyCheckedAtMs >= times.folderBusyMs
       await this.#checkSuspects(signal, { withBusy })
@@ -142,11 +178,12 @@ export class Scanning {
 
   get #scanEveryMs(): number {
     if (this.reliesOnWatcher) return times.batchEveryMs
+    if (this.#isWatched && this.#deps.watchQueue.events === this.#watchedEvents) return quietPauseMs(this.last!)
     return scanPauseMs(this.last ?? { files: 0, tookMs: 0 }, this.#coverage)
   }
 
   get #coverage(): WatcherCoverage {
-    const { volumes, watching } = this.#deps
-    return !watching.isOn ? 'none' : volumes.all.some(({ remote }) => remote) ? 'partial' : 'full'
+    const { volumes, watchQueue } = this.#deps
+    return !watchQueue.isOn ? 'none' : volumes.all.some(({ remote }) => remote) ? 'partial' : 'full'
   }
 }

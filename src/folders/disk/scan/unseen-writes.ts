@@ -1,14 +1,16 @@
 // Finds writes that no watcher reports: those through a hard link outside the folder, or through a memory map. It only asks for the
-// attributes of known files, which the kernel answers from its cache. Listing directories would update their access times.
+// attributes of indexed files, which the kernel answers from its cache. Listing directories would update their access times.
 import type { Abortable } from '../../../base/abort.ts'
-import { isSameLook } from '../decide.ts'
+import { Lru } from '../../../base/lru.ts'
+import { isSameStat } from '../decide.ts'
+import { statsAtOnce } from '../fs/inspector.ts'
+import type { FileStat } from '../fs/user-files.ts'
+import type { IndexEntry } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
-import { looksAtOnce } from '../fs/inspector.ts'
-import type { Shared } from '../parts.ts'
-import type { Seen } from '../fs/user-files.ts'
+import type { DiskParts } from '../parts.ts'
 import { groupsOf } from './walk.ts'
 
-interface UnseenWritesDeps extends Pick<Shared, 'files' | 'memory' | 'root'> {
+interface UnseenWritesDeps extends Pick<DiskParts, 'files' | 'index' | 'root'> {
   onChanged: (path: string) => void
 }
 
@@ -16,23 +18,34 @@ export class UnseenWrites {
   readonly #deps: UnseenWritesDeps
   /** The last path of the previous round, if that did not reach the end. */
   #after: string | undefined
-  /** A held or unreadable file keeps differing from the index, and must wake the folder only when it changes again. */
-  readonly #reported = new Map<string, Seen>()
+  /**
+   * The last reported stats. A held or unreadable file keeps differing from the index, but is reported once per change.
+   */
+  readonly #reported = new Map<string, FileStat>()
+  /** Files that were recently changed here. In a large folder they are checked in every round. */
+  readonly #likely = new Lru<string, string>(diskLimits.likelyFilesMax)
+  #isLarge = false
+  /** The number of files checked since the rounds last started from the first path. */
+  #passed = 0
   #coldRounds = 0
   #warmRounds = 0
   #readsAfterRound: number | undefined
 
   constructor(deps: UnseenWritesDeps) {
     this.#deps = deps
+    deps.index.onWrite((change) => {
+      if ('entry' in change && change.entry.mayChangeUnseen) this.#likely.set(change.entry.path, change.entry.path)
+    })
   }
 
-  /** A scan has brought the attributes into the cache. */
-  afterScan(): void {
+  /** Resumes the rounds after a full scan, which has brought the attributes back into the kernel's cache. */
+  afterScan(files: number): void {
+    this.#isLarge = files > diskLimits.promptFilesMax
     this.#coldRounds = 0
     this.#reported.clear()
   }
 
-  /** Checks the next `promptFilesMax` files. It gives up until the next scan if that would keep a disk awake. */
+  /** Checks a small folder whole, and the next slice of a large one. It gives up until the next scan if that would keep a disk awake. */
   async round(options: Abortable = {}): Promise<void> {
     const { files } = this.#deps
     if (this.#coldRounds >= diskLimits.coldRoundsMax) return
@@ -47,26 +60,35 @@ export class UnseenWrites {
     } else if (++this.#warmRounds >= diskLimits.warmRoundsLeast) this.#coldRounds = 0
   }
 
-  async #check({ signal }: Abortable): Promise<void> {
-    const { files, memory, root, onChanged } = this.#deps
-    const rows = memory.all(this.#after).filter(({ seen }) => seen.kind === 'file')
+  async #check(options: Abortable): Promise<void> {
+    const { index } = this.#deps
+    const likely = this.#isLarge ? [...this.#likely.values()].flatMap((path) => index.get(path) ?? []) : []
+    if (likely.length > 0) await this.#compare(likely, options)
+    const most = this.#isLarge ? diskLimits.sliceFiles : diskLimits.promptFilesMax + 1
+    const rows = index.all(this.#after).filter(({ stat }) => stat.kind === 'file')
     let checked = 0
-    for (const some of groupsOf(rows, looksAtOnce)) {
-      if (checked >= diskLimits.promptFilesMax) return
-      const found = await files.lookAll(some.map(({ path }) => root.at(path)))
-      signal?.throwIfAborted()
-      for (const [at, { path, seen }] of some.entries()) {
-        const now = found[at]
-        if (!now || now instanceof Error || isSameLook({ ...seen, journal: undefined }, now))
-          this.#reported.delete(path)
-        else if (!isSameLook(this.#reported.get(path), now)) {
-          this.#reported.set(path, now)
-          onChanged(path)
-        }
-      }
+    for (const some of groupsOf(rows.take(most), statsAtOnce)) {
+      await this.#compare(some, options)
       checked += some.length
+      this.#passed += some.length
       this.#after = some.at(-1)!.path
     }
-    this.#after = undefined
+    this.#isLarge = checked === most || this.#passed > diskLimits.promptFilesMax
+    if (checked < most) [this.#after, this.#passed] = [undefined, 0]
+  }
+
+  async #compare(entries: readonly IndexEntry[], { signal }: Abortable): Promise<void> {
+    const { files, root, onChanged } = this.#deps
+    const found = await files.statAll(entries.map(({ path }) => root.at(path)))
+    signal?.throwIfAborted()
+    for (const [at, { path, stat }] of entries.entries()) {
+      const now = found[at]
+      if (!now || now instanceof Error || isSameStat({ ...stat, journal: undefined }, now)) this.#reported.delete(path)
+      else if (!isSameStat(this.#reported.get(path), now)) {
+        this.#reported.set(path, now)
+        this.#likely.set(path, path)
+        onChanged(path)
+      }
+    }
   }
 }

@@ -1,31 +1,37 @@
 // One pass over a folder, or over some paths of it, by listing and `stat` alone. It yields the paths that may have changed.
 
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
-import { limits } from '../../../core/limits.ts'
+import { mayBeSameId } from '../../../content/files/system/file-id.ts'
+import { evictedBy } from '../../../content/files/system/placeholders.ts'
 import { isTemporary } from '../../../content/files/write/temporary.ts'
+import { folderLimits } from '../../limits.ts'
 import { inTreeOrder } from '../../map/nodes.ts'
+import { isUnversioned, type Leftovers } from '../apply/leftovers.ts'
 import { isUntouched } from '../decide.ts'
-import { type Known, type Memory, nameOf } from '../index/file-index.ts'
-import type { LeftOut } from './exclusions.ts'
+import { type Inspector, isInaccessible, pathIn, statsAtOnce } from '../fs/inspector.ts'
+import type { Root } from '../fs/root.ts'
+import type { FileStat, UserFiles } from '../fs/user-files.ts'
+import type { Volumes } from '../fs/volumes.ts'
+import { type FileIndex, type IndexEntry, nameOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
-import { isHidden, type Looking, looksAtOnce, pathIn } from '../fs/inspector.ts'
 import type { Reports } from '../reports.ts'
 import { specialReason } from '../reports.ts'
-import type { Root } from '../fs/root.ts'
 import { databaseOf } from '../sqlite/journals.ts'
 import type { Storage } from '../storage.ts'
-import type { Seen, UserFiles } from '../fs/user-files.ts'
-import type { Volumes } from '../fs/volumes.ts'
+import type { Exclusions } from './exclusions.ts'
+import type { Stubs } from './stubs.ts'
 
 interface WalkDeps {
   files: UserFiles
-  memory: Memory
+  index: FileIndex
   root: Root
-  looking: Looking
+  inspector: Inspector
   volumes: Volumes
-  leftOut: LeftOut
+  exclusions: Exclusions
   reports: Reports
+  leftovers: Leftovers
   storage: Storage
+  stubs: Stubs
 }
 
 export interface WalkOptions {
@@ -35,8 +41,8 @@ export interface WalkOptions {
   checksStorage?: boolean | undefined
 }
 
-/** Something that lay in the folder. */
-interface Lain {
+/** A path that has an index entry. */
+interface IndexedPath {
   path: string
   isFolder: boolean
 }
@@ -44,15 +50,18 @@ interface Lain {
 const unselectedReason =
   "it is outside the part of the folder that this machine keeps; move it, or add it with 'potluck folder select'"
 
-const lainOf = ({ path, item }: Known): Lain => ({ path, isFolder: item.type === 'folder' })
+const indexedPathOf = ({ path, item }: IndexEntry): IndexedPath => ({ path, isFolder: item.type === 'folder' })
 
 export class Walk {
   readonly #deps: WalkDeps
   readonly #mounts: { has(path: string): boolean }
   readonly #options: WalkOptions
-  /** The files that it has passed. */
+  /** The number of files visited. */
   files = 0
-  /** For the paths of `at`. A watcher names every level of a new tree, which is searched once and not from each of them. */
+  /**
+   * Which paths given to `at` have been searched. The watcher reports every level of a new tree, but one search is
+   * enough.
+   */
   #isSearched = new Map<string, boolean>()
 
   constructor(deps: WalkDeps, mounts: { has(path: string): boolean }, options: WalkOptions = {}) {
@@ -66,79 +75,89 @@ export class Walk {
   }
 
   async *at(paths: Iterable<string>): AsyncGenerator<string> {
-    const { files, root } = this.#deps
-    const { tracked } = this.#deps.leftOut
+    const { files, root, exclusions } = this.#deps
+    const { tracked } = exclusions
     const all = [...new Set(Array.from(paths, (path) => tracked.unselectedRoot(path) ?? path))]
     this.#isSearched = new Map(all.map((path) => [path, false]))
-    for (let at = 0; at < all.length; at += looksAtOnce) {
-      const some = all.slice(at, at + looksAtOnce)
-      const seen = await files.lookAll(some.map((path) => root.at(path)))
-      const respelled = await this.#respelled(some.filter((path, at) => path !== '' && seen[at]))
+    for (let at = 0; at < all.length; at += statsAtOnce) {
+      const some = all.slice(at, at + statsAtOnce)
+      const stats = await files.statAll(some.map((path) => root.at(path)))
+      const respelled = await this.#respelled(some.filter((path, at) => path !== '' && stats[at]))
       for (const [at, path] of some.entries()) {
-        const now = respelled.has(path) ? undefined : seen[at]
-        this.#deps.reports.problems.delete(path)
+        const now = respelled.has(path) ? undefined : stats[at]
+        if (!this.#deps.stubs.unindexed.has(path)) this.#deps.reports.problems.delete(path)
+        if (evictedBy(path)) yield* this.#atStub(path, now)
+        if (now && !(now instanceof Error) && exclusions.isSystemFile(path, now.kind === 'folder'))
+          await exclusions.sharedSystemFiles.recognize(path, now)
         yield* this.#databaseOf(path)
         yield* this.#differingFrom(path, now instanceof Error ? undefined : now)
       }
     }
   }
 
-  /** The paths that `stat` finds only because the disk folds names: after a rename to `note`, `Note` seems untouched. */
-  async #respelled(paths: readonly string[]): Promise<Set<string>> {
-    const { volumes, looking } = this.#deps
-    const folds = volumes.all.some(({ foldsCase, unicode }) => foldsCase || unicode !== 'distinct')
-    const looked = folds ? await looking.at(paths) : []
-    return new Set(looked.filter((each) => !isHidden(each) && !each.now).map(({ path }) => path))
+  /** Records an iCloud stub. If it has vanished, yields its file: deleting an evicted file removes only the stub. */
+  async *#atStub(stub: string, now: FileStat | Error | undefined): AsyncGenerator<string> {
+    await this.#deps.stubs.note(stub, now)
+    const entry = now ? undefined : this.#deps.index.get(evictedBy(stub)!)
+    if (entry) yield* this.#allIndexed(indexedPathOf(entry))
   }
 
-  async *#differingFrom(path: string, now: Seen | undefined): AsyncGenerator<string> {
-    const { memory, leftOut } = this.#deps
-    if (!leftOut.tracked.has(path)) return await this.#reportUnselected(path, now)
-    if (path !== '' && (isTemporary(path) || leftOut.has(path, now?.kind === 'folder'))) return
-    const known = path === '' ? undefined : memory.get(path)
+  /** The paths that `stat` finds only because the disk folds names: after a rename to `note`, `Note` seems untouched. */
+  async #respelled(paths: readonly string[]): Promise<Set<string>> {
+    const { volumes, inspector } = this.#deps
+    const folds = volumes.all.some(({ foldsCase, unicode }) => foldsCase || unicode !== 'distinct')
+    const inspected = folds ? await inspector.at(paths) : []
+    return new Set(inspected.filter((each) => !isInaccessible(each) && !each.now).map(({ path }) => path))
+  }
+
+  async *#differingFrom(path: string, now: FileStat | undefined): AsyncGenerator<string> {
+    const { index, exclusions } = this.#deps
+    if (!exclusions.tracked.has(path)) return await this.#reportUnselected(path, now)
+    if (path !== '' && (isTemporary(path) || exclusions.has(path, now?.kind === 'folder'))) return
+    const entry = path === '' ? undefined : index.get(path)
     if (now?.kind === 'folder') {
-      // What happens in a folder that is known is told by itself.
-      if (path !== '' && known?.tag !== undefined && isUntouched(known.seen, now)) return
-      if (path !== '' && (!isLeftBehind(known, now) || (await this.#isWorthIt(path, now)))) yield path
-      yield* this.#differingIn(path, { isDeep: path !== '' && known?.seen.mark !== now.mark })
-    } else if (known?.item.type === 'folder') yield* this.#allKnown(lainOf(known))
-    else if (!(known?.tag !== undefined && now && isUntouched(known.seen, now)) || hasOtherInode(known.seen, now))
+      // The watcher reports changes inside an indexed directory separately.
+      if (path !== '' && entry?.tag !== undefined && isUntouched(entry.stat, now)) return
+      if (path !== '' && (!isUnversioned(entry, now) || (await this.#shouldShare(path, now)))) yield path
+      yield* this.#differingIn(path, { isDeep: path !== '' && entry?.stat.fingerprint !== now.fingerprint })
+    } else if (entry?.item.type === 'folder') yield* this.#allIndexed(indexedPathOf(entry))
+    else if (!(entry?.tag !== undefined && now && isUntouched(entry.stat, now)) || hasOtherInode(entry.stat, now))
       yield path
   }
 
-  /** What is not as it was, in a folder and, if `isDeep`, in all below; new folders are always looked through. */
+  /** Yields the changed paths in a directory, recursively if `isDeep`. New subdirectories are always searched. */
   async *#differingIn(folder: string, { isDeep }: { isDeep: boolean }): AsyncGenerator<string> {
-    const { memory, leftOut, reports } = this.#deps
+    const { index, exclusions, reports } = this.#deps
     if (this.#isSearched.get(folder)) return
     const unknown = await this.#namesIn(folder)
     if (!unknown) return
     if (isDeep && this.#isSearched.has(folder)) this.#isSearched.set(folder, true)
-    // Of what is as it was nothing is kept: a folder may have very many files.
-    const gone: Lain[] = []
-    for (const some of groupsOf(memory.in(folder), looksAtOnce)) {
-      for (const known of some) if (known.losses) reports.note(known)
+    // Unchanged entries are not retained, because a directory may be very large.
+    const gone: IndexedPath[] = []
+    for (const some of groupsOf(index.in(folder), statsAtOnce)) {
+      for (const entry of some) if (entry.losses) reports.note(entry)
       const there = some.filter(({ path }) => unknown.delete(nameOf(path)))
-      if (there.length < some.length) gone.push(...some.filter((known) => !there.includes(known)).map(lainOf))
+      if (there.length < some.length) gone.push(...some.filter((entry) => !there.includes(entry)).map(indexedPathOf))
       yield* this.#differingAmong(there, { isDeep })
     }
-    // In any order, each batch of a large folder would write nearly all of its map anew.
-    const added = (unknown.size > limits.folderEditsAtOnce ? inTreeOrder(unknown) : [...unknown]).reverse()
+    // Unsorted, each batch of a large directory would rewrite nearly all of its map.
+    const added = (unknown.size > folderLimits.editsAtOnce ? inTreeOrder(unknown) : [...unknown]).reverse()
     unknown.clear()
     while (added.length > 0) {
-      const names = added.splice(-looksAtOnce).reverse()
+      const names = added.splice(-statsAtOnce).reverse()
       yield* this.#differingAmong(
         names.map((name) => ({ path: pathIn(folder, name) })),
         { isDeep },
       )
     }
-    for (const lain of gone) if (!leftOut.has(lain.path, lain.isFolder)) yield* this.#allKnown(lain)
+    for (const indexed of gone) if (!exclusions.has(indexed.path, indexed.isFolder)) yield* this.#allIndexed(indexed)
   }
 
-  /** Undefined if the folder cannot be listed. */
+  /** Undefined if the directory cannot be listed. */
   async #namesIn(folder: string): Promise<Set<string> | undefined> {
-    const { files, root, looking } = this.#deps
-    const listed = await looking.list(folder).catch((error: unknown) => {
-      // Gone since it was seen in the folder above; or it cannot be read, and then nothing in it is taken for deleted.
+    const { files, root, inspector } = this.#deps
+    const listed = await inspector.list(folder).catch((error: unknown) => {
+      // It has vanished since its parent was listed, or it is unreadable. Nothing in it counts as deleted here.
       if (codeOf(error) !== 'NOT_FOUND_PATH') this.#deps.reports.problems.set(folder, sentenceOf(error))
     })
     if (!listed) return undefined
@@ -150,112 +169,114 @@ export class Walk {
     return new Set(names)
   }
 
-  /** The same of some that are in the folder now. */
+  /** Yields the changed paths among some listed entries of one directory. */
   async *#differingAmong(
-    some: readonly (Known | { path: string; item?: undefined })[],
+    some: readonly (IndexEntry | { path: string; item?: undefined })[],
     { isDeep }: { isDeep: boolean },
   ): AsyncGenerator<string> {
-    const { files, root, leftOut, storage } = this.#deps
+    const { files, root, exclusions, storage } = this.#deps
     await this.#options.makeWay?.()
-    const seen = await files.lookAll(some.map(({ path }) => root.at(path)))
+    const stats = await files.statAll(some.map(({ path }) => root.at(path)))
     for (const [at, each] of some.entries()) {
-      const [{ path }, now] = [each, seen[at]]
-      const known = each.item && each
+      const [{ path }, now] = [each, stats[at]]
+      const entry = each.item && each
       if (databaseOf(path) !== undefined) yield* this.#databaseOf(path)
-      if (!leftOut.tracked.has(path)) await this.#reportUnselected(path, now)
-      if (isTemporary(path) || leftOut.has(path, now instanceof Error || now?.kind === 'folder')) continue
+      if (evictedBy(path)) await this.#deps.stubs.note(path, now)
+      if (!entry && now && !(now instanceof Error) && exclusions.isSystemFile(path, now.kind === 'folder'))
+        await exclusions.sharedSystemFiles.recognize(path, now)
+      if (!exclusions.tracked.has(path)) await this.#reportUnselected(path, now)
+      if (isTemporary(path) || exclusions.has(path, now instanceof Error || now?.kind === 'folder')) continue
       if (now instanceof Error) {
         this.#deps.reports.problems.set(path, sentenceOf(now))
         continue
       }
       if (now?.kind !== 'folder') this.files++
-      if (known && !known.isMount && this.#mounts.has(root.at(path))) yield path
+      if (entry && !entry.isMount && this.#mounts.has(root.at(path))) yield path
       if (now?.kind === 'other') this.#deps.reports.problems.set(path, specialReason)
       if (now?.kind === 'folder') {
-        if (!(known?.tag && isUntouched(known.seen, now)) && (known?.tag || (await this.#isWorthIt(path, now))))
+        if (isUnversioned(entry, now)) this.#deps.leftovers.note(path)
+        if (!(entry?.tag && isUntouched(entry.stat, now)) && (entry?.tag || (await this.#shouldShare(path, now))))
           yield path
-        if ((isDeep || known?.item.type !== 'folder') && (await this.#mayEnter(path, known)))
+        if ((isDeep || entry?.item.type !== 'folder') && (await this.#mayEnter(path, entry)))
           yield* this.#differingIn(path, { isDeep: true })
-      } else if (known?.item.type === 'folder') yield* this.#allKnown(lainOf(known))
-      else if (now && now.kind !== 'other' && known && isUntouched(known.seen, now)) {
-        if (this.#options.checksStorage) storage.check(storage.at(path, known.item, known.seen))
-        if (known.losses?.includes('early date')) yield path
-      } else if (known || (now && now.kind !== 'other')) yield path
+      } else if (entry?.item.type === 'folder') yield* this.#allIndexed(indexedPathOf(entry))
+      else if (now && now.kind !== 'other' && entry && isUntouched(entry.stat, now)) {
+        if (this.#options.checksStorage) storage.check(storage.at(path, entry.item, entry.stat))
+        if (entry.losses?.includes('early date')) yield path
+      } else if (entry || (now && now.kind !== 'other')) yield path
     }
   }
 
-  async #reportUnselected(path: string, now: Seen | Error | undefined): Promise<void> {
-    const { memory, reports } = this.#deps
+  async #reportUnselected(path: string, now: FileStat | Error | undefined): Promise<void> {
+    const { index, reports } = this.#deps
     const database = databaseOf(path)
-    const isJournal = database !== undefined && memory.get(database) !== undefined
+    const isJournal = database !== undefined && index.get(database) !== undefined
     if (!isJournal && (await this.#hasUnignoredFile(path, now))) reports.problems.set(path, unselectedReason)
   }
 
-  async #hasUnignoredFile(path: string, now: Seen | Error | undefined): Promise<boolean> {
-    const { files, root, leftOut } = this.#deps
+  async #hasUnignoredFile(path: string, now: FileStat | Error | undefined): Promise<boolean> {
+    const { files, root, exclusions } = this.#deps
     const isFolder = !(now instanceof Error) && now?.kind === 'folder'
-    if (!now || isTemporary(path) || leftOut.ignores(path, isFolder)) return false
+    if (!now || isTemporary(path) || exclusions.ignores(path, isFolder)) return false
     const listed = isFolder && (await files.list(root.at(path)).catch(() => undefined))
     if (!listed || listed.misnamed.length > 0) return true
     for (const below of listed.names.values().map((name) => pathIn(path, name)))
-      if (await this.#hasUnignoredFile(below, (await files.lookAll([root.at(below)]))[0])) return true
+      if (await this.#hasUnignoredFile(below, (await files.statAll([root.at(below)]))[0])) return true
     return false
   }
 
   /**
-   * False for a directory that may have stayed behind when it was deleted elsewhere: it has only what is left out, or it is known to
-   * have stayed and has been emptied since.
+   * False for a directory that may be left over from a remote deletion: it contains only excluded paths, or it is indexed as a leftover
+   * and has been emptied since.
    */
-  async #isWorthIt(folder: string, now: Seen, level = 0): Promise<boolean> {
-    const { files, root, leftOut, memory } = this.#deps
-    // It is on its way here, and so was not deleted.
-    if (level === 0 && memory.wanted(folder)?.item?.type === 'folder') return true
+  async #shouldShare(folder: string, now: FileStat, level = 0): Promise<boolean> {
+    const { files, root, exclusions, index } = this.#deps
+    // It is queued for creation, so it was not deleted.
+    if (level === 0 && index.wanted(folder)?.item?.type === 'folder') return true
     const listed = await files.list(root.at(folder)).catch(() => undefined)
     if (!listed || level >= diskLimits.leftoverLevelsMax) return true
-    if (listed.names.length === 0) return !isLeftBehind(memory.get(folder), now)
+    if (listed.names.length + listed.misnamed.length === 0 && isUnversioned(index.get(folder), now))
+      this.#deps.leftovers.note(folder, { isEmpty: true })
+    if (listed.names.every((name) => exclusions.isSystemFile(pathIn(folder, name), false)))
+      return !isUnversioned(index.get(folder), now)
     for (const name of listed.names) {
       const path = pathIn(folder, name)
-      if (leftOut.has(path, false)) continue
-      const [seen] = await files.lookAll([root.at(path)])
-      if (seen instanceof Error || seen?.kind !== 'folder') return true
-      if (!leftOut.has(path, true) && (await this.#isWorthIt(path, seen, level + 1))) return true
+      if (exclusions.has(path, false)) continue
+      const [stat] = await files.statAll([root.at(path)])
+      if (stat instanceof Error || stat?.kind !== 'folder') return true
+      if (!exclusions.has(path, true) && (await this.#shouldShare(path, stat, level + 1))) return true
     }
     return false
   }
 
-  /** What lay at and below a path, the deepest first: who forgets a folder must have forgotten what was in it. */
-  async *#allKnown({ path, isFolder }: Lain): AsyncGenerator<string> {
-    if (isFolder) for (const below of this.#deps.memory.in(path)) yield* this.#allKnown(lainOf(below))
+  /** The indexed paths at and below a path, deepest first: a directory must leave the index after its contents. */
+  async *#allIndexed({ path, isFolder }: IndexedPath): AsyncGenerator<string> {
+    if (isFolder) for (const below of this.#deps.index.in(path)) yield* this.#allIndexed(indexedPathOf(below))
     yield path
   }
 
-  /** A commit changes the journal alone, and counts even if the rules ignore journals. */
+  /** Yields the database of a SQLite journal, even of an ignored one, since a commit may change only the journal. */
   *#databaseOf(path: string): Generator<string> {
     const database = databaseOf(path)
-    if (database !== undefined && this.#deps.memory.get(database)?.item.type === 'file') yield database
+    if (database !== undefined && this.#deps.index.get(database)?.item.type === 'file') yield database
   }
 
-  /** False for a mount point whose disk is missing or another one. */
-  async #mayEnter(path: string, known: Known | undefined): Promise<boolean> {
-    const { looking, root, reports } = this.#deps
-    if (!known?.isMount && !this.#mounts.has(root.at(path))) return true
-    const [looked] = await looking.at([path])
-    if (isHidden(looked!)) reports.problems.set(looked.path, looked.why)
-    return !isHidden(looked!)
+  /** False for a mount point whose disk is missing or has been replaced. */
+  async #mayEnter(path: string, entry: IndexEntry | undefined): Promise<boolean> {
+    const { inspector, root, reports } = this.#deps
+    if (!entry?.isMount && !this.#mounts.has(root.at(path))) return true
+    const [inspected] = await inspector.at([path])
+    if (isInaccessible(inspected!)) reports.problems.set(inspected.path, inspected.why)
+    return !isInaccessible(inspected!)
   }
 }
 
 /**
- * On exFAT nothing else shows that a file was replaced by one of the same size and time. A remount changes every inode there, so
- * this counts only for paths that the watcher has named.
+ * True if a file's inode has changed. On exFAT nothing else reveals a replacement of the same size and time. A remount
+ * changes every inode there, so a walk checks this only for paths that the watcher has reported.
  */
-export function hasOtherInode(before: Seen, now: Seen): boolean {
-  return now.kind === 'file' && before.inode !== undefined && before.inode !== now.inode
-}
-
-/** The folder no longer has this directory, which could not be removed. */
-function isLeftBehind(known: Known | undefined, now: Seen): boolean {
-  return known?.item.type === 'folder' && known.tag === undefined && known.seen.mark === now.mark
+export function hasOtherInode(before: FileStat, now: FileStat): boolean {
+  return now.kind === 'file' && before.inode !== undefined && !mayBeSameId(before.inode, now.inode)
 }
 
 export function* groupsOf<T>(items: Iterable<T>, size: number): Generator<T[]> {

@@ -1,35 +1,37 @@
-// Hearing of changes as they happen. The system tells where something changes; what it was is found by looking. Where it cannot tell (too
-// many folders, a network disk), or loses count, everything is looked through now and then instead.
+// Collects the paths that the watcher reports, for the scanner to check. If watching is unavailable (too many directories, a network
+// disk) or events are lost, full scans are used instead.
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
-import { limits } from '../../../core/limits.ts'
-import { times } from '../../../core/times.ts'
 import { isTemporary } from '../../../content/files/write/temporary.ts'
+import { folderLimits } from '../../limits.ts'
 import type { UserFiles } from '../fs/user-files.ts'
 import type { Watcher } from '../fs/watch-tree.ts'
+import { diskLimits } from '../limits.ts'
 
-interface WatchingDeps {
+interface WatchQueueDeps {
   files: Pick<UserFiles, 'watch'>
   log: Log
   clock: Clock
 }
 
-export class Watching {
-  /** Reported since the folder was opened. */
+export class WatchQueue {
+  /** The number of events since the folder was opened. */
   events = 0
-  readonly #deps: WatchingDeps
+  readonly #deps: WatchQueueDeps
   readonly #root: string
   readonly #wake: () => void
   #watcher: Watcher | undefined
   #paths = new Set<string>()
+  #pathsMax: number = folderLimits.changedPathsMax
   #hasMissed = false
+  #hasOverflowed = false
   #failure: string | undefined
-  /** To try costs as much as to watch, and takes from other programs what the system has for all. */
+  /** When to retry after a failure. An attempt costs as much as watching, and uses up watches that other programs need. */
   #againAtMs = Number.NEGATIVE_INFINITY
 
-  /** `wake` is called when there is something to look at. */
-  constructor(deps: WatchingDeps, root: string, wake: () => void) {
+  /** `wake` is called when there is something to scan. */
+  constructor(deps: WatchQueueDeps, root: string, wake: () => void) {
     this.#deps = deps
     this.#root = root
     this.#wake = wake
@@ -44,7 +46,7 @@ export class Watching {
     return this.#watcher?.isStarting === true
   }
 
-  /** Once it has started nothing is missed, or `takeMissed` says so; unless it failed a while ago. */
+  /** Starts watching, unless that failed recently. From then on, each change shows in `take` or `takeMissed`. */
   start(): void {
     if (this.#watcher || this.#deps.clock.monotonicMs() < this.#againAtMs) return
     try {
@@ -59,28 +61,41 @@ export class Watching {
     }
   }
 
-  /** Somebody may have changed something there; undefined: anywhere. */
+  /** Queues a path that may have changed; undefined requests a full scan. */
   suspect(path: string | undefined): void {
     if (path !== undefined && isTemporary(path)) return
     this.events++
-    if (path === undefined || this.#paths.size >= limits.folderSuspectsMost) this.#hasMissed = true
+    this.#hasOverflowed ||= this.#paths.size >= this.#pathsMax
+    if (path === undefined || this.#paths.size >= this.#pathsMax) this.#hasMissed = true
     else this.#paths.add(path)
     this.#wake()
   }
 
-  /** Where to look. */
+  /** Scales the queue's limit to the folder. A full scan is cheaper only when much of the folder is queued. */
+  fitTo(files: number): void {
+    this.#pathsMax = Math.max(folderLimits.changedPathsMax, Math.min(files / 2, diskLimits.originsKept))
+  }
+
+  /** The queued paths, which stay queued. */
+  get paths(): ReadonlySet<string> {
+    return this.#paths
+  }
+
+  /** Returns and clears the queued paths. */
   take(): ReadonlySet<string> {
     const paths = this.#paths
     this.#paths = new Set()
+    this.#hasOverflowed = false
     return paths
   }
 
-  /** True if the caller has to look everywhere. */
+  /** True if a full scan is needed. Resets the flag. */
   takeMissed(): boolean {
     const hasMissed = this.#hasMissed
     this.#hasMissed = false
-    // Half of a rename may be missing among so many.
-    if (this.#paths.size >= limits.folderSuspectsMost) this.#paths.clear()
+    // Leave an overflowed queue to the full scan: it may have only the old or only the new path of a rename.
+    if (this.#hasOverflowed) this.#paths.clear()
+    this.#hasOverflowed = false
     return hasMissed
   }
 
@@ -91,7 +106,7 @@ export class Watching {
 
   #fail(error: unknown): void {
     this.stop()
-    this.#againAtMs = this.#deps.clock.monotonicMs() + times.folderWatchAgainMs
+    this.#againAtMs = this.#deps.clock.monotonicMs() + diskLimits.watchAgainMs
     const why = sentenceOf(error)
     if (why !== this.#failure)
       this.#deps.log.warn(

@@ -1,15 +1,16 @@
-// Records a folder's selection on its disk, as an extended attribute of the top directory. A home that is rolled back to before a
-// deselection would otherwise take the files that the program removed for deletions, and delete them on every machine.
+// Records a folder's selection (the paths that this machine keeps) in an extended attribute of its top directory. If
+// the home is rolled back to before a deselection, the files that potluck removed would otherwise count as deleted by
+// the user, and be deleted on every machine.
 import type { FolderMode } from '../../types.ts'
-import type { Memory } from '../index/file-index.ts'
-import { diskLimits } from '../limits.ts'
 import type { Root } from '../fs/root.ts'
-import { Selection } from './selection.ts'
 import type { UserFiles } from '../fs/user-files.ts'
+import type { FileIndex } from '../index/file-index.ts'
+import { diskLimits } from '../limits.ts'
+import { Selection } from './selection.ts'
 
 export interface SelectionMarkDeps {
   files: UserFiles
-  memory: Memory
+  index: FileIndex
   root: Root
   mode: FolderMode
 }
@@ -25,14 +26,16 @@ export class SelectionMark {
     this.#deps = deps
   }
 
-  /** During the first scan: true if the disk was last used with another selection than the home has, and that one left the path out. */
-  async leftOut(path: string): Promise<boolean> {
+  /** True during the first scan if the attribute's selection differs from the home's, and does not select the path. */
+  async excluded(path: string): Promise<boolean> {
     if (this.#isScanned) return false
     const { text, selection } = await this.#read()
     return text !== this.#text && selection.relation(path) !== 'selected'
   }
 
-  /** After a full scan, which every removal of deselected files waits for. Not every disk has such attributes. */
+  /**
+   * Writes the attribute, if the disk supports that. Call it after a full scan, before deselected files are removed.
+   */
   async update(): Promise<void> {
     const { files, root, mode } = this.#deps
     const text = this.#text
@@ -42,9 +45,9 @@ export class SelectionMark {
     this.#found = Promise.resolve({ text, selection: selectionIn(text) })
   }
 
-  /** A selection that is too long is recorded as one that has nothing. */
+  /** The attribute's value for the current selection. A selection that is too long is recorded as an empty one. */
   get #text(): string | undefined {
-    const { only } = this.#deps.memory.selection
+    const { only } = this.#deps.index.selection
     const text = only && JSON.stringify(only)
     return text && Buffer.byteLength(text) > diskLimits.noteBytesMax ? '[]' : text
   }

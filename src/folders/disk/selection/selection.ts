@@ -25,7 +25,7 @@ export class Selection {
   constructor(subpaths: Subpaths) {
     this.subpaths = subpaths
     this.#top = { isSelected: subpaths === undefined, children: new Map() }
-    // Ignore rules apply on every machine, so every machine can read and edit them.
+    // The ignore files are always selected, because their rules apply on every machine.
     this.#mark([...(subpaths ?? []), ...ruleFileNames])
   }
 
@@ -49,7 +49,9 @@ export class Selection {
     }
   }
 
-  /** A conflict copy is selected with its original, and with a directory that leads to a selected path. */
+  /**
+   * A conflict copy counts as selected if its original is selected, or is a directory that leads to a selected path.
+   */
   relation(path: string): Relation {
     return this.#top.isSelected ? 'selected' : this.#follow(path).relation
   }
@@ -91,7 +93,7 @@ export class Selection {
   }
 }
 
-/** Shells and file systems differ in the Unicode form that they give a name. */
+/** Splits a path into NFC names, since shells and file systems differ in the Unicode form that they use. */
 function namesOf(path: string): string[] {
   return path === '' ? [] : path.normalize().split('/')
 }

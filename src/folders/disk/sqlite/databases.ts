@@ -1,5 +1,5 @@
-// SQLite databases in a folder. A journal is valid only beside the exact database file that it was written for, so journals never
-// travel. A database is shared as one self-contained file that includes the commits in its write-ahead log.
+// Reads SQLite databases in a folder. A journal is valid only beside the exact database file that it was written for,
+// so a scan never shares journals. A database is shared as one file that includes the commits in its write-ahead log.
 import { codeOf } from '../../../base/errors.ts'
 import { Turns } from '../../../base/turns.ts'
 import type { AddRun } from '../../../content/files/add/add-file.ts'
@@ -8,20 +8,23 @@ import { FileLayout } from '../../../content/files/unixfs/layout.ts'
 import type { Part } from '../../../content/files/unixfs/unixfs.ts'
 import { parseTag } from '../../map/tags.ts'
 import { hasSameBytes } from '../decide.ts'
-import type { Memory } from '../index/file-index.ts'
 import type { Root } from '../fs/root.ts'
+import type { FileStat, UserFiles } from '../fs/user-files.ts'
+import type { FileIndex } from '../index/file-index.ts'
 import { databaseOf, hasDatabaseSize, isHotJournal, isJournalOf, journalPaths } from './journals.ts'
 import { checkpointed, indexWal, walHeaderBytes } from './wal.ts'
-import type { Seen, UserFiles } from '../fs/user-files.ts'
 
-/** A snapshot holds two files open, and those are rationed for the whole process: many at once could wait for each other. */
+/**
+ * Serializes reads of a database with its log. Each holds two of the process's limited file slots, so many could
+ * deadlock.
+ */
 const snapshots = new Turns()
 
 /** The journals beside a database. */
 export interface Journals {
   paths: readonly string[]
   /** The write-ahead log, if it may hold commits made on this machine. */
-  wal: Seen | undefined
+  wal: FileStat | undefined
   /** A transaction has changed the database file and has neither committed nor rolled back. */
   isHot: boolean
 }
@@ -30,7 +33,7 @@ export const noJournals: Journals = { paths: [], wal: undefined, isHot: false }
 
 interface DatabasesDeps {
   files: UserFiles
-  memory: Memory
+  index: FileIndex
   root: Root
   /** The writer ID of this disk. */
   writer: string
@@ -43,12 +46,12 @@ export class Databases {
     this.#deps = deps
   }
 
-  /** `at` is where its bytes are, if they are still on their way. */
+  /** True if the path is a SQLite journal. `at` is the temporary path of a file that is still being received. */
   async isJournal(path: string, at = this.#deps.root.at(path)): Promise<boolean> {
     const { files, root } = this.#deps
     const database = databaseOf(path)
     if (database === undefined) return false
-    const [own, base] = await Promise.all([at, root.at(database)].map((each) => files.look(each).catch(() => {})))
+    const [own, base] = await Promise.all([at, root.at(database)].map((each) => files.stat(each).catch(() => {})))
     if (own && own.kind !== 'file') return false
     const file = own ? { sizeBytes: own.sizeBytes, header: () => this.#header(at) } : undefined
     const beside =
@@ -56,14 +59,14 @@ export class Databases {
     return await isJournalOf(file, beside)
   }
 
-  /** For each of these paths that has any. */
+  /** The journals of each database that has any. */
   async journalsOf(databases: readonly string[]): Promise<Map<string, Journals>> {
     const { files, root } = this.#deps
     const paths = databases.flatMap(journalPaths)
-    const seen = paths.length === 0 ? [] : await files.lookAll(paths.map((path) => root.at(path)))
+    const stats = paths.length === 0 ? [] : await files.statAll(paths.map((path) => root.at(path)))
     const found = new Map<string, Journals>()
     for (const [at, path] of paths.entries()) {
-      const now = seen[at]
+      const now = stats[at]
       if (!now || now instanceof Error || !(await this.isJournal(path))) continue
       const before = found.get(databaseOf(path)!) ?? noJournals
       const hasFrames = path.endsWith('-wal') && now.sizeBytes > walHeaderBytes && !this.#isForeign(path, now)
@@ -77,10 +80,10 @@ export class Databases {
   }
 
   /**
-   * The databases whose files may have uncommitted pages although no journal says so, as with `journal_mode=MEMORY` or `OFF`. The
-   * answer holds for as long as a file stays as it was seen.
+   * The databases whose files may have uncommitted pages although no journal shows it, as with `journal_mode=MEMORY` or `OFF`. The
+   * result is valid while a file's stat is unchanged.
    */
-  async inTransaction(all: readonly { path: string; now: Seen | undefined }[]): Promise<Set<string>> {
+  async inTransaction(all: readonly { path: string; now: FileStat | undefined }[]): Promise<Set<string>> {
     const { files, root } = this.#deps
     const sized = all.filter(({ now }) => now?.kind === 'file' && now.sizeBytes > 0 && hasDatabaseSize(now))
     const locked = await files.lockedBySqlite(sized.map(({ path }) => root.at(path)))
@@ -89,28 +92,28 @@ export class Databases {
       const place = root.at(path)
       if (!locked.has(place)) continue
       // With `locking_mode=EXCLUSIVE` the lock outlasts transactions, and so does the journal, whose header each commit clears.
-      const [wal, journal] = await files.lookAll([`${place}-wal`, `${place}-journal`])
+      const [wal, journal] = await files.statAll([`${place}-wal`, `${place}-journal`])
       const isCleared = journal && !(journal instanceof Error) && journal.mtimeMs >= now!.mtimeMs
       if (!wal && !isCleared) found.add(path)
     }
     return found
   }
 
-  /** Adds a file as `seen`, with the commits of its log if it has one. Throws FILE_CHANGED, and what reading throws. */
-  async add(run: AddRun, path: string, seen: Seen): Promise<Part> {
+  /** Adds the file that `stat` describes, with the commits of its log if it has one. Throws FILE_CHANGED and read errors. */
+  async add(run: AddRun, path: string, stat: FileStat): Promise<Part> {
     const { files, root } = this.#deps
     const place = root.at(path)
     const snapshot =
-      seen.journal === undefined ? undefined : await snapshots.run(() => this.#snapshot(run, place, seen))
+      stat.journal === undefined ? undefined : await snapshots.run(() => this.#snapshot(run, place, stat))
     const part = snapshot ?? (await files.add(run, place))
-    if (!hasDatabaseSize(seen)) return part
-    // A checkpoint or a transaction may have begun since it was looked at.
-    const after = await files.look(place)
-    if (!after || !hasSameBytes(seen, after)) throw changed(place)
+    if (!hasDatabaseSize(stat)) return part
+    // A checkpoint or a transaction may have begun since `stat` was taken.
+    const after = await files.stat(place)
+    if (!after || !hasSameBytes(stat, after)) throw changed(place)
     return part
   }
 
-  async #snapshot(run: AddRun, place: string, { sizeBytes }: Seen): Promise<Part | undefined> {
+  async #snapshot(run: AddRun, place: string, { sizeBytes }: FileStat): Promise<Part | undefined> {
     const { files } = this.#deps
     await using database = await files.open(place)
     await using wal = await files.open(`${place}-wal`)
@@ -130,14 +133,17 @@ export class Databases {
     return root
   }
 
-  /** Release 0.1 copied logs between machines. Such a copy is not a local commit, and may not match the database. */
-  #isForeign(path: string, now: Seen): boolean {
-    const known = this.#deps.memory.get(path)
-    if (known?.tag === undefined || !hasSameBytes(known.seen, now)) return false
-    return ![...parseTag(known.tag).dots].some((dot) => dot.startsWith(`${this.#deps.writer}.`))
+  /**
+   * True for a log that potluck 0.1 copied from another machine. It has no local commit, and may not match the
+   * database.
+   */
+  #isForeign(path: string, now: FileStat): boolean {
+    const entry = this.#deps.index.get(path)
+    if (entry?.tag === undefined || !hasSameBytes(entry.stat, now)) return false
+    return ![...parseTag(entry.tag).dots].some((dot) => dot.startsWith(`${this.#deps.writer}.`))
   }
 
-  /** Empty if the file is gone or unreadable. */
+  /** The first 16 bytes of a file; empty if it is gone or unreadable. */
   async #header(place: string): Promise<Uint8Array> {
     try {
       await using file = await this.#deps.files.open(place)
@@ -149,10 +155,10 @@ export class Databases {
   }
 }
 
-/** How a database looks when its log counts as a part of it. */
-export function withJournal(seen: Seen, { wal }: Journals): Seen {
-  if (!wal) return seen
-  return { ...seen, mtimeMs: Math.max(seen.mtimeMs, wal.mtimeMs), journal: `${wal.mark} ${wal.sizeBytes}` }
+/** The combined stat of a database and its write-ahead log. */
+export function withJournal(stat: FileStat, { wal }: Journals): FileStat {
+  if (!wal) return stat
+  return { ...stat, mtimeMs: Math.max(stat.mtimeMs, wal.mtimeMs), journal: `${wal.fingerprint} ${wal.sizeBytes}` }
 }
 
 function changed(path: string): FilesError {

@@ -26,7 +26,7 @@ export interface Examined {
   header(): Promise<Uint8Array>
 }
 
-/** For a path with the name of a journal, and the file beside it. The content decides: `travel-journal` is an ordinary file. */
+/** True if `own`, named like a journal of `base`, is one. The content decides: `travel-journal` is an ordinary file. */
 export async function isJournalOf(own: Examined | undefined, base: Examined | undefined): Promise<boolean> {
   const header = (await own?.header()) ?? new Uint8Array(0)
   if (hasJournalMagic(header)) return true
@@ -42,7 +42,7 @@ export function hasJournalMagic(header: Uint8Array): boolean {
 
 export const isCleared = (header: Uint8Array): boolean => header.subarray(0, 12).every((byte) => byte === 0)
 
-/** Its transaction has changed the database file, and has neither committed nor rolled back. */
+/** True if a journal's transaction has changed the database file, and has neither committed nor rolled back. */
 export const isHotJournal = (header: Uint8Array): boolean => startsWith(header, rollbackMagic)
 
 export const inTransactionText =

@@ -22,7 +22,7 @@ export function isWalHeader(header: Uint8Array): boolean {
   return header.byteLength >= 4 && viewOf(header).getUint32(0) >>> 1 === 0x377f0682 >>> 1
 }
 
-/** Undefined if the log holds no commit. As in SQLite's recovery, it ends at the first frame that is stale or torn. */
+/** Indexes a log's committed pages up to the first stale or torn frame, as SQLite does. Undefined without a commit. */
 export async function indexWal(wal: Pick<OpenFile, 'read'>, header: Uint8Array): Promise<WalIndex | undefined> {
   if (header.byteLength < walHeaderBytes || !isWalHeader(header)) return undefined
   const head = viewOf(header)
@@ -45,7 +45,10 @@ export async function indexWal(wal: Pick<OpenFile, 'read'>, header: Uint8Array):
   return pages === 0 ? undefined : { pageBytes, pages, offsets }
 }
 
-/** `chunkBytes` is a multiple of every page size. The caller checks afterwards that no checkpoint ran meanwhile. */
+/**
+ * Yields the database with its log applied. `chunkBytes` must be a multiple of the page size. The caller must check
+ * afterwards that no checkpoint ran meanwhile.
+ */
 export async function* checkpointed(
   { database, wal }: { database: OpenFile; wal: OpenFile },
   { pageBytes, pages, offsets }: WalIndex,

@@ -1,0 +1,79 @@
+// Counts the files whose content a cloud service has evicted from a directory, before it is shared. They appear as
+// placeholders without data or as iCloud's stub files. None of them is opened.
+import { join } from 'node:path'
+import type { Abortable } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { platform } from '../../../base/platform.ts'
+import { describe, readFolder, readSmall } from '../../../content/files/system/disk.ts'
+import { describeAll } from '../../../content/files/system/many-files.ts'
+import {
+  evictedBy,
+  isPlaceholder,
+  lacksBlocks,
+  mayHavePlaceholders,
+} from '../../../content/files/system/placeholders.ts'
+import { limits } from '../../../core/limits.ts'
+import { type Ignores, ignoring, rulesText } from '../../ignore/left-out.ts'
+import { parseRules, ruleFileNames } from '../../ignore/patterns.ts'
+import { groupsOf } from '../scan/walk.ts'
+import { pathIn, statsAtOnce } from './inspector.ts'
+
+export interface EvictedCount {
+  /** The placeholders, which sharing downloads. */
+  files: number
+  bytes: number
+  stubs: number
+  /** The search ended early. */
+  isPartial: boolean
+}
+
+/** Time limits. The count of placeholders on macOS or Windows decides whether to share; other counts only inform. */
+const searchMs = { deciding: 60_000, advisory: 3_000, stubsOnly: 200 }
+
+export async function countEvicted(clock: Clock, top: string, { signal }: Abortable): Promise<EvictedCount> {
+  const count = { files: 0, bytes: 0, stubs: 0, isPartial: false }
+  const [ignores, needsStats, stats] = await Promise.all([
+    rulesIn(top),
+    mayHavePlaceholders(top),
+    describe(top).catch(() => undefined),
+  ])
+  if (stats) lacksBlocks(stats)
+  const untilMs =
+    clock.monotonicMs() +
+    (platform.hasPlaceholders ? searchMs.deciding : needsStats ? searchMs.advisory : searchMs.stubsOnly)
+  const directories = ['']
+  for (const directory of directories) {
+    if (clock.monotonicMs() > untilMs) return { ...count, isPartial: true }
+    const { entries } = await readFolder(join(top, directory)).catch(() => ({ entries: [] }))
+    for (const some of groupsOf(entries, statsAtOnce)) {
+      signal?.throwIfAborted()
+      const places: string[] = []
+      for (const entry of some) {
+        const path = pathIn(directory, entry.name)
+        if (ignores(evictedBy(path) ?? path, entry.isDirectory())) continue
+        if (entry.isDirectory()) directories.push(path)
+        else if (evictedBy(path)) count.stubs++
+        else if (needsStats) places.push(join(top, path))
+      }
+      if (places.length > 0) await addPlaceholders(count, places)
+    }
+  }
+  return count
+}
+
+async function addPlaceholders(count: EvictedCount, places: string[]): Promise<void> {
+  for (const [at, stats] of (await describeAll(places)).entries()) {
+    if (!stats || stats instanceof Error || !lacksBlocks(stats) || !(await isPlaceholder(places[at]!, stats))) continue
+    count.files++
+    count.bytes += stats.size
+  }
+}
+
+/** The directory's ignore rules. Unreadable files are skipped, since the folder reports them once it is open. */
+async function rulesIn(top: string): Promise<Ignores> {
+  const read = (name: string): Promise<string> =>
+    readSmall(join(top, name), limits.folderRulesBytesMax)
+      .then(parseRules)
+      .catch(() => '')
+  return ignoring(rulesText(await Promise.all(ruleFileNames.map(read)), undefined))
+}

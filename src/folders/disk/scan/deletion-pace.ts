@@ -1,0 +1,67 @@
+// Decides from the times at which paths vanish whether a mass deletion is in progress, and when it has settled. Pure.
+
+export const settleLimits = {
+  /** This many deletions within `seriesMs` are a mass deletion, even if they come one at a time. */
+  massPaths: 10,
+  /** The longest gap between two deletions of one program: a slow disk takes seconds to free a large file. */
+  seriesMs: 5_000,
+  /** Replaces `seriesMs` when `massPaths` or more paths vanish at once, which shows that the disk is fast. */
+  fastSeriesMs: 500,
+  /** A run of deletions ends after a pause of `fewMs`, or of `manyMs` if it has `massPaths` or more paths. */
+  fewMs: 1_500,
+  manyMs: 3_000,
+  /** That pause grows with the number of paths, since a large deletion may stall, and with the longest gap so far. */
+  msPerPath: 0.5,
+  gapFactor: 4,
+  pauseMostMs: 15_000,
+  /** A deletion that never pauses is shared after this time. */
+  delayMostMs: 1_800_000,
+} as const
+
+/** Tracks a run: a series of deletions whose sharing is delayed. All times are monotonic. */
+export class DeletionPace {
+  /** The times of the last `massPaths` deletions. */
+  #recentMs: number[] = []
+  #run: { sinceMs: number; paths: number; gapMs: number } | undefined
+
+  /** When the current run of deletions began; undefined while deletions are shared at once. */
+  get sinceMs(): number | undefined {
+    return this.#run?.sinceMs
+  }
+
+  /** When the current run may be shared, unless more paths vanish. */
+  get settlesAtMs(): number {
+    if (!this.#run) return Number.POSITIVE_INFINITY
+    const { massPaths, fewMs, manyMs, msPerPath, gapFactor, pauseMostMs, delayMostMs } = settleLimits
+    const { sinceMs, paths, gapMs } = this.#run
+    const pauseMs = Math.max(paths < massPaths ? fewMs : manyMs + paths * msPerPath, gapFactor * gapMs)
+    return Math.min(this.#lastMs + Math.min(pauseMs, pauseMostMs), sinceMs + delayMostMs)
+  }
+
+  /** True if paths that vanish now may have been deleted by the same program as the previous ones. */
+  continues(paths: number, nowMs: number): boolean {
+    const { massPaths, seriesMs, fastSeriesMs } = settleLimits
+    return this.#run !== undefined || nowMs - this.#lastMs <= (paths < massPaths ? seriesMs : fastSeriesMs)
+  }
+
+  /** Records deletions, which may start or extend a run. `isBurst`: several files have vanished together. */
+  note({ paths, isBurst }: { paths: number; isBurst: boolean }, nowMs: number): void {
+    const { massPaths, seriesMs } = settleLimits
+    const earlier = this.#recentMs.filter((atMs) => nowMs - atMs <= seriesMs)
+    if (this.#run) {
+      this.#run.paths += paths
+      this.#run.gapMs = Math.max(this.#run.gapMs, nowMs - this.#lastMs)
+    } else if (isBurst || earlier.length + paths >= massPaths)
+      this.#run = { sinceMs: nowMs, paths: earlier.length + paths, gapMs: 0 }
+    this.#recentMs = [...earlier, ...Array<number>(Math.min(paths, massPaths)).fill(nowMs)].slice(-massPaths)
+  }
+
+  /** Extends the current run without counting a path, because the program may be deleting ignored files. */
+  prolong(nowMs: number): void {
+    if (this.#run) this.#recentMs = [...this.#recentMs.slice(0, -1), nowMs]
+  }
+
+  get #lastMs(): number {
+    return this.#recentMs.at(-1) ?? Number.NEGATIVE_INFINITY
+  }
+}

@@ -1,0 +1,61 @@
+// Divides a rename that is too large for one change into parts. Each part has both the old and the new paths of its
+// files, so no state lacks a file. Of the remaining parts, only the paths are kept in memory. Pure.
+import { pathIn } from '../fs/inspector.ts'
+import type { FileStat } from '../fs/user-files.ts'
+import { nameOf, parentOf } from '../index/file-index.ts'
+import { inodeKey } from './renames.ts'
+
+/**
+ * The keys that match a renamed file. Without stable inodes the second applies; the time in the first avoids errors.
+ */
+function keysOf(path: string, stat: FileStat): string[] {
+  if (stat.kind === 'folder') return []
+  return [`${inodeKey(stat)} ${stat.mtimeMs}`, `${stat.sizeBytes} ${stat.mtimeMs} ${nameOf(path)}`]
+}
+
+export class RenameParts {
+  /** The new paths that are in no part yet. */
+  readonly unmatched = new Set<string>()
+  readonly #byKey = new Map<string, string[]>()
+  /** The new paths of old directories, as their contents have shown them. */
+  readonly #directories = new Map<string, string>()
+
+  addNew(path: string, stat: FileStat | undefined): void {
+    this.unmatched.add(path)
+    for (const key of stat ? keysOf(path, stat) : []) {
+      const paths = this.#byKey.get(key)
+      if (paths) paths.push(path)
+      else this.#byKey.set(key, [path])
+    }
+  }
+
+  /**
+   * Returns the new paths of vanished ones, and removes them from `unmatched`. A directory must follow its contents.
+   */
+  take(gone: readonly (readonly [path: string, stat: FileStat | undefined])[]): string[] {
+    const [taken, rest]: [string[], string[]] = [[], []]
+    for (const [path, stat] of gone) {
+      const target = this.#directories.get(path) ?? (stat && this.#match(path, stat))
+      if (target !== undefined) this.#directories.set(parentOf(path), parentOf(target))
+      if (target !== undefined && this.unmatched.delete(target)) taken.push(target)
+      else rest.push(path)
+    }
+    // Edited files and empty directories are found beside their siblings.
+    for (const path of rest.reverse()) {
+      const parent = this.#directories.get(parentOf(path))
+      const target = pathIn(parent ?? '', nameOf(path))
+      if (parent === undefined || !this.unmatched.delete(target)) continue
+      this.#directories.set(path, target)
+      taken.push(target)
+    }
+    return taken
+  }
+
+  #match(path: string, stat: FileStat): string | undefined {
+    for (const key of keysOf(path, stat)) {
+      const paths = this.#byKey.get(key) ?? []
+      for (let one = paths.pop(); one !== undefined; one = paths.pop()) if (this.unmatched.has(one)) return one
+    }
+    return undefined
+  }
+}

@@ -1,0 +1,44 @@
+// Recognizes deletions that are part of another change, and so are shared with it instead of being delayed.
+import { ruleFileNames } from '../../ignore/patterns.ts'
+import { pathIn } from '../fs/inspector.ts'
+import { type FileIndex, nameOf, parentOf } from '../index/file-index.ts'
+import { settleLimits } from './deletion-pace.ts'
+import type { Read } from './read-items.ts'
+import type { Origin } from './renames.ts'
+
+/**
+ * Returns a test for the deletions that belong to other changes of a batch, if there can be any: old paths of renames, and contents of
+ * renamed or replaced directories. A new file also accounts for a deleted one beside it, as when files are converted or encrypted.
+ * Otherwise the snapshot before such a mass change would have the new files.
+ */
+export function replacedBy(
+  index: FileIndex,
+  edited: readonly Read[],
+  renamed: ReadonlyMap<string, Origin>,
+): ((path: string) => boolean) | undefined {
+  const ended = new Set(renamed.values().map(({ entry }) => entry.path))
+  const added = new Map<string, number>()
+  for (const { inspected, item } of edited) {
+    const { path, entry } = inspected
+    if (!item || item.type === 'folder') continue
+    // Git has moved loose refs into this file. With both forms in the state, its repair would see conflicts that do not exist.
+    if (nameOf(path) === 'packed-refs') ended.add(pathIn(parentOf(path), 'refs'))
+    if (entry?.item.type === 'folder') ended.add(path)
+    else if (!entry && !renamed.has(path)) added.set(parentOf(path), (added.get(parentOf(path)) ?? 0) + 1)
+  }
+  if (ended.size + added.size === 0) return undefined
+  return (path) => {
+    for (let above = path; above !== ''; above = parentOf(above)) if (ended.has(above)) return true
+    const left = added.get(parentOf(path))
+    if (!left || ruleFileNames.includes(path) || index.get(path)?.item.type === 'folder') return false
+    added.set(parentOf(path), left - 1)
+    return true
+  }
+}
+
+/** True for a loose git ref whose `packed-refs` was just written, but in an earlier batch than `replacedBy` sees. */
+export function wasJustPacked(index: FileIndex, path: string, nowMs: number): boolean {
+  const at = `/${path}`.lastIndexOf('/refs/')
+  const packed = at < 0 ? undefined : index.get(`${path.slice(0, at)}packed-refs`)
+  return packed !== undefined && Math.abs(nowMs - packed.stat.mtimeMs) <= settleLimits.pauseMostMs
+}

@@ -1,0 +1,85 @@
+// On a disk that treats the Unicode forms of a name as one, the index has one spelling of each name: the first that it saw. A program
+// that saves a file under the other form therefore renames nothing.
+import { platform } from '../../../base/platform.ts'
+import type { Wanted } from '../../types.ts'
+import type { Volumes } from '../fs/volumes.ts'
+import { type FileIndex, nameOf } from '../index/file-index.ts'
+import { isBlocked, splitTag } from './twin-tags.ts'
+
+interface SpellingsDeps {
+  index: FileIndex
+  volumes: Volumes
+}
+
+export const isAscii = (text: string): boolean => !/\P{ASCII}/u.test(text)
+
+export class Spellings {
+  readonly #deps: SpellingsDeps
+  /** The spellings that are neither NFC nor NFD, by their NFC. They are rare, and cannot be derived. */
+  readonly #irregular = new Map<string, Set<string>>()
+  /** The directories whose index entries have been searched for irregular spellings. */
+  readonly #searched = new Set<string>()
+
+  constructor(deps: SpellingsDeps) {
+    this.#deps = deps
+  }
+
+  /** True if the directory's disk treats Unicode forms as one. An unprobed disk is assumed to do so only on macOS. */
+  foldsIn(directory: string): boolean {
+    const volume = this.#deps.volumes.containing(directory)
+    return volume !== undefined && volume.unicode !== 'distinct' && (volume.probed || platform.name === 'darwin')
+  }
+
+  get foldsAnywhere(): boolean {
+    return this.#deps.volumes.all.some(({ path }) => this.foldsIn(path))
+  }
+
+  /** The known spellings of a name, in an order that does not depend on the given one. */
+  of(directory: string, name: string): string[] {
+    // A few characters, such as the Kelvin sign, normalize to ASCII. Those names collide as names do by case.
+    if (isAscii(name.normalize()) || !this.foldsIn(directory)) return [name]
+    const { index } = this.#deps
+    if (this.#searched.size === 0) for (const wanted of index.queuedWrites()) this.#noteRow(wanted)
+    if (!this.#searched.has(directory)) for (const entry of index.in(directory)) this.#noteRow(entry)
+    this.#searched.add(directory)
+    this.#note(name)
+    return [...new Set([name.normalize(), name.normalize('NFD'), ...(this.#irregular.get(name.normalize()) ?? [])])]
+  }
+
+  /** The spelling under which a name is indexed, or else queued. */
+  known(directory: string, name: string): string | undefined {
+    const { index } = this.#deps
+    const all = this.of(directory, name)
+    if (all.length === 1) return name
+    const prefix = directory && `${directory}/`
+    const isQueued = (wanted: Wanted | undefined): boolean => wanted?.item !== undefined && !isBlocked(wanted.tag)
+    return (
+      [name, ...all].find((one) => index.get(prefix + one)) ??
+      // After a lost event, a file can be indexed before its directory.
+      all.find((one) => !index.in(prefix + one).next().done) ??
+      all.find((one) => isQueued(index.wanted(prefix + one)))
+    )
+  }
+
+  /** The spelling for a name from a listing or a watcher. HFS+ decomposes all names, so its form says nothing. */
+  listed(directory: string, name: string): string {
+    const isRewritten = this.#deps.volumes.containing(directory)?.unicode === 'rewritten'
+    return this.known(directory, name) ?? (isRewritten ? name.normalize() : name)
+  }
+
+  /** A path as the index spells it, or will. */
+  local(path: string): string {
+    if (isAscii(path) || !this.foldsAnywhere) return path
+    return path.split('/').reduce((above, name) => (above && `${above}/`) + this.listed(above, name), '')
+  }
+
+  #noteRow({ path, tag = '' }: Pick<Wanted, 'path' | 'tag'>): void {
+    if (!isAscii(path)) for (const one of [{ path }, ...splitTag(path, tag)]) this.#note(nameOf(one.path))
+  }
+
+  #note(name: string): void {
+    const composed = name.normalize()
+    if (name !== composed && name !== name.normalize('NFD'))
+      this.#irregular.set(composed, (this.#irregular.get(composed) ?? new Set<string>()).add(name))
+  }
+}

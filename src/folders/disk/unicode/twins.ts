@@ -1,0 +1,244 @@
+// Adapts the shared state to a disk that treats the Unicode forms of a name as one. Twins are stored paths, those in
+// the shared state, that differ only in form. Twin directories are merged, and so are twin files with the same content;
+// of other twins, one is written and the rest are reported. Local changes keep the stored spellings.
+import { folderLimits } from '../../limits.ts'
+import type {
+  Changes,
+  ChangesOptions,
+  Edit,
+  EditOptions,
+  FolderState,
+  Item,
+  PathVersion,
+  SharedLookup,
+  Wanted,
+} from '../../types.ts'
+import { isSameContent } from '../decide.ts'
+import { pathIn } from '../fs/inspector.ts'
+import { type FileIndex, nameOf, parentOf } from '../index/file-index.ts'
+import { isAscii, type Spellings } from './spellings.ts'
+import { blockedTag, isBlocked, isJoined, joinTags, type StoredVersion, splitTag } from './twin-tags.ts'
+
+interface TwinsDeps {
+  state: FolderState
+  index: FileIndex
+  spellings: Spellings
+}
+
+type Twin = StoredVersion & { item: Item }
+
+/** The stored paths that are one path on this disk. */
+interface TwinSet {
+  /** The path as the index spells it. */
+  local: string
+  /** The twins that currently exist. The first is written to the disk. */
+  twins: Twin[]
+  /** Their paths, followed by those that the index entry stands for. */
+  stored: string[]
+}
+
+type TwinSets = (path: string) => TwinSet
+
+export class Twins {
+  readonly #deps: TwinsDeps
+  /** The queue spells a path differently from the index, as when a user created it meanwhile. */
+  #isQueueStale = false
+  /** Paths that have left the index since the last listing. Queued paths below them have a spelling that is no longer known. */
+  readonly #forgotten = new Set<string>()
+
+  constructor(deps: TwinsDeps) {
+    this.#deps = deps
+    deps.index.onWrite((change) => {
+      if (!('forget' in change) || isAscii(nameOf(change.forget)) || !deps.spellings.foldsAnywhere) return
+      const { files, others } = deps.index.missing
+      if (files + others > 0) this.#forgotten.add(change.forget)
+    })
+  }
+
+  /** The state in local spellings. The disk must use only this view, since the real state cannot read joined tags. */
+  view(): FolderState {
+    const own: Partial<FolderState> = { changes: this.#changes.bind(this), edit: this.#edit.bind(this) }
+    if (this.#deps.state.locateDirectories) own.locateDirectories = this.#locateDirectories.bind(this)
+    return new Proxy(this.#deps.state, {
+      get(state, key: keyof FolderState) {
+        const value = own[key] ?? state[key]
+        return typeof value === 'function' ? value.bind(state) : value
+      },
+    })
+  }
+
+  /** False if a queued path belongs to another spelling. The next listing of changes corrects that, unless contents differ. */
+  admit({ path, tag }: Wanted): boolean {
+    if (isBlocked(tag)) return false
+    const isStale = this.#deps.spellings.local(path) !== path
+    this.#isQueueStale ||= isStale
+    return !isStale
+  }
+
+  /** `versionsIn`, with the versions of all spellings. */
+  async versionsIn(
+    shared: SharedLookup,
+    directory: string,
+    names: readonly string[],
+  ): Promise<Map<string, PathVersion[]>> {
+    const { spellings } = this.#deps
+    if (!spellings.foldsIn(directory)) return await shared.versionsIn(directory, names)
+    const { stored } = (await this.#groupsOf([directory]))(directory)
+    const all = new Map(names.map((name): [string, PathVersion[]] => [name, []]))
+    for (const parent of new Set([...stored, directory, directory.normalize(), directory.normalize('NFD')])) {
+      const found = await shared.versionsIn(
+        parent,
+        names.flatMap((name) => spellings.of(directory, name)),
+      )
+      for (const [name, versions] of all)
+        for (const spelling of spellings.of(directory, name)) {
+          const tagOf = ({ tag }: PathVersion): string =>
+            joinTags(pathIn(directory, name), [{ path: pathIn(parent, spelling), tag }])!
+          versions.push(...(found.get(spelling) ?? []).map((version) => ({ ...version, tag: tagOf(version) })))
+        }
+    }
+    return all
+  }
+
+  #changes(options: ChangesOptions = {}): Changes {
+    const { state, spellings } = this.#deps
+    if (!spellings.foldsAnywhere) return state.changes(options)
+    this.#isQueueStale ||= this.#hasOrphans()
+    this.#forgotten.clear()
+    const changes = state.changes(this.#isQueueStale ? { ...options, isAll: true } : options)
+    this.#isQueueStale = false
+    return { ...changes, wanted: this.#merged(changes.wanted) }
+  }
+
+  #hasOrphans(): boolean {
+    const isForgotten = (path: string): boolean =>
+      path !== '' && (this.#forgotten.has(path) || isForgotten(parentOf(path)))
+    return this.#forgotten.size > 0 && this.#deps.index.queuedWrites().some(({ path }) => isForgotten(parentOf(path)))
+  }
+
+  async *#merged(all: AsyncIterable<Wanted>): AsyncGenerator<Wanted> {
+    const paths: string[] = []
+    for await (const wanted of all) {
+      if (isAscii(wanted.path)) yield wanted
+      else if (paths.push(wanted.path) >= folderLimits.editsAtOnce) yield* await this.#wantedAt(paths.splice(0))
+    }
+    yield* await this.#wantedAt(paths)
+  }
+
+  async #wantedAt(paths: readonly string[]): Promise<Iterable<Wanted>> {
+    const twinSets = await this.#groupsOf(paths)
+    const all = new Map<string, Wanted>()
+    for (const changed of paths) {
+      const twinSet = twinSets(changed)
+      // Twins that are no longer blocked leave the queue.
+      for (const path of [changed, ...twinSet.stored]) all.set(path, { path, item: undefined, tag: undefined })
+      for (const wanted of wantedOf(twinSet)) all.set(wanted.path, wanted)
+    }
+    return all.values()
+  }
+
+  async #edit(edits: readonly Edit[], options?: EditOptions): Promise<(string | undefined)[]> {
+    const { state, spellings } = this.#deps
+    if (!spellings.foldsAnywhere && !edits.some(({ before, from }) => isJoined(before) || isJoined(from?.tag)))
+      return await state.edit(edits, options)
+    const twinSets = await this.#groupsOf(edits.flatMap(({ path, before }) => (before === undefined ? path : [])))
+    const stored = edits.map((edit) => storedEditsOf(edit, twinSets))
+    const tags = (await state.edit(stored.flat(), options)).values()
+    const versionOf = ({ path }: Edit): StoredVersion[] => {
+      const tag = tags.next().value
+      return tag === undefined ? [] : [{ path, tag }]
+    }
+    return edits.map(({ path }, at) => joinTags(path, stored[at]!.flatMap(versionOf)))
+  }
+
+  async #locateDirectories(paths: readonly string[]): Promise<ReadonlyMap<string, string>> {
+    const { state, spellings } = this.#deps
+    if (!spellings.foldsAnywhere) return await state.locateDirectories!(paths)
+    const twinSets = await this.#groupsOf(paths)
+    const formsOf = (path: string): string[] => [
+      ...twinSets(path).stored,
+      path,
+      path.normalize(),
+      path.normalize('NFD'),
+    ]
+    const places = await state.locateDirectories!([...new Set(paths.flatMap(formsOf))])
+    return new Map(
+      paths.flatMap((path) => {
+        const stored = formsOf(path).find((one) => places.has(one))
+        return stored === undefined ? [] : [[path, spellings.local(places.get(stored)!)]]
+      }),
+    )
+  }
+
+  /** Looks up paths and their parents, one level at a time. ASCII paths have no twins, and are not looked up. */
+  async #groupsOf(paths: readonly string[]): Promise<TwinSets> {
+    const { state, spellings } = this.#deps
+    const [needed, found] = [new Set<string>(), new Map<string, TwinSet>()]
+    const twinSets: TwinSets = (path) => found.get(path) ?? { local: path, twins: [], stored: [path] }
+    const candidatesOf = (path: string): string[] => {
+      const { local, stored } = twinSets(parentOf(path))
+      return spellings.of(local, nameOf(path)).flatMap((name) => stored.map((parent) => pathIn(parent, name)))
+    }
+    for (let path of paths) for (; !isAscii(path) && !needed.has(path); path = parentOf(path)) needed.add(path)
+    for (const [, level] of [...Map.groupBy(needed, (path) => path.split('/').length)].sort(([a], [b]) => a - b)) {
+      const current = await state.currentAt([...new Set(level.flatMap(candidatesOf))])
+      for (const path of level) {
+        const twins = candidatesOf(path).flatMap((path) => (current.has(path) ? { path, ...current.get(path)! } : []))
+        found.set(path, this.#groupOf(twinSets(parentOf(path)).local, nameOf(twins[0]?.path ?? path), twins))
+      }
+    }
+    return twinSets
+  }
+
+  #groupOf(directory: string, name: string, twins: Twin[]): TwinSet {
+    const { index, spellings } = this.#deps
+    const local = pathIn(directory, spellings.known(directory, name) ?? name)
+    const tag = index.get(local)?.tag
+    const indexed = tag === undefined ? [] : splitTag(local, tag).map(({ path }) => path)
+    // A directory goes first, as in any conflict. Otherwise the disk keeps what it has.
+    const rankOf = ({ path, item }: Twin): number => 2 * Number(item.type === 'folder') + Number(indexed.includes(path))
+    twins.sort((a, b) => rankOf(b) - rankOf(a))
+    return { local, twins, stored: [...new Set([...twins.map(({ path }) => path), ...indexed])] }
+  }
+}
+
+const isAlike = (a: Item, b: Item): boolean => (a.type === 'folder' && b.type === 'folder') || isSameContent(a, b)
+
+/** What the disk should have for a set of twins. A blocked twin is queued under a spelling other than the local one. */
+function wantedOf({ local, twins }: TwinSet): Wanted[] {
+  const [first] = twins
+  const { merged = [], blocked = [] } = Object.groupBy(twins, ({ item }) =>
+    isAlike(first!.item, item) ? 'merged' : 'blocked',
+  )
+  return [
+    { path: local, item: first?.item, tag: joinTags(local, merged) },
+    ...blocked.map(({ path, item, tag }) => ({
+      path: path === local ? first!.path : path,
+      item,
+      tag: blockedTag(tag),
+    })),
+  ]
+}
+
+/** A local edit as edits of stored paths. */
+function storedEditsOf(edit: Edit, twinSets: TwinSets): Edit[] {
+  const { path, before, now, from } = edit
+  const origins = from ? splitTag(from.path, from.tag) : [undefined]
+  if (before !== undefined)
+    return splitTag(path, before).map(({ path, tag }, at) => ({ ...edit, path, before: tag, from: origins[at] }))
+  const alike = twinSets(path).twins.filter(({ item }) => now && isAlike(item, now))
+  if (alike.length > 0) return alike.map(({ path }, at) => ({ ...edit, path, from: origins[at] }))
+  const targets = Map.groupBy(origins, (origin) => storedPathOf(path, origin?.path ?? '', twinSets))
+  return Array.from(targets, ([path, merged]) => {
+    const alsoFrom = now?.type === 'folder' ? merged.slice(0, -1).filter((one) => one !== undefined) : undefined
+    return { ...edit, path, from: merged.at(-1), alsoFrom }
+  })
+}
+
+/** Where a new entry is stored: under existing spellings, and otherwise under those that it had before it was moved. */
+function storedPathOf(path: string, origin: string, twinSets: TwinSets): string {
+  const { stored } = twinSets(path)
+  if (stored.length > 0) return stored.find((one) => nameOf(one) === nameOf(origin)) ?? stored[0]!
+  const isKept = nameOf(origin).normalize() === nameOf(path).normalize()
+  return pathIn(storedPathOf(parentOf(path), parentOf(origin), twinSets), nameOf(isKept ? origin : path))
+}

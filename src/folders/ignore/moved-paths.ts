@@ -1,0 +1,82 @@
+// Paths that stay ignored although the user has moved their directory away from a rule such as `/project/secret`.
+// Sharing them could not be undone, and the rule is usually updated only after the move. Synchronized directories and
+// mounts both use this list.
+import { Turns } from '../../base/turns.ts'
+import { flag, list, message, row, type TypeOf, text } from '../../core/shapes.ts'
+import { invalid } from '../errors.ts'
+import { type Ignores, ignoring, isNeverShared } from './left-out.ts'
+import { matcherOf } from './patterns.ts'
+
+const any = Number.POSITIVE_INFINITY
+const movedPath = row('ignored path', { path: text('path', any), origin: text('path', any), isFolder: flag })
+/** `origin` is the earlier path that a rule matches. */
+export type MovedPath = TypeOf<typeof movedPath>
+const movedPaths = message(list('list of ignored paths', movedPath, any), { refuse: invalid })
+
+export class MovedPaths {
+  readonly #save: (bytes: Uint8Array) => Promise<void>
+  readonly #turns = new Turns()
+  #byPath: ReadonlyMap<string, MovedPath>
+  #ignores = ignoring('')
+  #negates = negating('')
+  /** False if the rules match by name alone, so that no move can escape them. */
+  mayApply = false
+
+  /** `save` must be durable when it resolves. */
+  constructor(saved: Uint8Array | undefined, save: (bytes: Uint8Array) => Promise<void>) {
+    this.#save = save
+    this.#byPath = byPath(saved ? movedPaths.decode(saved) : [])
+  }
+
+  get paths(): IteratorObject<string> {
+    return this.#byPath.keys()
+  }
+
+  /** True for a listed path and for anything below one. */
+  has(path: string): boolean {
+    if (this.#byPath.size === 0) return false
+    for (let end = path.length; end > 0; end = path.lastIndexOf('/', end - 1))
+      if (this.#byPath.has(path.slice(0, end))) return true
+    return false
+  }
+
+  /** Sets new rules (see `rulesText`), and drops the paths that need no special treatment under them. */
+  async setRules(rules: string): Promise<void> {
+    this.#ignores = ignoring(rules)
+    this.#negates = negating(rules)
+    this.mayApply = /\/./.test(rules) || rules.includes('\0')
+    await this.update([], (one) => this.#isNeeded(one))
+  }
+
+  /** The entry to add for a path that has moved with its directory; undefined if the rules suffice. */
+  after(from: string, path: string, isFolder: boolean): MovedPath | undefined {
+    const moved = { path, origin: this.#byPath.get(from)?.origin ?? from, isFolder }
+    return this.#isNeeded(moved) ? moved : undefined
+  }
+
+  /** Returns whether anything has changed. */
+  update(added: readonly MovedPath[], stays: (one: MovedPath) => boolean = () => true): Promise<boolean> {
+    return this.#turns.run(async () => {
+      const kept = [...this.#byPath.values()].filter(stays)
+      if (added.length === 0 && kept.length === this.#byPath.size) return false
+      const next = byPath([...kept, ...added])
+      await this.#save(movedPaths.encode([...next.values()]))
+      this.#byPath = next
+      return true
+    })
+  }
+
+  #isNeeded({ path, origin, isFolder }: MovedPath): boolean {
+    if (!this.#ignores(origin, isFolder) || this.#ignores(path, isFolder) || isNeverShared(origin)) return false
+    return !this.#negates(path, isFolder) || this.#negates(origin, isFolder)
+  }
+}
+
+const byPath = (all: readonly MovedPath[]): Map<string, MovedPath> => new Map(all.map((one) => [one.path, one]))
+
+/** Matches what the `!` patterns of potluck's own ignore files name. */
+function negating(rules: string): Ignores {
+  const lines = rules.split('\0')[0]!.split('\n')
+  const matches = matcherOf([lines.flatMap((line) => (line.startsWith('!') ? line.slice(1) : [])).join('\n')])
+  return (path, isFolder) => matches(isFolder ? `${path}/` : path)
+}
